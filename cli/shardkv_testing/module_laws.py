@@ -16,7 +16,7 @@ from shardkv.engine.embedded import Embedded, NoWorld
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.resolver import anchored, built_in, resolve
 from shardkv.engine.modules.tables import load_config
-from shardkv.engine.replication.log_replay import Replay
+from shardkv.engine.replication.aof_replay import Replay
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from shardkv.module import Module, Value

@@ -288,11 +288,11 @@ class NodeWorld:
             self._log("warning", str(fault))
             raise ReplyError("ERR Error trying to load the RDB dump, check server logs.") from None
 
-    def rewrite_log(self) -> None:
+    def rewrite_aof(self) -> None:
         """See World."""
         self.append_only.rewrite()
 
-    def reload_log(self) -> None:
+    def reload_aof(self) -> None:
         """See World."""
         try:
             self.append_only.reload()

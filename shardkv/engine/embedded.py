@@ -71,13 +71,13 @@ class NoWorld:
         """There is nothing to load."""
         self.save()
 
-    def rewrite_log(self) -> None:
+    def rewrite_aof(self) -> None:
         """As ``save``."""
-        self.save()
+        self.rewrite_log()
 
-    def reload_log(self) -> None:
+    def reload_aof(self) -> None:
         """As ``save``."""
-        self.save()
+        self.reload_log()
 
     def emptied(self) -> bool:
         """There is no snapshot to update."""
@@ -131,6 +131,16 @@ class NoWorld:
     def ship_now(self, shipment: Shipment) -> Outcome:
         """Fail: there is no network."""
         return Outcome(fault="connecting to the client")
+
+    # ---- earlier names, which subclasses may override
+
+    def rewrite_log(self) -> None:
+        """See ``rewrite_aof``."""
+        self.save()
+
+    def reload_log(self) -> None:
+        """See ``reload_aof``."""
+        self.save()
 
     def facts(self) -> Facts:
         """Zeros: the embedding process is not measured."""

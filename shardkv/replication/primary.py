@@ -49,7 +49,7 @@ class Replica:
     without_functions: bool = False
     phase: Phase | None = None  #: None: not attached
     acked: int = 0
-    log_acked: int = 0
+    aof_acked: int = 0
     copy: tuple[str, str] | None = None  #: node id and copy id, with quorum durability (``cluster.in_sync``)
     heard: int = 0  #: when it last acknowledged
     since: int = 0  #: when it began to wait
@@ -191,11 +191,11 @@ class Primary:
         if not self.replicas:
             self.empty_since = now
 
-    def acknowledged(self, replica: Replica, offset: int, log_offset: int, now: int) -> bool:
+    def acknowledged(self, replica: Replica, offset: int, aof_offset: int, now: int) -> bool:
         """REPLCONF ACK. True if the replica's queue was waiting for it: call ``start_streaming`` then."""
         replica.heard = now
         replica.acked = max(replica.acked, offset)
-        replica.log_acked = max(replica.log_acked, log_offset)
+        replica.aof_acked = max(replica.aof_acked, aof_offset)
         return replica.phase is Phase.ONLINE and replica.start_on_ack
 
     # ---- the snapshot
@@ -268,9 +268,9 @@ class Primary:
             count += replica.phase is Phase.ONLINE and replica.acked >= offset
         return count
 
-    def logged(self, offset: int) -> int:
+    def fsynced(self, offset: int) -> int:
         """How many have fsynced their AOF up to ``offset``."""
-        return sum(r.phase is Phase.ONLINE and r.log_acked >= offset for r in self.replicas.values())
+        return sum(r.phase is Phase.ONLINE and r.aof_acked >= offset for r in self.replicas.values())
 
     # ---- time
 

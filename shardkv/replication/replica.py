@@ -164,9 +164,9 @@ class ReplicaLink:
     # ---- events
 
     def tick(
-        self, now: float, offset: int, offer: tuple[str, int] | None, log_offset: int | None = None
+        self, now: float, offset: int, offer: tuple[str, int] | None, aof_offset: int | None = None
     ) -> list[Effect]:
-        """Handle the deadline. ``offset``: the applied offset. ``log_offset``: the offset fsynced to the AOF.
+        """Handle the deadline. ``offset``: the applied offset. ``aof_offset``: the offset fsynced to the AOF.
         ``offer``: the id and offset for the next connection's PSYNC, or None for a full sync."""
         if self.state is State.CONNECT:
             if now < self._retry_at:
@@ -181,7 +181,7 @@ class ReplicaLink:
             return self._disconnect(now, _SILENT[self.state])
         if self.state in (State.LOADING, State.CONNECTED) and now >= self._ack_sent_at + ACK_SECONDS:
             self._ack_sent_at = now
-            return [Send(b"\n" if self.state is State.LOADING else acknowledgement(offset, log_offset))]
+            return [Send(b"\n" if self.state is State.LOADING else acknowledgement(offset, aof_offset))]
         return []
 
     def connected(self, now: float) -> list[Effect]:
@@ -447,11 +447,11 @@ _SILENT: Final = {
 }
 
 
-def acknowledgement(offset: int, log_offset: int | None = None) -> bytes:
-    """REPLCONF ACK with the applied offset and the offset fsynced to the AOF (``log_offset``)."""
+def acknowledgement(offset: int, aof_offset: int | None = None) -> bytes:
+    """REPLCONF ACK with the applied offset and the offset fsynced to the AOF (``aof_offset``)."""
     words: Sequence[bytes] = (b"REPLCONF", b"ACK", b"%d" % offset)
-    if log_offset is not None:
-        words = (*words, b"FACK", b"%d" % log_offset)
+    if aof_offset is not None:
+        words = (*words, b"FACK", b"%d" % aof_offset)
     return pack_request(tuple(words))
 
 

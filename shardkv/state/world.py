@@ -93,10 +93,10 @@ class World(Protocol):
         """Load the snapshot from disk, into empty databases if ``flush``. Existing keys are replaced only if ``merge``.
         Raises ReplyError, and then nothing has changed."""
 
-    def rewrite_log(self) -> None:
+    def rewrite_aof(self) -> None:
         """Start an AOF rewrite in a child. Raises OSError."""
 
-    def reload_log(self) -> None:
+    def reload_aof(self) -> None:
         """Empty all databases and load the AOF. Raises ReplyError."""
 
     def emptied(self) -> bool:

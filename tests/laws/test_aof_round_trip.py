@@ -14,7 +14,7 @@ from shardkv_node.disk.aof_files import AofFolder
 from shardkv_node.disk.durable_files import Disk
 
 from shardkv.engine.lane import make_lane
-from shardkv.engine.replication.log_replay import Replay
+from shardkv.engine.replication.aof_replay import Replay
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.reader import AofReader
 from shardkv.persist.aof.records import Recorder

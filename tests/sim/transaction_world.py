@@ -31,7 +31,7 @@ from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.tables import load_config
-from shardkv.engine.replication.log_replay import Replay
+from shardkv.engine.replication.aof_replay import Replay
 from shardkv.persist.rdb.payload import dump
 from shardkv.resp.reply_cutter import ReplyCutter
 from shardkv.state.session import Session

@@ -101,13 +101,13 @@ class FakeWorld:
         """DEBUG RELOAD."""
         self.asked.append(("reload", (flush, merge)))
 
-    def rewrite_log(self) -> None:
+    def rewrite_aof(self) -> None:
         """BGREWRITEAOF."""
-        self._saved("rewrite_log")
+        self._saved("rewrite_aof")
 
-    def reload_log(self) -> None:
+    def reload_aof(self) -> None:
         """DEBUG LOADAOF."""
-        self.asked.append(("reload_log", None))
+        self.asked.append(("reload_aof", None))
 
     def ship(self, shipment: Shipment, landed: Callable[[Outcome], None]) -> None:
         """MIGRATE: the test supplies the outcome through ``landed``."""

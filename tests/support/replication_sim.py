@@ -140,7 +140,7 @@ class SimNode(EngineClient):
         """See ``Transport``."""
         self.todo.append(Streamed(b""))
 
-    def logged_offset(self) -> int | None:
+    def aof_offset(self) -> int | None:
         """See ``Transport``: there is no log."""
         return None
 

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.replication.log_replay import Replay, ReplayFault
+from shardkv.engine.replication.aof_replay import Replay, ReplayFault
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.reader import AofFault, AofReader, Run
 from shardkv.persist.rdb.faults import RdbFault
@@ -111,16 +111,16 @@ class AofLoader:
 
     def carry_out(self, replay: Replay, run: Run) -> int | None:
         """Execute commands as if nothing had expired yet; see ``Replay.feed``."""
-        with self._time_of_the_log():
+        with self._time_of_the_aof():
             return replay.feed(run.commands)
 
     def carry_out_fast(self, replay: Replay, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """The same for bytes from ``begin`` on, as far as the compiled data plane can; see ``Replay.feed_bytes``."""
-        with self._time_of_the_log():
+        with self._time_of_the_aof():
             return replay.feed_bytes(lane, data, begin)
 
     @contextmanager
-    def _time_of_the_log(self) -> Iterator[None]:
+    def _time_of_the_aof(self) -> Iterator[None]:
         now = clock.unix_ms()
         self._engine.time.begin(now, obeying=True)
         try:

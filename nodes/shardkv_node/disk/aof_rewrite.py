@@ -159,7 +159,7 @@ class AofRewriter:
         """All databases as they are now."""
         config = self._config
         if config.aof_use_rdb_preamble:
-            return self._snapshots.snapshot(for_log=True)
+            return self._snapshots.snapshot(for_aof=True)
         seconds = clock.unix_ms() // 1000 if config.aof_timestamp_enabled else None
         revisions = self._engine.sharding.revisions
         revising = [replicated(revisions.packed(clock.unix_ms()))] if revisions else []

@@ -144,7 +144,7 @@ class Backup:
         self._increment = self._disk.open_to_append(increment)
         self._engine.replication.propagation.sinks.append(self._recorder.take)
         self._engine.replication.propagation.encoded[self._recorder.take] = self._recorder.take_encoded
-        snapshot, delay = self._snapshots.snapshot(for_log=True), self._config.rdb_key_save_delay
+        snapshot, delay = self._snapshots.snapshot(for_aof=True), self._config.rdb_key_save_delay
 
         def write(report: Report) -> None:
             write_file(base, paced(snapshot, delay, report))

@@ -84,12 +84,12 @@ class Snapshots:
     def snapshot(
         self,
         *,
-        for_log: bool = False,
+        for_aof: bool = False,
         without_data: bool = False,
         without_functions: bool = False,
         valkey: bool = False,
     ) -> Snapshot:
-        """All databases as they are now, to be written at once or in a child. ``for_log``: as the base of the AOF. A
+        """All databases as they are now, to be written at once or in a child. ``for_aof``: as the base of the AOF. A
         part may be left out, for clients that ask for it. ``valkey``: for replicas of that kind."""
         config = self._config
         remarks = [
@@ -98,7 +98,7 @@ class Snapshots:
             (b"ctime", b"%d" % (clock.unix_ms() // 1000)),
             (b"used-mem", b"%d" % platforms.resident_bytes()),
             *self.replication_remarks(),
-            (b"aof-base", b"%d" % for_log),
+            (b"aof-base", b"%d" % for_aof),
         ]
         revisions = self._engine.sharding.revisions
         if revisions and not without_data:

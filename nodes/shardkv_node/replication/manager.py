@@ -172,6 +172,6 @@ class ReplicationManager:
         """See ``Transport``."""
         self.sender.forget(replica)
 
-    def logged_offset(self) -> int | None:
+    def aof_offset(self) -> int | None:
         """See ``Transport``."""
         return self._logged.offset

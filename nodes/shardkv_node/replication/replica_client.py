@@ -135,8 +135,8 @@ class ReplicaClient:
             now = clock.stopwatch()
             self._engine.time.begin(clock.unix_ms())
             if data is None:
-                logged = replication.downstream.transport.logged_offset()
-                self._todo += link.tick(now, replication.history.offset, replication.offer(), logged)
+                fsynced = replication.downstream.transport.aof_offset()
+                self._todo += link.tick(now, replication.history.offset, replication.offer(), fsynced)
             elif data:
                 self._engine.statistics.stats.replication_bytes_in += len(data)
                 self._todo += link.received(data, now)

@@ -29,7 +29,7 @@ def bgrewriteaof(ctx: Context) -> Simple:
         ctx.readiness.aof.failures = 0
         return Simple("Background append only file rewriting scheduled")
     try:
-        ctx.world.rewrite_log()
+        ctx.world.rewrite_aof()
     except OSError:
         raise ReplyError(
             "ERR Can't execute an AOF background rewriting. Please check the server logs for more information."
@@ -38,8 +38,8 @@ def bgrewriteaof(ctx: Context) -> Simple:
 
 
 @debug("LOADAOF", "", 0, 0)
-def load_log(ctx: Context) -> Simple:
+def load_aof(ctx: Context) -> Simple:
     """Flush pending writes to the AOF, empty all databases and reload the AOF."""
-    ctx.world.reload_log()
+    ctx.world.reload_aof()
     ctx.world.log("warning", "Append Only File loaded by DEBUG LOADAOF")
     return OK

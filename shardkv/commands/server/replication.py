@@ -196,14 +196,14 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
     if ctx.session.is_replica:
         try:
             offset = parse_int(words[at + 1])
-            logged = parse_int(words[at + 3]) if len(words) > at + 3 and words[at + 2].lower() == b"fack" else 0
+            fsynced = parse_int(words[at + 3]) if len(words) > at + 3 and words[at + 2].lower() == b"fack" else 0
         except ReplyError:
             return NO_REPLY
         if len(words) > at + 3 and words[at + 2].lower() == b"copy":
             node, _, life = words[at + 3].decode("ascii", "replace").partition("/")
             replication = ctx.replication
             replication.downstream.introduce(ctx.session).copy = (node, life)
-        ctx.replication.acks.acknowledged(ctx.session, offset, logged)
+        ctx.replication.acks.acknowledged(ctx.session, offset, fsynced)
     return NO_REPLY
 
 
@@ -338,7 +338,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
         )
     if local and not ctx.config.appendonly:
         raise ReplyError("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
-    here, there = replication.acks.logged(ctx.session)
+    here, there = replication.acks.fsynced(ctx.session)
     if (here >= local and there >= count) or ctx.inside:
         return [here, there]
     deadline = ctx.now + milliseconds if milliseconds else None

@@ -52,14 +52,14 @@ class Acknowledgements:
         for words in requests[at:]:
             match words:
                 case [b"REPLCONF", b"ACK", offset]:
-                    logged = b"0"
-                case [b"REPLCONF", b"ACK", offset, b"FACK", logged]:
+                    fsynced = b"0"
+                case [b"REPLCONF", b"ACK", offset, b"FACK", fsynced]:
                     pass
                 case _:
                     break
-            if not (offset.isdigit() and logged.isdigit()):
+            if not (offset.isdigit() and fsynced.isdigit()):
                 break
-            self.acknowledged(session, int(offset), int(logged))
+            self.acknowledged(session, int(offset), int(fsynced))
             at += 1
         if at > start:
             self._stats.by_command["replconf"].calls += at - start
@@ -67,12 +67,12 @@ class Acknowledgements:
             session.last_command = "replconf"
         return at
 
-    def acknowledged(self, session: Session, offset: int, log_offset: int) -> None:
+    def acknowledged(self, session: Session, offset: int, aof_offset: int) -> None:
         """REPLCONF ACK of a replica."""
         replica = session.replica
         if replica is None or replica.phase is None:
             return
-        if self._downstream.primary.acknowledged(replica, offset, log_offset, self._time.now):
+        if self._downstream.primary.acknowledged(replica, offset, aof_offset, self._time.now):
             self._syncs.start(replica)
         if replica.copy is not None:
             self._downstream.confirmed(session, Copy(*replica.copy), offset)
@@ -91,10 +91,10 @@ class Acknowledgements:
         """How many replicas have acknowledged a client's last write."""
         return self._downstream.primary.reached(session.written)
 
-    def logged(self, session: Session) -> tuple[int, int]:
+    def fsynced(self, session: Session) -> tuple[int, int]:
         """How many AOFs have fsynced a client's last write: the local one (0 or 1), and those of replicas."""
-        here = self._downstream.transport.logged_offset()
-        return int(here is not None and here >= session.written), self._downstream.primary.logged(session.written)
+        here = self._downstream.transport.aof_offset()
+        return int(here is not None and here >= session.written), self._downstream.primary.fsynced(session.written)
 
     def serve_waits(self) -> None:
         """Unblock the clients that have enough acknowledgements."""
@@ -108,7 +108,7 @@ class Acknowledgements:
                 reply = self.reached(session)
                 enough = reply >= count
             else:
-                here, there = self.logged(session)
+                here, there = self.fsynced(session)
                 reply, enough = [here, there], here >= logs and there >= count
             blocked.on_timeout = reply
             if enough:

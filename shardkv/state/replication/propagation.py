@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]
 
 #: Propagation targets, as the bits of redis.set_repl.
-LOG, REPLICAS, EVERYBODY = 1, 2, 3
+AOF, REPLICAS, EVERYBODY = 1, 2, 3
 
 _MULTI: Final = [b"MULTI"]
 _EXEC: Final = [b"EXEC"]
@@ -123,7 +123,7 @@ class Propagation:
                 sink(None, _EXEC)
 
     def _sinks_of(self, audience: int) -> list[Sink]:
-        if audience == LOG:
+        if audience == AOF:
             return [sink for sink in self.sinks if sink not in self.listeners]
         return self.listeners
 

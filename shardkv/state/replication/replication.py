@@ -289,7 +289,7 @@ class Replication:
 
     def acknowledge(self, offset: int) -> None:
         """Answer REPLCONF GETACK."""
-        self.downstream.transport.send_to_primary(acknowledgement(offset, self.downstream.transport.logged_offset()))
+        self.downstream.transport.send_to_primary(acknowledgement(offset, self.downstream.transport.aof_offset()))
 
     def announce_copy(self) -> None:
         """Identify this copy to the primary, under ``durability quorum``."""

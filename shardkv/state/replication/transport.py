@@ -32,7 +32,7 @@ class Transport(Protocol):
     def forget(self, replica: Replica) -> None:
         """Stop sending to a disconnected replica."""
 
-    def logged_offset(self) -> int | None:
+    def aof_offset(self) -> int | None:
         """The replication offset that is fsynced in the AOF; None without an AOF."""
 
 
@@ -60,6 +60,6 @@ class NoTransport:
     def forget(self, replica: Replica) -> None:
         """Nothing was sent."""
 
-    def logged_offset(self) -> int | None:
+    def aof_offset(self) -> int | None:
         """There is no AOF."""
         return None

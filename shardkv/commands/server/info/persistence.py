@@ -41,7 +41,7 @@ def persistence(ctx: Context, facts: Facts) -> Fields:
         *_log(ctx, facts),
         ("module_fork_in_progress", 0),
         ("module_fork_last_cow_size", 0),
-        *(_log_sizes(ctx) if ctx.readiness.aof.enabled else ()),
+        *(_aof_sizes(ctx) if ctx.readiness.aof.enabled else ()),
         *(() if ctx.readiness.progress is None else _loading(ctx.readiness.progress, ctx.now // 1000)),
     ]
 
@@ -65,7 +65,7 @@ def _log(ctx: Context, facts: Facts) -> Fields:
     ]
 
 
-def _log_sizes(ctx: Context) -> Fields:
+def _aof_sizes(ctx: Context) -> Fields:
     """The sizes of the AOF and its buffer."""
     state = ctx.readiness.aof
     yield "aof_current_size", state.size
