@@ -188,7 +188,7 @@ cdef class Unblocker:
             known.delegates
             and len(words) <= KEYS_MAX + 2
             and self.readiness.calm
-            and not (lane.obeying or lane.attended or lane.timed or lane.log_size)
+            and not (lane.obeying or lane.attended or lane.timed or lane.propagation_size)
             and not (blocked.elsewhere or session.reply_off or session.no_touch)
             and (accounting is None or accounting.used <= accounting.early_limit)  # otherwise ``open`` would evict
             and self.try_path(session, blocked, known, words)
@@ -202,7 +202,7 @@ cdef class Unblocker:
         cdef Request request
         cdef PyObject *outer = lane.session
         cdef size_t before = lane.size
-        cdef bint logged = lane.logged, resp3 = lane.resp3
+        cdef bint propagated = lane.propagated, resp3 = lane.resp3
         cdef int i
         for i in range(len(words)):
             texts[i] = word(<bytes>words[i], len(<bytes>words[i]))
@@ -223,12 +223,12 @@ cdef class Unblocker:
                 return False
             reply = lane.out[before : lane.size]
         finally:
-            lane.session, lane.resp3, lane.size, lane.logged, lane.stale = outer, resp3, before, logged, True
+            lane.session, lane.resp3, lane.size, lane.propagated, lane.stale = outer, resp3, before, propagated, True
             if own is not None:
                 lane.observed[own] = 1
         lane.waiting.remove(session)
-        if lane.log_size:
-            lane.flush_log()
+        if lane.propagation_size:
+            lane.flush_propagation()
             session.written = lane.engine.replication.history.offset
         cdef double seconds = lane.time() - started, spent = <double>blocked.spent + seconds
         lane.count_calls(known, 1, spent * 1e6)

@@ -353,10 +353,10 @@ cdef class Lane(Keyspace):
             finish_turn(self, &turns[current])
         self.turns = NULL
         close_run(self)
-        if self.log_size:
-            self.flush_log()
-        if self.logged:
-            self.logged = False
+        if self.propagation_size:
+            self.flush_propagation()
+        if self.propagated:
+            self.propagated = False
             written = self.engine.replication.history.offset
             for i in range(count):
                 if turns[i].wrote:
@@ -486,7 +486,7 @@ cdef class Lane(Keyspace):
         cdef Known known = <Known>request.known
         self.stamped = False
         turn.answered += 1
-        if self.logged:
+        if self.propagated:
             turn.wrote = True
         if known is self.last:
             self.calls += 1

@@ -54,8 +54,8 @@ cdef class Inside:
         """Select the session's database. False if the plain command must run."""
         cdef Turn turn
         cdef object session = self.engine.context.session
-        if self.lane.log_size:
-            self.lane.flush_log()
+        if self.lane.propagation_size:
+            self.lane.flush_propagation()
         self.lane.stale = True
         turn.session = <PyObject *>session
         # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
@@ -77,7 +77,7 @@ cdef class Inside:
         cdef Request request
         cdef Known known
         cdef size_t before = lane.size
-        cdef bint logged, timed
+        cdef bint propagated, timed
         cdef double started = 0
         cdef int done
         if found == NULL or count < 2:
@@ -106,8 +106,8 @@ cdef class Inside:
             return LEFT
         if not known.fewest <= count <= known.most or not lane.permits(lane.session, known, &request):
             return LEFT
-        logged = lane.logged
-        lane.logged = False
+        propagated = lane.propagated
+        lane.propagated = False
         if timed:
             started = lane.time()
         try:
@@ -121,13 +121,13 @@ cdef class Inside:
                     self.wrote = True
                     if self.run is not None:
                         self.run.wrote = True
-                if lane.logged:
+                if lane.propagated:
                     self.propagate_words(words, count)
                 self.call.reply = lane.out + before
                 self.call.size = lane.size - before
         finally:
-            lane.logged = logged
-            lane.log_size = 0
+            lane.propagated = propagated
+            lane.propagation_size = 0
             lane.size = before
         return done
 
@@ -135,13 +135,13 @@ cdef class Inside:
         """Queue a write for propagation with the enclosing script or transaction."""
         cdef Lane lane = self.lane
         cdef int i
-        if not lane.log_size:
+        if not lane.propagation_size:
             lane.propagation.add(
                 <object>lane.db, [PyBytes_FromStringAndSize(words[i].text, words[i].size) for i in range(count)]
             )
             return 0
         reader = Reader()
-        reader.feed(PyBytes_FromStringAndSize(lane.log, lane.log_size))
+        reader.feed(PyBytes_FromStringAndSize(lane.propagation_buffer, lane.propagation_size))
         while effect := reader.gets():
             lane.propagation.add(<object>lane.db, effect)
         return 0

@@ -124,8 +124,8 @@ cdef class Keyspace(Output):
 
     cdef bint make_room(self) except -1:
         """Evict keys ahead of a run when memory is near the limit. False if that is not possible."""
-        if self.log_size:
-            self.flush_log()
+        if self.propagation_size:
+            self.flush_propagation()
         self.called_python = True
         (<object>self.accounting).alarm()
         return self.engine.keys.memory.relieve() and self.engine.readiness.opens_lane

@@ -20,10 +20,10 @@ cdef class Output:
     cdef bint resp3  #: the client's protocol
     # ---- writes
     cdef PyObject *db  #: the client's selected database
-    cdef char *log  #: requests to be propagated
-    cdef size_t log_size, log_capacity
-    cdef PyObject *log_db
-    cdef bint logged
+    cdef char *propagation_buffer  #: requests to be propagated
+    cdef size_t propagation_size, propagation_capacity
+    cdef PyObject *propagation_db
+    cdef bint propagated
     cdef public bint busy  #: something was propagated, or Python has served a client
     cdef bint called_python  #: which may have set a timer
     cdef list sinks
@@ -33,8 +33,8 @@ cdef class Output:
     cdef int grow_out(self, size_t more) except -1
     cdef int propagate(self, const char *text, size_t size) except -1
     cdef int propagate_words(self, Word *words, int count) except -1
-    cdef int log_room(self, size_t more) except -1
-    cdef int flush_log(self) except -1
+    cdef int propagation_room(self, size_t more) except -1
+    cdef int flush_propagation(self) except -1
 
 
 cdef inline char *room(Output output, size_t more) except NULL:

@@ -27,15 +27,15 @@ cdef class Output:
     """See ``output.pxd``."""
 
     def __cinit__(self):
-        self.capacity = self.log_capacity = FIRST
+        self.capacity = self.propagation_capacity = FIRST
         self.out = <char *>PyMem_Malloc(FIRST)
-        self.log = <char *>PyMem_Malloc(FIRST)
-        if self.out == NULL or self.log == NULL:
+        self.propagation_buffer = <char *>PyMem_Malloc(FIRST)
+        if self.out == NULL or self.propagation_buffer == NULL:
             raise MemoryError
 
     def __dealloc__(self):
         PyMem_Free(self.out)
-        PyMem_Free(self.log)
+        PyMem_Free(self.propagation_buffer)
 
     # ---- replies
 
@@ -59,9 +59,9 @@ cdef class Output:
     cdef int propagate(self, const char *text, size_t size) except -1:
         """Propagate an encoded request to the AOF and the replicas."""
         if PyList_GET_SIZE(<PyObject *>self.sinks):
-            self.log_room(size)
-            memcpy(self.log + self.log_size, text, size)
-            self.log_size += size
+            self.propagation_room(size)
+            memcpy(self.propagation_buffer + self.propagation_size, text, size)
+            self.propagation_size += size
         return 0
 
     cdef int propagate_words(self, Word *words, int count) except -1:
@@ -73,8 +73,8 @@ cdef class Output:
             return 0
         for i in range(count):
             size += words[i].size + 32
-        self.log_room(size)
-        at = self.log + self.log_size
+        self.propagation_room(size)
+        at = self.propagation_buffer + self.propagation_size
         at[0] = c"*"
         at = digits(at + 1, count)
         for i in range(count):
@@ -84,23 +84,23 @@ cdef class Output:
             memcpy(at + 2, words[i].text, words[i].size)
             at += 2 + words[i].size
         memcpy(at, b"\r\n", 2)
-        self.log_size = at + 2 - self.log
+        self.propagation_size = at + 2 - self.propagation_buffer
         return 0
 
-    cdef int log_room(self, size_t more) except -1:
+    cdef int propagation_room(self, size_t more) except -1:
         """Make room for the next propagated request of the selected database."""
-        self.logged = True
-        if self.log_db != self.db and self.log_size:
-            self.flush_log()
-        self.log_db = self.db
-        if self.log_size + more > self.log_capacity:
-            self.log = enlarged(self.log, &self.log_capacity, self.log_size + more)
+        self.propagated = True
+        if self.propagation_db != self.db and self.propagation_size:
+            self.flush_propagation()
+        self.propagation_db = self.db
+        if self.propagation_size + more > self.propagation_capacity:
+            self.propagation_buffer = enlarged(self.propagation_buffer, &self.propagation_capacity, self.propagation_size + more)
         return 0
 
-    cdef int flush_log(self) except -1:
+    cdef int flush_propagation(self) except -1:
         """Send what is to be propagated."""
-        data = PyBytes_FromStringAndSize(self.log, self.log_size)
-        self.log_size = 0
+        data = PyBytes_FromStringAndSize(self.propagation_buffer, self.propagation_size)
+        self.propagation_size = 0
         self.busy = True
-        self.propagation.send_encoded(<object>self.log_db, data)
+        self.propagation.send_encoded(<object>self.propagation_db, data)
         return 0

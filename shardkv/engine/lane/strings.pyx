@@ -313,12 +313,12 @@ cdef int msetex(Lane lane, Request *request) except -1:
 cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
     """A SET with PXAT for each key and value, as one transaction."""
     cdef int i
-    if lane.log_size:
-        lane.flush_log()
+    if lane.propagation_size:
+        lane.flush_propagation()
     for i in range(count):
         lane.propagation.add(<object>lane.db, [b"SET", text_of(&pairs[2 * i]), text_of(&pairs[2 * i + 1]), b"PXAT", at])
     lane.propagation.leave()
-    lane.logged = lane.busy = True
+    lane.propagated = lane.busy = True
     return 0
 
 

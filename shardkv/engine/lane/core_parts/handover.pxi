@@ -20,8 +20,8 @@ cdef int hand_over(Lane lane, Turn *turn) except -1:
     field_set(turn.session, SESSION.last_seen, lane.engine_now)
     if lane.counted:
         book_calls(lane)
-    if lane.log_size:
-        lane.flush_log()
+    if lane.propagation_size:
+        lane.flush_propagation()
     if turn.wrote:
         turn.wrote = False
         field_set(turn.session, SESSION.written, lane.engine.replication.history.offset)

@@ -68,7 +68,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     cdef bint failed = False, silent
     if known is not lane.last or known.keyless:
         close_run(lane)
-    if known.scripted and not (turn.answered or turn.wrote or lane.queued or lane.log_size):
+    if known.scripted and not (turn.answered or turn.wrote or lane.queued or lane.propagation_size):
         field_set(session, SESSION.last_seen, lane.engine_now)  # statistics are booked when a script could see them
     else:
         hand_over(lane, turn)

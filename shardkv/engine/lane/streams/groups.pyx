@@ -273,12 +273,12 @@ cdef int deliver(
         field_set(consumer, CONSUMER.active, now)
     if propagates:
         effects.append(position_words(text_of(reading.key), text_of(reading.group), <object>group))
-        if lane.log_size:
-            lane.flush_log()
+        if lane.propagation_size:
+            lane.flush_propagation()
         for words in effects:
             lane.propagation.add(<object>lane.db, words)
         lane.propagation.leave()
-        lane.logged = lane.busy = True
+        lane.propagated = lane.busy = True
     return 0
 
 
