@@ -14,7 +14,7 @@ from .core cimport Lane
 from .doubles cimport add_reply_double, parse_short_double
 from .elements cimport THERE, UNKNOWN, Found, count_of, find_element
 from .keyspace cimport used
-from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef enum:
@@ -59,16 +59,16 @@ cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1
     try:
         for i in range(query.count):
             if not lane.seek(&keys[i], &names[i]) or (lane.clustered and keys[i].slot != keys[0].slot):
-                return LEFT
+                return FALLBACK
             value = query.operands[i].value = keys[i].value
             if value == NULL or type_of(value) != kind:
-                return LEFT
+                return FALLBACK
             query.operands[i].size = count_of(field_get(value, DATA)) if kind == SET else len(<object>value)
             walked += query.operands[i].size
         if query.operation != DIFFERENCE and (kind == ZSET or query.operation != UNION):
             sort_by_size(query)
         if (walked if query.operation == UNION else query.operands[0].size) > MAX_MEMBERS:
-            return LEFT
+            return FALLBACK
         if kind == SET:
             add_reply_set(lane, query)
         else:
@@ -169,7 +169,7 @@ cdef int sintercard(Lane lane, Request *request) except -1:
     cdef Query query
     query.operation = INTERSECTION_SIZE
     if not parse_key_count(request, &query) or request.count != query.count + 2:
-        return LEFT
+        return FALLBACK
     return combine(lane, &request.word[2], &query, SET)
 
 
@@ -263,7 +263,7 @@ cdef int combine_sorted_sets(Lane lane, Request *request, Operation operation) e
     cdef Query query
     cdef int i, at
     if not parse_key_count(request, &query):
-        return LEFT
+        return FALLBACK
     query.operation, query.aggregate, query.with_scores = operation, SUM, False
     for i in range(query.count):
         query.operands[i].weight = 1.0
@@ -272,18 +272,18 @@ cdef int combine_sorted_sets(Lane lane, Request *request, Operation operation) e
         if is_word(&request.word[at], b"WITHSCORES", 10):
             query.with_scores = True
         elif operation == DIFFERENCE:
-            return LEFT
+            return FALLBACK
         elif is_word(&request.word[at], b"WEIGHTS", 7) and at + query.count < request.count:
             for i in range(query.count):
                 at += 1
                 if not parse_short_double(&request.word[at], &query.operands[i].weight):
-                    return LEFT
+                    return FALLBACK
         elif is_word(&request.word[at], b"AGGREGATE", 9) and at + 1 < request.count:
             at += 1
             if not parse_aggregate(&request.word[at], &query):
-                return LEFT
+                return FALLBACK
         else:
-            return LEFT
+            return FALLBACK
         at += 1
     return combine(lane, &request.word[2], &query, ZSET)
 

@@ -16,7 +16,7 @@ from .borrowed cimport (
 )
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef extern from "string.h":
@@ -163,7 +163,7 @@ cdef int add_reply_elements(Lane lane, Place *found, long count, bint with_value
 cdef int arget(Lane lane, Request *request) except -1:
     cdef long long index
     if not is_array(request) or not index_at(request, 2, &index):
-        return LEFT
+        return FALLBACK
     return add_reply_places(lane, request.value, index, 1, lane.size) and hit(lane, request)
 
 
@@ -172,12 +172,12 @@ cdef int armget(Lane lane, Request *request) except -1:
     cdef long long index = 0
     cdef int at
     if not are_indexes(request, 1):
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", request.count - 2)
     for at in range(2, request.count):
         index_at(request, at, &index)
         if not add_reply_places(lane, request.value, index, 1, before):
-            return LEFT
+            return FALLBACK
     return hit(lane, request)
 
 
@@ -201,7 +201,7 @@ cdef int argetrange(Lane lane, Request *request) except -1:
     cdef size_t before = lane.size
     cdef long long start = 0, end = 0
     if not forward_range(request, &start, &end) or end - start >= MANY:
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", end - start + 1)
     return add_reply_places(lane, request.value, start, end - start + 1, before) and hit(lane, request)
 
@@ -211,17 +211,17 @@ cdef int arlastitems(Lane lane, Request *request) except -1:
     cdef long long count, cursor, length, at, index
     cdef bint backwards = request.count == 4 and is_word(&request.word[3], b"REV", 3)
     if not is_array(request) or request.count != 3 + backwards or not index_at(request, 2, &count):
-        return LEFT
+        return FALLBACK
     count = min(count, field_int(request.value, COUNT))
     cursor = cursor_of(request.value)
     length = length_of(request.value)
     if not 0 < count <= MANY or cursor < 0 or length < 0:
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", count)
     for at in range(count):
         index = cursor - 1 - at if backwards else cursor - count + at
         if not add_reply_places(lane, request.value, index + length if index < 0 else index, 1, before):
-            return LEFT
+            return FALLBACK
     return hit(lane, request)
 
 
@@ -230,14 +230,14 @@ cdef int arscan(Lane lane, Request *request) except -1:
     cdef long long start = 0, end = 0, limit = LLONG_MAX
     cdef long count = 0
     if not forward_range(request, &start, &end):
-        return LEFT
+        return FALLBACK
     if request.count != 4:
         if request.count != 6 or not is_word(&request.word[4], b"LIMIT", 5) or not index_at(request, 5, &limit):
-            return LEFT
+            return FALLBACK
     cdef Place place = place_of(request.value, start)
     while count < limit and step(&place, end):
         if count == MANY:
-            return LEFT
+            return FALLBACK
         found[count] = place
         count += 1
     return limit > 0 and add_reply_elements(lane, found, count, True) and hit(lane, request)
@@ -253,27 +253,27 @@ cdef int argrep(Lane lane, Request *request) except -1:
     cdef bint exact = is_word(&request.word[4], b"EXACT", 5)
     cdef bint with_values = request.count == 7 and is_word(&request.word[6], b"WITHVALUES", 10)
     if not is_array(request) or request.count != 6 + with_values or not sought.size:
-        return LEFT
+        return FALLBACK
     search = None
     if is_word(&request.word[4], b"RE", 2) and sought.size <= MAX_REGEX:
         try:
             automaton = regex(sought.text[: sought.size], nocase=False)
         except ReplyError:
-            return LEFT
+            return FALLBACK
         search, weight = automaton.search, automaton.size
     elif not exact and not is_word(&request.word[4], b"MATCH", 5):
-        return LEFT
+        return FALLBACK
     end = max(length_of(request.value), 0) - 1
     if not (is_sign(&request.word[2], c"-") or index_at(request, 2, &start)):
-        return LEFT
+        return FALLBACK
     if not (is_sign(&request.word[3], c"+") or index_at(request, 3, &end)) or start > end:
-        return LEFT
+        return FALLBACK
     cdef Place place = place_of(request.value, start)
     while step(&place, end):
         visited += 1
         work += 0 if exact else weight * (PyBytes_GET_SIZE(place.value) + 1)
         if count == MANY or visited > VISITED_MOST or work > WORK_MOST:
-            return LEFT
+            return FALLBACK
         if search is not None:
             fits = search(<bytes>place.value)
         else:
@@ -305,20 +305,20 @@ cdef int arop(Lane lane, Request *request) except -1:
     cdef bint counts = is_word(operation, b"USED", 4), sums = is_word(operation, b"SUM", 3)
     cdef bint least = is_word(operation, b"MIN", 3), most = is_word(operation, b"MAX", 3)
     if request.count != 5 or not (counts or sums or least or most) or not forward_range(request, &start, &end):
-        return LEFT
+        return FALLBACK
     cdef Place place = place_of(request.value, start)
     while step(&place, end):
         count += 1
         if count > VISITED_MOST:
-            return LEFT
+            return FALLBACK
         if counts:
             continue
         text = word(PyBytes_AS_STRING(place.value), PyBytes_GET_SIZE(place.value))
         if text.size > 17 or not integer(&text, &number):
-            return LEFT
+            return FALLBACK
         result = result + number if sums or count == 1 else min(result, number) if least else max(result, number)
         if not -PLAIN_MOST < result < PLAIN_MOST:
-            return LEFT
+            return FALLBACK
     if counts:
         return add_reply_figure(lane, request, count)
     cdef bytes shown = b"%d" % result
@@ -350,7 +350,7 @@ cdef int arset(Lane lane, Request *request) except -1:
     cdef long long index
     cdef int at, added = 0
     if not is_array(request) or not index_at(request, 2, &index):
-        return LEFT
+        return FALLBACK
     for at in range(3, request.count):
         added += put(request.value, <unsigned long long>index + at - 3, &request.word[at])
     lane.changed(request, request.count - 3)
@@ -361,7 +361,7 @@ cdef int armset(Lane lane, Request *request) except -1:
     cdef long long index = 0
     cdef int at, added = 0
     if not are_indexes(request, 2):
-        return LEFT
+        return FALLBACK
     for at in range(2, request.count, 2):
         index_at(request, at, &index)
         added += put(request.value, index, &request.word[at + 1])
@@ -373,7 +373,7 @@ cdef int write_at_cursor(Lane lane, Request *request, int first, long long size)
     cdef long long cursor = cursor_of(request.value)
     cdef int at
     if cursor < 0:
-        return LEFT
+        return FALLBACK
     for at in range(first, request.count):
         cursor = cursor % size + 1
         put(request.value, cursor - 1, &request.word[at])
@@ -390,17 +390,17 @@ cdef int arring(Lane lane, Request *request) except -1:
     """Unless the ring is resized."""
     cdef long long size, length
     if not is_array(request) or not index_at(request, 2, &size):
-        return LEFT
+        return FALLBACK
     length = length_of(request.value)
     if not 0 < length <= size or 0 < cursor_of(request.value) < length < size:
-        return LEFT
+        return FALLBACK
     return write_at_cursor(lane, request, 3, size)
 
 
 cdef int arseek(Lane lane, Request *request) except -1:
     cdef long long index
     if not is_array(request) or not index_at(request, 2, &index):
-        return LEFT
+        return FALLBACK
     field_set(request.value, CURSOR, index)
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
@@ -431,7 +431,7 @@ cdef int ardel(Lane lane, Request *request) except -1:
     cdef long long index = 0
     cdef int at, deleted = 0
     if not are_indexes(request, 1) or field_int(held, COUNT) <= request.count - 2:
-        return LEFT
+        return FALLBACK
     for at in range(2, request.count):
         index_at(request, at, &index)
         deleted += delete_range(held, index, index)
@@ -446,9 +446,9 @@ cdef int ardelrange(Lane lane, Request *request) except -1:
     """One range, unless the array could become empty."""
     cdef long long start = 0, end = 0, deleted = 0
     if request.count != 4 or not forward_range(request, &start, &end):
-        return LEFT
+        return FALLBACK
     if end - start >= field_int(request.value, COUNT) - 1:
-        return LEFT
+        return FALLBACK
     deleted = delete_range(request.value, start, end)
     if deleted:
         lane.changed(request, deleted)
@@ -462,11 +462,11 @@ cdef int arinfo(Lane lane, Request *request) except -1:
     cdef long long size = lane.engine.config.array_slice_size, length, cursor, slices = 0, directory = 1
     cdef bytes name
     if not is_array(request) or request.count != 2:
-        return LEFT
+        return FALLBACK
     length = length_of(request.value)
     cursor = cursor_of(request.value)
     if cursor < 0 or not 0 < length <= size * <long long>SLICES_PER_BLOCK:
-        return LEFT
+        return FALLBACK
     cdef Place place = place_of(request.value, 0)
     while step(&place, length):
         slices += 1

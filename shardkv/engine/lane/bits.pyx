@@ -8,7 +8,7 @@ from ...values.kernels cimport popcount
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, add_reply, add_reply_integer
+from .output cimport DONE, FALLBACK, add_reply, add_reply_integer
 from .requests cimport Request, Word, integer, is_word, word
 from .parts cimport MOST, reach
 
@@ -22,11 +22,11 @@ cdef int getbit(Lane lane, Request *request) except -1:
     cdef char *text
     cdef Py_ssize_t size
     if not integer(&request.word[2], &offset) or offset < 0 or offset >> 3 >= MOST:
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if not reach(request.value, &text, &size):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, offset >> 3 < size and text[offset >> 3] >> (7 - (offset & 7)) & 1)
@@ -37,12 +37,12 @@ cdef int setbit(Lane lane, Request *request) except -1:
     cdef char *text
     cdef char mark, wanted
     if not integer(&request.word[2], &offset) or offset < 0 or request.word[3].size != 1:
-        return LEFT
+        return FALLBACK
     wanted = request.word[3].text[0] - c"0"
     if request.value == NULL or not 0 <= wanted <= 1 or not PyByteArray_CheckExact(<object>request.value):
-        return LEFT
+        return FALLBACK
     if offset >> 3 >= PyByteArray_GET_SIZE(<object>request.value):
-        return LEFT
+        return FALLBACK
     text = PyByteArray_AS_STRING(request.value) + (offset >> 3)
     mark = <char>(1 << (7 - (offset & 7)))
     if wanted == ((text[0] & mark) != 0):
@@ -58,7 +58,7 @@ cdef int bitcount(Lane lane, Request *request) except -1:
     cdef char *text
     cdef Py_ssize_t size
     if request.count != 2 or request.value == NULL or not reach(request.value, &text, &size) or size > MOST:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, popcount(text, size))
@@ -71,12 +71,12 @@ cdef int bitpos(Lane lane, Request *request) except -1:
     cdef Py_ssize_t size, at = 0
     cdef int bit
     if request.count != 3 or request.word[2].size != 1 or not c"0" <= request.word[2].text[0] <= c"1":
-        return LEFT
+        return FALLBACK
     bit = request.word[2].text[0] - c"0"
     if request.value == NULL:
-        return add_reply_integer(lane, -bit) if miss(lane) else LEFT
+        return add_reply_integer(lane, -bit) if miss(lane) else FALLBACK
     if not reach(request.value, &text, &size) or size > MOST:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     other = 0 if bit else -1
@@ -123,24 +123,24 @@ cdef int bitfield(Lane lane, Request *request) except -1:
     cdef char *text
     if request.count == 5:
         if not is_word(&request.word[2], b"GET", 3):
-            return LEFT
+            return FALLBACK
     elif request.count != 6 or not integer(&request.word[5], &number):
-        return LEFT
+        return FALLBACK
     elif not (is_word(&request.word[2], b"SET", 3) or is_word(&request.word[2], b"INCRBY", 6)):
-        return LEFT
+        return FALLBACK
     if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
-        return LEFT
+        return FALLBACK
     width_word, offset_word = request.word[3], request.word[4]
     if width_word.size < 2 or width_word.text[0] not in (c"i", c"u"):
-        return LEFT
+        return FALLBACK
     negative = width_word.text[0] == c"i"
     width_word = word(width_word.text + 1, width_word.size - 1)
     if not integer(&width_word, &width) or not 1 <= width <= 63 + negative:
-        return LEFT
+        return FALLBACK
     if not integer(&offset_word, &offset) or offset < 0 or offset >> 3 >= MOST:
-        return LEFT
+        return FALLBACK
     if offset + width > PyByteArray_GET_SIZE(<object>request.value) * 8:
-        return LEFT
+        return FALLBACK
     text = PyByteArray_AS_STRING(request.value)
     mask = ~0ULL >> (64 - width)
     before = read_field(text, offset, width)
@@ -179,15 +179,15 @@ cdef int bitop(Lane lane, Request *request) except -1:
     elif is_word(&request.word[1], b"NOT", 3) and count == 2:
         operation = c"~"
     else:
-        return LEFT
+        return FALLBACK
     if count > SOURCES + 1 or lane.attended or lane.accounting != NULL:
-        return LEFT
+        return FALLBACK
     for i in range(count):
         keys[i].key = NULL
     try:
         for i in range(count):
             if not lane.seek(&keys[i], &request.word[i + 2]) or (lane.clustered and keys[i].slot != keys[0].slot):
-                return LEFT
+                return FALLBACK
         return combine(lane, request, operation, keys, count)
     finally:
         for i in range(count):
@@ -203,19 +203,19 @@ cdef int combine(Lane lane, Request *request, char operation, Request *keys, int
     cdef Py_ssize_t at
     cdef int i
     if keys[0].timed or not (keys[0].value == NULL or reach(keys[0].value, &text, &longest) or PyLong_CheckExact(keys[0].value)):
-        return LEFT
+        return FALLBACK
     if longest > COMBINED:
-        return LEFT
+        return FALLBACK
     longest = 0
     for i in range(1, count):
         texts[i] = word(b"", 0)
         if keys[i].value != NULL:
             if not reach(keys[i].value, &text, &texts[i].size):
-                return LEFT
+                return FALLBACK
             texts[i].text = text
         longest = max(longest, texts[i].size)
     if not 0 < longest <= COMBINED:
-        return LEFT
+        return FALLBACK
     result = PyByteArray_FromStringAndSize(NULL, longest)
     made = PyByteArray_AS_STRING(<PyObject *>result)
     memcpy(made, texts[1].text, texts[1].size)

@@ -19,7 +19,7 @@ from ...values.zsets import ZSetValue
 from .borrowed cimport PyList_GET_ITEM
 from .core cimport Known, Lane, Path
 from .keyspace cimport is_locked
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
 from .requests cimport Request, Word, word
 
 cdef enum:
@@ -72,7 +72,7 @@ cdef int run_as(Lane lane, Word *words, int count) except -1:
     inner.key, inner.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
     inner.start = encoded
     inner.end = inner.start + len(encoded)
-    return LEFT if inner.known == NULL else lane.take(&inner)
+    return FALLBACK if inner.known == NULL else lane.take(&inner)
 
 
 cdef int pop(Lane lane, Request *request, Word name, bint scored) except -1:
@@ -81,14 +81,14 @@ cdef int pop(Lane lane, Request *request, Word name, bint scored) except -1:
     cdef size_t before = lane.size, inner
     cdef Word[2] words
     if not at:
-        return LEFT
+        return FALLBACK
     words[0], words[1] = name, request.word[at]
     add_reply(lane, b"*3\r\n" if scored else b"*2\r\n", 4)
     add_reply_bulk(lane, words[1].text, words[1].size)
     inner = lane.size
     if not run_as(lane, words, 2):
         lane.size = before
-        return LEFT
+        return FALLBACK
     if scored:
         lane.size -= 4
         memmove(lane.out + inner, lane.out + inner + 4, lane.size - inner)
@@ -111,7 +111,7 @@ cdef int move(Lane lane, Request *request, Word name) except -1:
     cdef Word[5] words
     cdef int i
     if not find_first(lane, request, 1):
-        return LEFT
+        return FALLBACK
     words[0] = name
     for i in range(1, request.count - 1):
         words[i] = request.word[i]

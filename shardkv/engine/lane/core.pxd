@@ -6,7 +6,7 @@ from .keyspace cimport Keyspace
 from .requests cimport Names, Request, Turn, Word
 
 
-#: Answers a request, or leaves it to the plain command, with nothing changed (LEFT).
+#: Answers a request, or leaves it to the plain command, with nothing changed (FALLBACK).
 ctypedef int (*Path)(Lane lane, Request *request) except -1
 
 cdef enum:

@@ -23,7 +23,7 @@ from .borrowed cimport (
     Py_True, Py_XDECREF, field_add, field_get, field_int, field_offset, field_set,
 )
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut, integer, word
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
@@ -104,7 +104,7 @@ cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
     if outcome < 0 and PyErr_ExceptionMatches(DamagedValue):  # the plain command reports it
         PyErr_Clear()
         lane.size = before
-        return LEFT
+        return FALLBACK
     if outcome > 0 and known.tracked and field_get(lane.session, SESSION.tracking) != Py_None:
         remember_read(lane, known, request)
     return outcome
@@ -461,20 +461,20 @@ cdef class Lane(Keyspace):
         """Try a request's path, without counting the call."""
         cdef Known known = <Known>request.known
         if known.path == NULL or not known.fewest <= request.count <= known.most:
-            return LEFT
+            return FALLBACK
         if request.key == NULL or known.delegates:
             return run_path(self, known, request)
         if not (self.served[request.slot] or is_imported(self, known, request)):
-            return LEFT
+            return FALLBACK
         cdef bint reported = known.writes and is_reported(self, request)
         if (reported and (known.event is None or self.inspected)) or is_locked(self, request):
-            return LEFT
+            return FALLBACK
         if not (self.locate(request) if known.reads_entries else self.find(request)):
-            return LEFT
+            return FALLBACK
         if creates_for_outdated_replica(self, known, request):
-            return LEFT
+            return FALLBACK
         if not (run_reported(self, known, request) if reported else run_path(self, known, request)):
-            return LEFT
+            return FALLBACK
         if known.writes and self.followed:
             self.feed_key(request)
         if known.writes and self.accounting != NULL:

@@ -8,7 +8,7 @@ from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, v
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
 #: Numbers below this can be added without overflow.
@@ -27,9 +27,9 @@ cdef inline bint read_counter(Entry *entry, long long *number) noexcept:
 cdef int count_by(Lane lane, Request *request, long long by) except -1:
     cdef long long number = 0
     if not read_counter(request.entry, &number):
-        return LEFT
+        return FALLBACK
     if (number > LLONG_MAX - by) if by > 0 else (number < LLONG_MIN - by):
-        return LEFT
+        return FALLBACK
     number += by
     lane.embed(request, AS_INTEGER, &number, sizeof(number), 0)
     lane.changed(request, 1)
@@ -46,12 +46,12 @@ cdef int decr(Lane lane, Request *request) except -1:
 
 cdef int incrby(Lane lane, Request *request) except -1:
     cdef long long by
-    return count_by(lane, request, by) if integer(&request.word[2], &by) else LEFT
+    return count_by(lane, request, by) if integer(&request.word[2], &by) else FALLBACK
 
 
 cdef int decrby(Lane lane, Request *request) except -1:
     cdef long long by
-    return count_by(lane, request, -by) if integer(&request.word[2], &by) else LEFT
+    return count_by(lane, request, -by) if integer(&request.word[2], &by) else FALLBACK
 
 
 # ---- INCREX
@@ -112,7 +112,7 @@ cdef bint parse_bounded(Request *request, Bounded *asked) noexcept:
 cdef int increx(Lane lane, Request *request) except -1:
     cdef Bounded asked = Bounded(0, False, 0, NULL, NULL, NULL)
     if not lane.now or not parse_bounded(request, &asked):
-        return LEFT
+        return FALLBACK
     if request.timed and asked.given & ENX:
         asked.milliseconds = 0
     return add_float(lane, request, &asked) if asked.floats else add_integer(lane, request, &asked)
@@ -123,9 +123,9 @@ cdef int add_integer(Lane lane, Request *request, Bounded *asked) except -1:
     cdef char[24] text
     cdef char *end
     if not (safe_integer(asked.by, &by) and safe_integer(asked.low, &low) and safe_integer(asked.high, &high)):
-        return LEFT
+        return FALLBACK
     if low > high or not read_counter(request.entry, &old) or not -SAFE < old < SAFE:
-        return LEFT
+        return FALLBACK
     total = max(low, min(old + by, high))
     if total == old + by or asked.given & SATURATE:
         text[0] = c"-"
@@ -147,11 +147,11 @@ cdef inline bytes text_or_none(Word *given):
 cdef int add_float(Lane lane, Request *request, Bounded *asked) except -1:
     cdef bytes total, applied, shown
     if request.value == NULL or not PyBytes_CheckExact(request.value):
-        return LEFT
+        return FALLBACK
     low, high = text_or_none(asked.low), text_or_none(asked.high)
     result = bounded_sum(<bytes>request.value, text_or_none(asked.by), low, high, asked.given & SATURATE)
     if result is None:
-        return LEFT
+        return FALLBACK
     total, applied, accepted = result
     if accepted:
         store(lane, request, total, word(total, len(total)), asked.milliseconds)
@@ -188,10 +188,10 @@ cdef int store(Lane lane, Request *request, object total, Word text, long long m
 
 cdef int incrbyfloat(Lane lane, Request *request) except -1:
     if request.value == NULL or not PyBytes_CheckExact(request.value):
-        return LEFT
+        return FALLBACK
     cdef bytes total = sum_of(<bytes>request.value, text_or_none(&request.word[2]))
     if total is None:
-        return LEFT
+        return FALLBACK
     store(lane, request, total, word(total, len(total)), 0)
     return add_reply_bulk(lane, total, len(total))
 

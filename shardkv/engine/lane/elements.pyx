@@ -13,7 +13,7 @@ from .borrowed cimport (
     PyDict_GetItemWithError, PyDict_Next,
 )
 from .buckets cimport as_text, is_buckets
-from .output cimport DONE, LEFT, add_reply_bulk, add_reply_number
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_number
 from .requests cimport integer
 
 cdef long LARGE = random_picks.LARGE
@@ -199,12 +199,12 @@ cdef int add_reply_random(Lane lane, PyObject *data, Word *wanted) except -1:
             PyDict_Next(data, &at, &key, &value)
         return add_reply_bulk(lane, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
     if not is_buckets(data):
-        return LEFT
+        return FALLBACK
     cdef CompactBuckets held = <CompactBuckets>data
     if wanted == NULL:
         return add_reply_text(lane, key_of(held.draw(rng)))
     if not integer(wanted, &count) or not 0 < count <= DRAWN or held.count <= LARGE or count * SPARSE > held.count:
-        return LEFT
+        return FALLBACK
     while len(found) < count:
         found[bytes_of(key_of(held.draw(rng)))] = None
     add_reply_number(lane, c"*", count)

@@ -14,7 +14,7 @@ from ...values.zsets import ZSetValue
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_double
 from .keyspace cimport used
-from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_number
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
 from .requests cimport Request, Word, integer, is_word
 
 cdef enum:
@@ -88,12 +88,12 @@ cdef int geopos(Lane lane, Request *request) except -1:
     cdef Point point
     cdef int i
     if not is_sorted_set(request):
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         if not find_member(request, &request.word[i], &point):
             lane.size = before
-            return LEFT
+            return FALLBACK
         add_reply_point(lane, point)
     return hit(lane, request)
 
@@ -102,9 +102,9 @@ cdef int geodist(Lane lane, Request *request) except -1:
     cdef Point one, other
     cdef double unit = parse_unit(&request.word[4]) if request.count == 5 else 1.0
     if request.count > 5 or not unit or not is_sorted_set(request):
-        return LEFT
+        return FALLBACK
     if not find_member(request, &request.word[2], &one) or not find_member(request, &request.word[3], &other):
-        return LEFT
+        return FALLBACK
     add_reply_length(lane, distance(one.x, one.y, other.x, other.y) / unit)
     return hit(lane, request)
 
@@ -209,16 +209,16 @@ cdef int geosearch(Lane lane, Request *request) except -1:
     cdef Point point
     cdef int at = 2, taken, details
     if not is_sorted_set(request):
-        return LEFT
+        return FALLBACK
     memset(&search, 0, sizeof(Search))
     while at < request.count:
         taken = parse_option(request, at, &search)
         if not taken:
-            return LEFT
+            return FALLBACK
         at += taken
     cdef list found = matches((<object>request.value).order, &search) if search.has_center and search.unit else None
     if found is None:
-        return LEFT
+        return FALLBACK
     if search.order or search.count:
         found.sort(key=BY_DISTANCE, reverse=search.order < 0)
     if search.count:

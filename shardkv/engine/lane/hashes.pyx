@@ -16,7 +16,7 @@ from .borrowed cimport (
 from .buckets cimport as_text, is_buckets, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, word
 from .packing cimport AT_ONCE, add_collection, distinct, write_count, write_word
 from .elements cimport (
@@ -78,29 +78,29 @@ cdef int hget(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found = read_field(lane, request, &value)
     if found == UNKNOWN:
-        return LEFT
+        return FALLBACK
     return add_reply_bulk(lane, value.text, value.size) if found == THERE else add_reply_nil(lane)
 
 
 cdef int hexists(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found = read_field(lane, request, &value)
-    return LEFT if found == UNKNOWN else add_reply_integer(lane, found == THERE)
+    return FALLBACK if found == UNKNOWN else add_reply_integer(lane, found == THERE)
 
 
 cdef int hstrlen(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found = read_field(lane, request, &value)
-    return LEFT if found == UNKNOWN else add_reply_integer(lane, value.size if found == THERE else 0)
+    return FALLBACK if found == UNKNOWN else add_reply_integer(lane, value.size if found == THERE else 0)
 
 
 cdef int hlen(Lane lane, Request *request) except -1:
     cdef PyObject *data
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     data = fields_of(lane, request)
     if data == NULL:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, count_of(data) if PyBytes_CheckExact(data) else len(<object>request.value))
@@ -114,17 +114,17 @@ cdef int hmget(Lane lane, Request *request) except -1:
     cdef size_t before = lane.size
     if request.value == NULL:
         if not miss(lane):
-            return LEFT
+            return FALLBACK
     else:
         data = fields_of(lane, request)
         if data == NULL:
-            return LEFT
+            return FALLBACK
     add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         found = MISSING if data == NULL else find_element(data, &request.word[i], &value, True)
         if found == UNKNOWN:
             lane.size = before
-            return LEFT
+            return FALLBACK
         if found == THERE:
             add_reply_bulk(lane, value.text, value.size)
         else:
@@ -142,21 +142,21 @@ cdef int add_reply_hash(Lane lane, Request *request, bint keys, bint values) exc
     cdef bint both = keys and values
     if request.value == NULL:
         if not miss(lane):
-            return LEFT
+            return FALLBACK
         return add_reply_number(lane, c"%" if both and lane.resp3 else c"*", 0)
     data = fields_of(lane, request)
     if data == NULL or not (PyBytes_CheckExact(data) or PyDict_CheckExact(data) or is_buckets(data)):
-        return LEFT
+        return FALLBACK
     count = count_of(data)
     if count > MANY:
-        return LEFT
+        return FALLBACK
     if both and lane.resp3:
         add_reply_number(lane, c"%", count)
     else:
         add_reply_number(lane, c"*", 2 * count if both else count)
     if not add_reply_elements(lane, data, True, keys, values):
         lane.size = before
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -259,7 +259,7 @@ cdef bint make_of(Lane lane, Request *request, Word *pairs, int count) except -1
 cdef int make(Lane lane, Request *request) except -1:
     cdef int count = request.count - 2
     if not make_of(lane, request, &request.word[2], count):
-        return LEFT
+        return FALLBACK
     lane.changed(request, count // 2)
     return add_reply_integer(lane, count // 2)
 
@@ -271,7 +271,7 @@ cdef int himport_set(Lane lane, Request *request) except -1:
     cdef int i, count = request.count - 4
     cdef tuple fields = (<object>lane.session).fieldsets.get(request.word[3].text[: request.word[3].size])
     if lane.attended or fields is None or len(fields) != count or count > AT_ONCE:
-        return LEFT
+        return FALLBACK
     rewritten[0] = word(b"HSET", 4)
     rewritten[1] = request.word[2]
     for i in range(count):
@@ -281,7 +281,7 @@ cdef int himport_set(Lane lane, Request *request) except -1:
     lane.writing = True  # not set automatically for a subcommand
     try:
         if not lane.seek(&other, &rewritten[1]) or other.value != NULL or not make_of(lane, &other, &rewritten[2], 2 * count):
-            return LEFT
+            return FALLBACK
         used(lane, &other)
         lane.add_dirty(count)
         lane.propagate_words(rewritten, 2 * count + 2)
@@ -302,14 +302,14 @@ cdef int hset(Lane lane, Request *request) except -1:
         lane.changed(request, (request.count - 2) // 2)
         return add_reply_integer(lane, created)
     if request.count & 1 or request.count > 2 * AT_ONCE + 2 or request.count - 2 > 2 * lane.hash_most:
-        return LEFT
+        return FALLBACK
     data = fields_of(lane, request)
     if data == NULL:
-        return LEFT
+        return FALLBACK
     rests = PyBytes_CheckExact(data)
     data = live_fields(lane, request)
     if data == NULL:
-        return LEFT
+        return FALLBACK
     if rests:
         (<object>lane.db).to_pack.append(<object>request.key)  # so that it is packed again
     for i in range(2, request.count, 2):
@@ -321,7 +321,7 @@ cdef int hset(Lane lane, Request *request) except -1:
 cdef int hmset(Lane lane, Request *request) except -1:
     cdef size_t before = lane.size
     if not hset(lane, request):
-        return LEFT
+        return FALLBACK
     lane.size = before
     return add_reply(lane, b"+OK\r\n", 5)
 
@@ -330,12 +330,12 @@ cdef int hsetnx(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found = find_field(lane, request, &request.word[2], &value)
     if found == UNKNOWN:
-        return LEFT
+        return FALLBACK
     if found == THERE:
         used(lane, request)
         return add_reply_integer(lane, 0)
     if not set_field(lane, request, request.word[3]):
-        return LEFT
+        return FALLBACK
     lane.changed(request, 1)
     return add_reply_integer(lane, 1)
 
@@ -346,10 +346,10 @@ cdef int hincrby(Lane lane, Request *request) except -1:
     cdef long long by, number = 0
     cdef char[24] text
     if not integer(&request.word[3], &by):
-        return LEFT
+        return FALLBACK
     found = find_field(lane, request, &request.word[2], &value)
     if found == UNKNOWN or (found == THERE and not integer(&value, &number)):
-        return LEFT
+        return FALLBACK
     number += by  # both have at most 18 digits
     if number < 0:
         text[0] = c"-"
@@ -357,7 +357,7 @@ cdef int hincrby(Lane lane, Request *request) except -1:
     else:
         value = word(text, digits(text, number) - text)
     if not set_field(lane, request, value):
-        return LEFT
+        return FALLBACK
     lane.changed(request, 1)
     return add_reply_integer(lane, number)
 
@@ -368,10 +368,10 @@ cdef int hincrbyfloat(Lane lane, Request *request) except -1:
     cdef Word value
     cdef Found found = find_field(lane, request, &request.word[2], &value)
     if found == UNKNOWN:
-        return LEFT
+        return FALLBACK
     cdef bytes total = sum_of(text_of(&value) if found == THERE else b"0", text_of(&request.word[3]))
     if total is None or not set_field(lane, request, word(total, len(total))):
-        return LEFT
+        return FALLBACK
     used(lane, request)
     lane.add_dirty(1)
     rewritten[0], rewritten[1] = word(b"HSET", 4), request.word[1]
@@ -390,7 +390,7 @@ cdef int hdel(Lane lane, Request *request) except -1:
     for i in range(2, request.count):
         found = find_field(lane, request, &request.word[i], &value)
         if found == UNKNOWN:  # for the first field or for none
-            return LEFT
+            return FALLBACK
         if found == MISSING:
             continue
         deleted += 1
@@ -411,10 +411,10 @@ cdef int hdel(Lane lane, Request *request) except -1:
 cdef int hrandfield(Lane lane, Request *request) except -1:
     cdef PyObject *data
     if request.value == NULL or request.count > 3:
-        return LEFT
+        return FALLBACK
     data = fields_of(lane, request)
     if data == NULL or not add_reply_random(lane, data, &request.word[2] if request.count == 3 else NULL):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return DONE

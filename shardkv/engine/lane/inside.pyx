@@ -14,7 +14,7 @@ from .borrowed cimport (
 )
 from .core cimport Known, Lane
 from .lua cimport *
-from .output cimport DONE, LEFT, digits
+from .output cimport DONE, FALLBACK, digits
 from .requests cimport Request, Turn, Word
 from ...keyspace.hash_slots cimport slot_of
 
@@ -81,14 +81,14 @@ cdef class Inside:
         cdef double started = 0
         cdef int done
         if found == NULL or count < 2:
-            return LEFT
+            return FALLBACK
         known = <Known>found
         if not known.nests or known.path == NULL or (self.reads_only and not known.reads):
-            return LEFT
+            return FALLBACK
         if (self.call.stale or lane.stale) and not self.enter():
-            return LEFT
+            return FALLBACK
         if (lane.reads_only and not known.reads) or (lane.timed and lane.slow < EXACT):
-            return LEFT
+            return FALLBACK
         if known is not self.last:
             self.flush_count()
             self.last = known
@@ -103,9 +103,9 @@ cdef class Inside:
         request.key = <PyObject *>key if known.keyed else NULL
         request.slot = slot_of(words[1].text, words[1].size)
         if self.only_slot != ANY_SLOT and request.slot != self.only_slot:
-            return LEFT
+            return FALLBACK
         if not known.fewest <= count <= known.most or not lane.permits(lane.session, known, &request):
-            return LEFT
+            return FALLBACK
         propagated = lane.propagated
         lane.propagated = False
         if timed:
@@ -265,9 +265,9 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
     cdef Inside inside = <Inside>call.inside
     try:
         if not inside.answer(words, count, False):
-            return LEFT
+            return FALLBACK
     except Exception:  # a corrupt value: the plain function reports the error
-        return LEFT
+        return FALLBACK
     inside.work += call.size
     if inside.work > MUCH:
         inside.work = 0

@@ -16,7 +16,7 @@ from ..cluster.restore_asking import ordinary_value
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, field_get, field_offset
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, is_reported, table_at, used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .packing cimport add_collection
 from .requests cimport Request, Word, integer, is_word, word
 
@@ -36,7 +36,7 @@ cdef inline int count_lookup(Lane lane, Request *request) except -1:
     if request.value != NULL:
         lane.hits += 1
     elif lane.inspected:
-        return LEFT  # it may need a notification
+        return FALLBACK  # it may need a notification
     else:
         lane.misses += 1
     return DONE
@@ -44,13 +44,13 @@ cdef inline int count_lookup(Lane lane, Request *request) except -1:
 
 cdef int exists(Lane lane, Request *request) except -1:
     if request.count != 2 or not count_lookup(lane, request):
-        return LEFT
+        return FALLBACK
     return add_reply_integer(lane, request.value != NULL)
 
 
 cdef int touch(Lane lane, Request *request) except -1:
     if request.count != 2 or not count_lookup(lane, request):
-        return LEFT
+        return FALLBACK
     if request.value != NULL:
         used(lane, request)
     return add_reply_integer(lane, request.value != NULL)
@@ -58,7 +58,7 @@ cdef int touch(Lane lane, Request *request) except -1:
 
 cdef int type_(Lane lane, Request *request) except -1:
     if not count_lookup(lane, request):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply(lane, b"+none\r\n", 7)
     if request.entry.kind < AS_OBJECT:
@@ -71,7 +71,7 @@ cdef int type_(Lane lane, Request *request) except -1:
 
 cdef int pttl(Lane lane, Request *request) except -1:
     if not lane.now or not count_lookup(lane, request):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply_integer(lane, -2)
     return add_reply_integer(lane, lane.expiry(request) - lane.now if request.timed else -1)
@@ -79,7 +79,7 @@ cdef int pttl(Lane lane, Request *request) except -1:
 
 cdef int ttl(Lane lane, Request *request) except -1:
     if not lane.now or not count_lookup(lane, request):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply_integer(lane, -2)
     return add_reply_integer(lane, (lane.expiry(request) - lane.now + 500) // 1000 if request.timed else -1)
@@ -89,14 +89,14 @@ cdef int delete_many(Lane lane, Request *request) except -1:
     cdef Request[KEYS_MAX] keys
     cdef int i, deleted = 0, count = request.count - 1
     if count > KEYS_MAX or is_reported(lane, request):
-        return LEFT
+        return FALLBACK
     keys[0] = request[0]
     for i in range(1, count):
         keys[i].key = NULL
     try:
         for i in range(1, count):
             if not lane.seek_entry(&keys[i], &request.word[i + 1]) or (lane.clustered and keys[i].slot != request.slot):
-                return LEFT
+                return FALLBACK
         for i in range(count):
             lane.locate(&keys[i])  # the same key may be given twice
             if keys[i].value != NULL:
@@ -128,9 +128,9 @@ cdef int expire_in(Lane lane, Request *request, long long unit) except -1:
     cdef char[24] moment
     cdef Word[3] rewritten
     if request.count != 3 or not lane.now or not integer(&request.word[2], &number):
-        return LEFT
+        return FALLBACK
     if number <= 0 or number > LATEST // unit:
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     number = lane.now + number * unit
@@ -173,12 +173,12 @@ cdef int restore_asking(Lane lane, Request *request) except -1:
     """RESTORE-ASKING key 0 payload [REPLACE], for a new key."""
     cdef long long ttl
     if request.value != NULL or lane.accounting != NULL or not integer(&request.word[2], &ttl) or ttl:
-        return LEFT
+        return FALLBACK
     if request.count > 5 or (request.count == 5 and not is_word(&request.word[4], b"REPLACE", 7)):
-        return LEFT
+        return FALLBACK
     value = restored_value(lane, request.word[3].text[: request.word[3].size])
     if value is None:
-        return LEFT
+        return FALLBACK
     if type(value) is bytes or type(value) is int:
         lane.put(request, value)
     else:
@@ -208,13 +208,13 @@ cdef int scan(Lane lane, Request *request) except -1:
     cdef Entry *entry
     cdef char[24] cursor
     if lane.routing or PyDict_GET_SIZE(field_get(lane.db, HIDDEN)):
-        return LEFT
+        return FALLBACK
     if request.count != 2 and (request.count != 4 or not is_word(&request.word[2], b"COUNT", 5)):
-        return LEFT
+        return FALLBACK
     if request.count == 4 and (not integer(&request.word[3], &wanted) or not 0 < wanted <= MET):
-        return LEFT
+        return FALLBACK
     if not integer(&request.word[1], &slot) or not 0 <= slot < SLOTS:
-        return LEFT
+        return FALLBACK
     while met < wanted and passed < PASSED:
         next_one = <char *>memchr(occupied + slot, 1, SLOTS - slot)
         if next_one == NULL:
@@ -223,7 +223,7 @@ cdef int scan(Lane lane, Request *request) except -1:
         slot = next_one - occupied
         table = <KeyTable>table_at(lane.values, slot)
         if table.bucket_count > 1 or not none_due(lane, table.buckets):
-            return LEFT
+            return FALLBACK
         met += table.count
         buckets[passed] = table.buckets
         prefetch_bucket(table.buckets, 0)
@@ -250,7 +250,7 @@ cdef int randomkey(Lane lane, Request *request) except -1:
     cdef int attempt
     live = (<object>lane.db).live
     if lane.routing or not live or PyDict_GET_SIZE(field_get(lane.db, HIDDEN)):
-        return LEFT
+        return FALLBACK
     rng = lane.engine.rng
     random = rng.random
     for attempt in range(64):

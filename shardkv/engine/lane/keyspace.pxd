@@ -4,7 +4,7 @@ from cpython.object cimport PyObject
 
 from ...keyspace.table.compact cimport Key
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_CheckExact, PyList_GET_ITEM, list_set
-from .output cimport DONE, LEFT, Output
+from .output cimport DONE, FALLBACK, Output
 from .requests cimport Request, Word
 
 
@@ -99,6 +99,6 @@ cdef inline int used(Keyspace keys, Request *request) except -1:
 cdef inline int miss(Keyspace keys) except -1:
     """Count a keyspace miss."""
     if keys.inspected:
-        return LEFT  # it may need a notification
+        return FALLBACK  # it may need a notification
     keys.misses += 1
     return DONE

@@ -12,7 +12,7 @@ from .borrowed cimport (
 )
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word, word
 from .elements cimport next_element, packed_elements
 from .packing cimport AT_ONCE, add_collection, pack_words
@@ -145,9 +145,9 @@ cdef int push(Lane lane, Request *request, bint left) except -1:
         made = new_list()
         held = <PyObject *>made
     elif not is_list(held):
-        return LEFT
+        return FALLBACK
     if not measure(request, &entries, &added):
-        return LEFT
+        return FALLBACK
     if new:
         add_collection(lane, request, made)
     wake(held)
@@ -175,7 +175,7 @@ cdef int push_many(Lane lane, Request *request, bint left) except -1:
     cdef int count = request.count - 2
     cdef long entries, added
     if count > AT_ONCE or not measure(request, &entries, &added) or added > PACKED_MOST - 5 * (AT_ONCE + 1):
-        return LEFT
+        return FALLBACK
     made = new_list()
     field_set(<PyObject *>made, PACKED, pack_words(&request.word[2], count, False, left))
     field_set(<PyObject *>made, FRONT, NO_ELEMENTS)
@@ -237,11 +237,11 @@ cdef int add_end(Lane lane, PyObject *held, bytes element, bint left) except -1:
 cdef int pop(Lane lane, Request *request, bint left) except -1:
     cdef PyObject *held = request.value
     if request.count != 2:
-        return LEFT
+        return FALLBACK
     if held == NULL:
         return add_reply_nil(lane)
     if not is_list(held):
-        return LEFT
+        return FALLBACK
     element = take_end(lane, held, left)
     add_reply_bulk(lane, element, len(element))
     lane.changed(request, 1)
@@ -273,11 +273,11 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
     other.key = NULL
     try:
         if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
-            return LEFT
+            return FALLBACK
         if request.value == NULL:
             return add_reply_nil(lane)
         if not is_list(request.value):
-            return LEFT
+            return FALLBACK
         source = <object>request.value
         if other.value == request.value and not (
             is_live_listpack(request.value) and fits(lane, field_int(request.value, SIZE) + 20, length(request.value))
@@ -291,7 +291,7 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
                 target = <object>other.value
                 wake(other.value)  # a damaged one raises before the source changes
             else:
-                return LEFT
+                return FALLBACK
             element = take_end(lane, request.value, from_left)
             if made:
                 add_collection(lane, &other, target)
@@ -310,9 +310,9 @@ cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except
 cdef int lmove(Lane lane, Request *request) except -1:
     cdef bint from_left = is_word(&request.word[3], b"LEFT", 4), to_left = is_word(&request.word[4], b"LEFT", 4)
     if not (from_left or is_word(&request.word[3], b"RIGHT", 5)):
-        return LEFT
+        return FALLBACK
     if not (to_left or is_word(&request.word[4], b"RIGHT", 5)):
-        return LEFT
+        return FALLBACK
     return shift(lane, request, from_left, to_left)
 
 
@@ -324,9 +324,9 @@ cdef int rpoplpush(Lane lane, Request *request) except -1:
 
 cdef int llen(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if not is_list(request.value):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, length(request.value))
@@ -392,21 +392,21 @@ cdef int lrange(Lane lane, Request *request) except -1:
     cdef long size
     cdef size_t before = lane.size
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else FALLBACK
     if not is_list(request.value):
-        return LEFT
+        return FALLBACK
     size = length(request.value)
     if start < 0:
         start = max(0, start + size)
     stop = min(stop + size if stop < 0 else stop, size - 1) + 1
     if stop - start > MANY or start > NODE_SIZE * 64:  # Python has an index for deep offsets
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", max(0, stop - start))
     if start < stop and not add_reply_range(lane, request.value, start, stop):
         lane.size = before
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -417,21 +417,21 @@ cdef int lindex(Lane lane, Request *request) except -1:
     cdef long size
     cdef size_t before = lane.size
     if not integer(&request.word[2], &index):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else FALLBACK
     if not is_list(request.value):
-        return LEFT
+        return FALLBACK
     size = length(request.value)
     if index < 0:
         index += size
     if index > NODE_SIZE * 64:
-        return LEFT
+        return FALLBACK
     if not 0 <= index < size:
         add_reply_nil(lane)
     elif not add_reply_range(lane, request.value, index, index + 1):
         lane.size = before
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return DONE
@@ -442,16 +442,16 @@ cdef int ltrim(Lane lane, Request *request) except -1:
     cdef long long start, stop
     cdef long size
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply(lane, b"+OK\r\n", 5)
     if not is_list(request.value) or (
         field_get(request.value, NODES) == Py_None and field_get(request.value, WHOLE) != Py_True
     ):
-        return LEFT
+        return FALLBACK
     size = length(request.value)
     if (start and start + size > 0) or (stop + size if stop < 0 else stop) < size - 1:
-        return LEFT
+        return FALLBACK
     used(lane, request)
     return add_reply(lane, b"+OK\r\n", 5)
 
@@ -472,16 +472,16 @@ cdef int lset(Lane lane, Request *request) except -1:
     cdef Word *new = &request.word[3]
     cdef long long index
     if held == NULL or not is_list(held) or not is_live_listpack(held) or not integer(&request.word[2], &index):
-        return LEFT
+        return FALLBACK
     if index < 0:
         index += length(held)
     if not 0 <= index < length(held) or not fits(lane, field_int(held, SIZE) + new.size, length(held) + 1):
-        return LEFT
+        return FALLBACK
     end = end_holding(held, &index)
     cdef bytes old = end[index]
     cdef long added = entry_size(new.text, new.size), removed = entry_size(old, len(old))
     if added < 0 or removed < 0:
-        return LEFT
+        return FALLBACK
     end[index] = new.text[: new.size]
     field_add(held, SIZE, added - removed)
     lane.changed(request, 1)
@@ -499,11 +499,11 @@ cdef int lrem(Lane lane, Request *request) except -1:
     cdef long long count, place
     cdef long passed = 0, removed = 0, entry = entry_size(wanted.text, wanted.size)
     if entry < 0 or not integer(&request.word[2], &count):
-        return LEFT
+        return FALLBACK
     if held == NULL:
         return add_reply_integer(lane, 0)
     if not is_list(held) or field_get(held, WHOLE) != Py_True:
-        return LEFT
+        return FALLBACK
     wake(held)
     while passed < length(held) and (not count or removed < max(count, -count)):
         place = length(held) - 1 - passed if count < 0 else passed
@@ -529,7 +529,7 @@ cdef int lpos(Lane lane, Request *request) except -1:
     cdef Word *wanted = &request.word[2]
     cdef long long index, place
     if request.count != 3 or held == NULL or not is_list(held) or not is_live_listpack(held):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     for index in range(length(held)):

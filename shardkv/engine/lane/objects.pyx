@@ -6,7 +6,7 @@ from ...values.stored import encoding
 from .borrowed cimport Py_XDECREF, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from .requests cimport Request, is_word
 
 cdef enum:
@@ -30,7 +30,7 @@ cdef int inspect(Lane lane, Request *request, Inspection inspection) except -1:
     key.key = NULL
     try:
         if not lane.seek(&key, &request.word[2]):
-            return LEFT
+            return FALLBACK
         return add_reply_nil(lane) if key.value == NULL else inspection(lane, &key)
     finally:
         Py_XDECREF(key.key)
@@ -43,7 +43,7 @@ cdef int add_reply_encoding(Lane lane, Request *key) except -1:
 
 cdef int add_reply_frequency(Lane lane, Request *key) except -1:
     if not lane.engine.config.maxmemory_policy.endswith("lfu"):
-        return LEFT
+        return FALLBACK
     return add_reply_integer(lane, (<object>lane.db).frequency(<object>key.key))
 
 
@@ -59,7 +59,7 @@ cdef int object_freq(Lane lane, Request *request) except -1:
 
 cdef int dump_(Lane lane, Request *request) except -1:
     if not is_short_string(request) or not PyBytes_CheckExact(request.value):
-        return LEFT
+        return FALLBACK
     encode = short_string if lane.engine.config.rdbcompression else plain_string
     cdef bytes payload = STRING_TYPE + encode(<object>request.value) + RDB_VERSION
     cdef unsigned long long checksum = crc64(payload)
@@ -77,16 +77,16 @@ cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
     """Store the first key's string and expiry time under the second key, and propagate the request."""
     cdef Request target
     if not is_short_string(request) or lane.accounting != NULL:
-        return LEFT
+        return FALLBACK
     value = <object>request.value
     cdef long long expires_at = lane.expiry(request) if request.timed else 0
     target.key = NULL
     try:
         if not lane.seek(&target, &request.word[2]) or (lane.clustered and target.slot != request.slot):
-            return LEFT
+            return FALLBACK
         if target.value != NULL:
             if not replace or not is_short_string(&target) or <object>target.key == <object>request.key:
-                return LEFT
+                return FALLBACK
         lane.put(&target, value)
         if request.timed:
             lane.expire_at(&target, expires_at)
@@ -103,7 +103,7 @@ cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
 cdef int copy(Lane lane, Request *request) except -1:
     cdef bint replace = request.count == 4 and is_word(&request.word[3], b"REPLACE", 7)
     if request.count != 3 + replace or not duplicate(lane, request, replace):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, 1)
@@ -111,7 +111,7 @@ cdef int copy(Lane lane, Request *request) except -1:
 
 cdef int rename(Lane lane, Request *request) except -1:
     if not duplicate(lane, request, True):
-        return LEFT
+        return FALLBACK
     lane.remove(request)
     return add_reply(lane, b"+OK\r\n", 5)
 

@@ -7,7 +7,7 @@ from .requests cimport Word
 
 
 cdef enum:  #: the result of a path
-    LEFT = 0  #: it leaves a request to the plain command, with nothing changed
+    FALLBACK = 0  #: it leaves a request to the plain command, with nothing changed
     DONE = 1
 
 

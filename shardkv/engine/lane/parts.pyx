@@ -11,7 +11,7 @@ from ...values.kernels import common_subsequence
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport LEFT, add_reply_bulk, add_reply_integer
+from .output cimport FALLBACK, add_reply_bulk, add_reply_integer
 from .requests cimport Request, integer
 cdef enum:
     MAX_LCS = 255  #: bytes of each string that LCS compares here
@@ -35,11 +35,11 @@ cdef int getrange(Lane lane, Request *request) except -1:
     cdef char *text
     cdef Py_ssize_t size
     if not integer(&request.word[2], &start) or not integer(&request.word[3], &end):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply_bulk(lane, b"", 0) if miss(lane) else LEFT
+        return add_reply_bulk(lane, b"", 0) if miss(lane) else FALLBACK
     if not reach(request.value, &text, &size) or size > MOST:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     if start < 0 and end < 0 and start > end:
@@ -54,12 +54,12 @@ cdef int setrange(Lane lane, Request *request) except -1:
     cdef long long offset
     cdef Py_ssize_t size
     if not integer(&request.word[2], &offset) or offset < 0 or request.word[3].size == 0:
-        return LEFT
+        return FALLBACK
     if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
-        return LEFT
+        return FALLBACK
     size = PyByteArray_GET_SIZE(<object>request.value)
     if size > MOST or offset > size - request.word[3].size:
-        return LEFT
+        return FALLBACK
     memcpy(PyByteArray_AS_STRING(request.value) + offset, request.word[3].text, request.word[3].size)
     lane.changed(request, 1)
     return add_reply_integer(lane, size)
@@ -68,10 +68,10 @@ cdef int setrange(Lane lane, Request *request) except -1:
 cdef int append(Lane lane, Request *request) except -1:
     cdef Py_ssize_t size
     if request.value == NULL or not PyByteArray_CheckExact(<object>request.value) or lane.accounting != NULL:
-        return LEFT
+        return FALLBACK
     size = PyByteArray_GET_SIZE(<object>request.value)
     if size + request.word[2].size > MOST:
-        return LEFT
+        return FALLBACK
     PyByteArray_Resize(<object>request.value, size + request.word[2].size)
     memcpy(PyByteArray_AS_STRING(request.value) + size, request.word[2].text, request.word[2].size)
     lane.changed(request, 1)
@@ -87,14 +87,14 @@ cdef int lcs(Lane lane, Request *request) except -1:
     cdef Request other
     cdef bytes common
     if request.count != 3 or not fits_lcs(request):
-        return LEFT
+        return FALLBACK
     first = <object>request.value
     other.key = NULL
     try:
         if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
-            return LEFT
+            return FALLBACK
         if not fits_lcs(&other):
-            return LEFT
+            return FALLBACK
         common = common_subsequence(first, <object>other.value, None)[0]
         lane.hits += 2
         used(lane, request)

@@ -6,7 +6,7 @@ from ...state.replication.propagation import Propagation
 from ...state.session import NAME_BYTES, Session
 from .borrowed cimport Py_None, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_offset, field_set
 from .core cimport Lane
-from .output cimport LEFT, add_reply, add_reply_bulk, add_reply_integer
+from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer
 from .requests cimport Request
 from .sessions cimport add_names_bytes
 
@@ -20,13 +20,13 @@ cdef long NAME = NAME_BYTES
 
 cdef int publish(Lane lane, Request *request) except -1:
     if lane.clustered or PyList_GET_SIZE(field_get(<PyObject *>lane.propagation, LISTENERS)):
-        return LEFT
+        return FALLBACK
     return add_reply_integer(lane, lane.publish(request.word[1].text[: request.word[1].size], request.word[2]))
 
 
 cdef int subscribe(Lane lane, Request *request) except -1:
     if request.count != 2 or lane.clustered:
-        return LEFT
+        return FALLBACK
     cdef bytes name = request.word[1].text[: request.word[1].size]
     cdef dict own = <dict>field_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact
     if name not in own:
@@ -38,7 +38,7 @@ cdef int subscribe(Lane lane, Request *request) except -1:
 
 cdef int unsubscribe(Lane lane, Request *request) except -1:
     if request.count != 2 or lane.clustered:
-        return LEFT
+        return FALLBACK
     cdef bytes name = request.word[1].text[: request.word[1].size]
     cdef dict own = <dict>field_get(lane.session, CHANNELS), subscribers = lane.messages.channels.exact, sessions
     if name in own:

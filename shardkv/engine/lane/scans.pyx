@@ -11,7 +11,7 @@ from ...values.zsets import ZSetValue
 from .core cimport Lane
 from .elements cimport add_reply_bucket
 from .keyspace cimport used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_number, digits
 from .requests cimport Request, integer, is_word
 
 cdef enum:
@@ -73,7 +73,7 @@ cdef int add_reply_buckets(
 cdef int sscan(Lane lane, Request *request) except -1:
     cdef long long cursor = 0, count = 0
     if not parse(request, SetValue, &cursor, &count):
-        return LEFT
+        return FALLBACK
     data = (<object>request.value)._data
     if type(data) is CompactBuckets:
         return add_reply_buckets(lane, request, data, cursor, count, False)
@@ -87,7 +87,7 @@ cdef int sscan(Lane lane, Request *request) except -1:
 cdef int hscan(Lane lane, Request *request) except -1:
     cdef long long cursor = 0, count = 0
     if not parse(request, HashValue, &cursor, &count) or (<object>request.value).times is not None:
-        return LEFT
+        return FALLBACK
     data = (<object>request.value)._data
     if type(data) is CompactBuckets:
         return add_reply_buckets(lane, request, data, cursor, count, True)
@@ -112,7 +112,7 @@ cdef int zscan(Lane lane, Request *request) except -1:
     cdef Bucket *bucket
     cdef Text key
     if not parse(request, ZSetValue, &cursor, &count):
-        return LEFT
+        return FALLBACK
     cdef bint skiplist = (<object>request.value).encoding == "skiplist"
     data = (<object>request.value)._scores
     if type(data) is CompactBuckets and len(data) > FEW:

@@ -3,7 +3,7 @@
 from ...state.clients.client_info import flags_of
 from ...state.session import SESSION_BYTES
 from .core cimport Lane
-from .output cimport LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
+from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer
 
 
@@ -20,7 +20,7 @@ cdef int time(Lane lane, Request *request) except -1:
 
 
 cdef int dbsize(Lane lane, Request *request) except -1:
-    return LEFT if lane.routing else add_reply_integer(lane, (<object>lane.db).shown)
+    return FALLBACK if lane.routing else add_reply_integer(lane, (<object>lane.db).shown)
 
 
 cdef int client_id(Lane lane, Request *request) except -1:
@@ -31,9 +31,9 @@ cdef int client_info(Lane lane, Request *request) except -1:
     """``client_line`` for the usual connection: no output is pending, and it has no subscriptions or tracking."""
     session = <object>lane.session
     if session.out or session.unsent or session.channels or session.patterns or session.shard_channels:
-        return LEFT
+        return FALLBACK
     if session.tracking is not None or session.user is None:
-        return LEFT
+        return FALLBACK
     cdef long long now = lane.context.now, pending = session.query_pending
     cdef long long arguments = request.word[0].size + request.word[1].size
     cdef bytes line = (
@@ -65,7 +65,7 @@ cdef int config_get(Lane lane, Request *request) except -1:
     config = lane.engine.config
     option = config.names.get(name.text[: name.size].decode("latin-1"))
     if request.count != 3 or option is None or option.file_only:
-        return LEFT
+        return FALLBACK
     cdef bytes value = encoded(config.shown(option))
     add_reply(lane, b"%1\r\n" if lane.resp3 else b"*2\r\n", 4)
     add_reply_bulk(lane, name.text, name.size)
@@ -76,10 +76,10 @@ cdef int wait(Lane lane, Request *request) except -1:
     """WAIT that does not block, since enough replicas have acknowledged the client's writes."""
     cdef long long wanted, timeout, reached
     if not integer(&request.word[1], &wanted) or not integer(&request.word[2], &timeout) or timeout < 0:
-        return LEFT
+        return FALLBACK
     replication = lane.engine.replication
     if lane.routing or lane.propagated or replication.following:  # ``propagated``: the session's offset is not final yet
-        return LEFT
+        return FALLBACK
     reached = replication.acks.reached(<object>lane.session)
     return reached >= wanted and add_reply_integer(lane, reached)
 

@@ -12,7 +12,7 @@ from .borrowed cimport (
 from .buckets cimport as_text, is_buckets, put_element, take_element
 from .core cimport Lane
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, word
 from .packing cimport AT_ONCE, add_collection, distinct, pack_words
 from .elements cimport Found, MISSING, THERE, UNKNOWN, add_reply_elements, add_reply_random, count_of, find_element
@@ -35,9 +35,9 @@ cdef inline Found has(Request *request, Word *member) except *:
 cdef int sismember(Lane lane, Request *request) except -1:
     cdef Found found
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if type_of(request.value) != SET:
-        return LEFT
+        return FALLBACK
     found = has(request, &request.word[2])
     if found == UNKNOWN:
         found = THERE if PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size) in <object>request.value else MISSING
@@ -51,11 +51,11 @@ cdef int smismember(Lane lane, Request *request) except -1:
     cdef Found[FEW] results
     cdef int i, count = request.count - 2
     if request.value == NULL or type_of(request.value) != SET or count > FEW:
-        return LEFT
+        return FALLBACK
     for i in range(count):
         found = has(request, &request.word[i + 2])
         if found == UNKNOWN:
-            return LEFT
+            return FALLBACK
         results[i] = found
     lane.hits += 1
     used(lane, request)
@@ -67,9 +67,9 @@ cdef int smismember(Lane lane, Request *request) except -1:
 
 cdef int scard(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if type_of(request.value) != SET:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, count_of(field_get(request.value, DATA)))
@@ -80,13 +80,13 @@ cdef int smembers(Lane lane, Request *request) except -1:
     cdef Py_ssize_t count
     cdef size_t before = lane.size
     if request.value == NULL:
-        return add_reply_number(lane, c"~" if lane.resp3 else c"*", 0) if miss(lane) else LEFT
+        return add_reply_number(lane, c"~" if lane.resp3 else c"*", 0) if miss(lane) else FALLBACK
     if type_of(request.value) != SET:
-        return LEFT
+        return FALLBACK
     data = field_get(request.value, DATA)
     count = count_of(data)
     if count > MANY:
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"~" if lane.resp3 else c"*", count)
     if not add_reply_elements(lane, data, False, True, False):
         for number in <object>data:  # integers
@@ -103,16 +103,16 @@ cdef int make(Lane lane, Request *request) except -1:
     cdef int i, count = request.count - 2
     cdef bint table = False
     if count > AT_ONCE:
-        return LEFT
+        return FALLBACK
     if count <= lane.intset_most and integer(&request.word[2], &numbers[0]):
         for i in range(1, count):
             if not integer(&request.word[i + 2], &numbers[i]):
-                return LEFT
+                return FALLBACK
         data = intset_of({number for number in numbers[:count]})
         count = len(data)
     else:
         if count > lane.set_most or may_be_long_integer(&request.word[2]) or not distinct(&request.word[2], count, 1):
-            return LEFT
+            return FALLBACK
         for i in range(2, request.count):
             table |= request.word[i].size > lane.set_longest
         if table:
@@ -139,7 +139,7 @@ cdef int sadd(Lane lane, Request *request) except -1:
     if held == NULL:
         return make(lane, request)
     if type_of(held) != SET or request.count - 2 > lane.set_most or request.count > 64:
-        return LEFT
+        return FALLBACK
     data = field_get(held, DATA)
     if PyBytes_CheckExact(data):
         (<object>held)._live()
@@ -149,7 +149,7 @@ cdef int sadd(Lane lane, Request *request) except -1:
         or (is_buckets(data) and field_get(held, TABLE) == Py_True)
     ):
         if request.count > 3:
-            return LEFT
+            return FALLBACK
         if has(request, &request.word[2]) == THERE:
             used(lane, request)
             return add_reply_integer(lane, 0)
@@ -178,7 +178,7 @@ cdef int srem(Lane lane, Request *request) except -1:
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     if type_of(request.value) != SET:
-        return LEFT
+        return FALLBACK
     for i in range(2, request.count):
         found = has(request, &request.word[i])
         if found == MISSING:
@@ -209,13 +209,13 @@ cdef int smove(Lane lane, Request *request) except -1:
     other.key = NULL
     try:
         if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
-            return LEFT
+            return FALLBACK
         if request.value == NULL:
             return add_reply_integer(lane, 0)
         if type_of(request.value) != SET or other.value == NULL or type_of(other.value) != SET:
-            return LEFT
+            return FALLBACK
         if lane.accounting != NULL:
-            return LEFT
+            return FALLBACK
         return move(lane, request, &other)
     finally:
         Py_XDECREF(other.key)
@@ -226,15 +226,15 @@ cdef int move(Lane lane, Request *request, Request *target) except -1:
     cdef PyObject *data = field_get(target.value, DATA)
     cdef Found found = has(request, &request.word[3])
     if found == UNKNOWN:
-        return LEFT
+        return FALLBACK
     if found == MISSING or source == data:
         used(lane, request)
         used(lane, target)
         return add_reply_integer(lane, found == THERE)
     if not (PyDict_CheckExact(source) and PyDict_CheckExact(data)) or PyDict_GET_SIZE(source) == 1:
-        return LEFT
+        return FALLBACK
     if PyDict_GET_SIZE(data) >= min(LIVE, lane.set_most) or request.word[3].size > lane.set_longest:
-        return LEFT
+        return FALLBACK
     take_element(source, as_text(&request.word[3]))
     used(lane, target)
     lane.changed(request, 1 + put_element(data, &request.word[3], NULL))
@@ -245,11 +245,11 @@ cdef int spop(Lane lane, Request *request) except -1:
     cdef Word[3] rewritten
     cdef PyObject *data
     if request.count != 2:
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply_nil(lane)
     if type_of(request.value) != SET:
-        return LEFT
+        return FALLBACK
     data = field_get(request.value, DATA)
     rng = lane.engine.rng
     member = (<object>data).pop_random(rng) if is_buckets(data) else (<object>request.value).pop(rng)
@@ -266,9 +266,9 @@ cdef int spop(Lane lane, Request *request) except -1:
 
 cdef int srandmember(Lane lane, Request *request) except -1:
     if request.value == NULL or type_of(request.value) != SET or request.count > 3:
-        return LEFT
+        return FALLBACK
     if not add_reply_random(lane, field_get(request.value, DATA), &request.word[2] if request.count == 3 else NULL):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return DONE

@@ -8,7 +8,7 @@ from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, 
 from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, miss, used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef enum:
@@ -62,7 +62,7 @@ cdef inline int put_text(Lane lane, Request *request, Word *text, long long at) 
 
 
 cdef int ping(Lane lane, Request *request) except -1:
-    return add_reply(lane, b"+PONG\r\n", 7) if request.count == 1 else LEFT
+    return add_reply(lane, b"+PONG\r\n", 7) if request.count == 1 else FALLBACK
 
 
 cdef int echo(Lane lane, Request *request) except -1:
@@ -74,9 +74,9 @@ cdef int echo(Lane lane, Request *request) except -1:
 
 cdef int get(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else FALLBACK
     if not is_small(request):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_string(lane, request)
@@ -85,9 +85,9 @@ cdef int get(Lane lane, Request *request) except -1:
 cdef int strlen(Lane lane, Request *request) except -1:
     cdef char[24] buffer
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if not (is_small(request) or PyBytes_CheckExact(request.value)):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, string_at(request, buffer).size)
@@ -98,7 +98,7 @@ cdef int mget(Lane lane, Request *request) except -1:
     cdef int i, count = request.count - 1
     cdef bint fine = True
     if count > KEYS_MAX or (lane.clustered and count > 1):
-        return LEFT
+        return FALLBACK
     others[0] = request[0]
     for i in range(1, count):
         others[i].key = NULL
@@ -106,11 +106,11 @@ cdef int mget(Lane lane, Request *request) except -1:
         lane.fetch_ahead(others, &request.word[1], 1, count)
         for i in range(1, count):
             if not lane.seek_entry(&others[i], &request.word[i + 1]):
-                return LEFT
+                return FALLBACK
         for i in range(count):
             fine = fine and is_small(&others[i]) and not (others[i].value == NULL and lane.inspected)
         if not fine:
-            return LEFT
+            return FALLBACK
         add_reply_number(lane, c"*", count)
         for i in range(count):
             if others[i].value == NULL:
@@ -151,33 +151,33 @@ cdef int set_(Lane lane, Request *request) except -1:
     cdef char[24] moment
     cdef Word[5] rewritten
     if not is_replaceable(request):
-        return LEFT
+        return FALLBACK
     cdef bint compares = request.count > 4 and is_comparison(&request.word[3])
     if compares:
         if request.value == NULL or not is_small(request):
-            return LEFT
+            return FALLBACK
         i = 5
     while i < request.count:
         option = &request.word[i]
         if is_word(option, b"EX", 2) or is_word(option, b"PX", 2):
             i += 1
             if at or keeps or i == request.count or not lane.now or not integer(&request.word[i], &number):
-                return LEFT
+                return FALLBACK
             if option.text[0] & ~0x20 == c"E":
                 number *= 1000 if 0 < number < LATEST // 1000 else 0
             if number <= 0 or number > LATEST:
-                return LEFT
+                return FALLBACK
             at = lane.now + number
         elif is_word(option, b"PXAT", 4) or is_word(option, b"EXAT", 4):
             i += 1
             if at or keeps or i == request.count or not integer(&request.word[i], &at):
-                return LEFT
+                return FALLBACK
             if option.text[0] & ~0x20 == c"E":
                 at *= 1000 if 0 < at < LATEST // 1000 else 0
             if at <= lane.now or at > LATEST:
-                return LEFT
+                return FALLBACK
         elif compares:
-            return LEFT
+            return FALLBACK
         elif is_word(option, b"NX", 2) and not only:
             unless = True
         elif is_word(option, b"XX", 2) and not unless:
@@ -185,7 +185,7 @@ cdef int set_(Lane lane, Request *request) except -1:
         elif is_word(option, b"KEEPTTL", 7) and not at:
             keeps = True
         else:
-            return LEFT
+            return FALLBACK
         i += 1
     if compares and not passes(request, &request.word[3]):
         used(lane, request)
@@ -219,9 +219,9 @@ cdef int set_for(Lane lane, Request *request, long long unit) except -1:
     cdef char[24] moment
     cdef Word[5] rewritten
     if not is_small(request) or not lane.now or not integer(&request.word[2], &number):
-        return LEFT
+        return FALLBACK
     if number <= 0 or number > LATEST // unit:
-        return LEFT
+        return FALLBACK
     number = lane.now + number * unit
     put_text(lane, request, &request.word[3], number)
     used(lane, request)
@@ -255,7 +255,7 @@ cdef int mset(Lane lane, Request *request) except -1:
     cdef Request[KEYS_MAX] others
     cdef int i, count = request.count // 2
     if not request.count & 1 or count > KEYS_MAX or (lane.clustered and count > 1):
-        return LEFT
+        return FALLBACK
     others[0] = request[0]
     for i in range(1, count):
         others[i].key = NULL
@@ -263,9 +263,9 @@ cdef int mset(Lane lane, Request *request) except -1:
         lane.fetch_ahead(others, &request.word[1], 2, count)
         for i in range(count):
             if i and not lane.seek_entry(&others[i], &request.word[2 * i + 1]):
-                return LEFT
+                return FALLBACK
             if others[i].timed or not is_small(&others[i]):
-                return LEFT
+                return FALLBACK
         for i in range(count):
             if i:
                 lane.locate(&others[i])  # the same key may be given twice
@@ -285,18 +285,18 @@ cdef int msetex(Lane lane, Request *request) except -1:
     cdef long long count, at, unit = 1000 if is_word(expiry, b"EX", 2) else is_word(expiry, b"PX", 2)
     cdef int i
     if lane.attended or not lane.now or not integer(&request.word[1], &count) or not 0 < count <= KEYS_MAX:
-        return LEFT
+        return FALLBACK
     if request.count != 2 * count + 4 or not unit or not integer(expiry + 1, &at) or not 0 < at < LATEST // unit:
-        return LEFT
+        return FALLBACK
     at = lane.now + at * unit
     for i in range(count):
         others[i].key = NULL
     try:
         for i in range(count):
             if not lane.seek_entry(&others[i], &request.word[2 * i + 2]) or not is_small(&others[i]):
-                return LEFT
+                return FALLBACK
             if lane.clustered and others[i].slot != others[0].slot:
-                return LEFT
+                return FALLBACK
         for i in range(count):
             lane.locate(&others[i])  # as in MSET
             put_text(lane, &others[i], &request.word[2 * i + 3], at)
@@ -329,9 +329,9 @@ cdef int delex(Lane lane, Request *request) except -1:
     """DELEX with IFEQ or IFNE."""
     cdef Word[2] rewritten
     if request.count != 4 or request.value == NULL or not is_small(request):
-        return LEFT
+        return FALLBACK
     if not is_comparison(&request.word[2]):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     if not passes(request, &request.word[2]):
@@ -347,7 +347,7 @@ cdef int delex(Lane lane, Request *request) except -1:
 cdef int getset(Lane lane, Request *request) except -1:
     cdef Word[3] rewritten
     if not is_small(request) or request.timed:
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         lane.misses += 1
         add_reply_nil(lane)
@@ -372,13 +372,13 @@ cdef int getex(Lane lane, Request *request) except -1:
     if request.count == 2:
         return get(lane, request)
     if request.value == NULL or request.count != 4 or not is_small(request) or not lane.now:
-        return LEFT
+        return FALLBACK
     if not integer(&request.word[3], &number) or number <= 0:
-        return LEFT
+        return FALLBACK
     if is_word(&request.word[2], b"EX", 2) and number < LATEST // 1000:
         number *= 1000
     elif not is_word(&request.word[2], b"PX", 2) or number > LATEST:
-        return LEFT
+        return FALLBACK
     get(lane, request)
     number += lane.now
     lane.expire_at(request, number)

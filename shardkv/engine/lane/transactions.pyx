@@ -10,7 +10,7 @@ from ...keyspace.database import Database
 from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, field_get, field_int, field_offset, field_set
 from .core cimport Known, Lane
 from .inside cimport Inside
-from .output cimport LEFT, add_reply
+from .output cimport FALLBACK, add_reply
 from .requests cimport Request, Turn
 from .sessions cimport add_names_bytes
 
@@ -33,7 +33,7 @@ cdef int watch(Lane lane, Request *request) except -1:
     """``Watches.add`` for one key, which has not expired."""
     cdef dict watching = <dict>field_get(lane.session, WATCHING)
     if request.count != 2 or lane.routing or not lane.engine.observers.observed.declared:
-        return LEFT
+        return FALLBACK
     key = <object>request.key
     place = (<object>field_get(lane.db, INDEX), key)
     if place not in watching:
@@ -62,7 +62,7 @@ cdef int remove_watches(Lane lane, PyObject *session) except -1:
 cdef int multi(Lane lane, Request *request) except -1:
     """Start queueing."""
     if field_get(lane.session, QUEUE) != Py_None:
-        return LEFT
+        return FALLBACK
     field_set(lane.session, QUEUE, [])
     field_set(lane.session, PLAIN, False)
     field_set(lane.session, ON_LANE, False)

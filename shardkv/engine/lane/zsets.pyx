@@ -21,7 +21,7 @@ from .buckets cimport take_element
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_double, parse_short_double
 from .keyspace cimport miss, used
-from .output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .packing cimport AT_ONCE, add_collection, distinct, pack_scores
 from .requests cimport Request, Word, integer, is_word, word
 
@@ -170,9 +170,9 @@ cdef int add_reply_entries(
 cdef int add_reply_places(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored) except -1:
     """Reply with a rank range, and count the keyspace hit or miss."""
     if request.value == NULL:
-        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else FALLBACK
     if end - start > MANY:
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", (end - start) * (2 if scored and not lane.resp3 else 1))
     add_reply_entries(lane, field_get(request.value, ORDERED), start, end, backwards, scored, scored and lane.resp3)
     lane.hits += 1
@@ -184,9 +184,9 @@ cdef int add_reply_places(Lane lane, Request *request, Py_ssize_t start, Py_ssiz
 
 cdef int zcard(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if type_of(request.value) != ZSET:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, len(<object>request.value))
@@ -194,9 +194,9 @@ cdef int zcard(Lane lane, Request *request) except -1:
 
 cdef int zscore(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else FALLBACK
     if not wake(request.value):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_score(lane, score_of(request.value, word_at(request, 2)))
@@ -205,7 +205,7 @@ cdef int zscore(Lane lane, Request *request) except -1:
 cdef int zmscore(Lane lane, Request *request) except -1:
     cdef int i
     if request.value == NULL or not wake(request.value):
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     add_reply_number(lane, c"*", request.count - 2)
@@ -218,11 +218,11 @@ cdef int rank(Lane lane, Request *request, bint backwards) except -1:
     cdef PyObject *order
     cdef Py_ssize_t found
     if request.count != 3:
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else FALLBACK
     if not wake(request.value):
-        return LEFT
+        return FALLBACK
     cdef double score = score_of(request.value, word_at(request, 2))
     lane.hits += 1
     used(lane, request)
@@ -306,9 +306,9 @@ cdef bint rank_span(Request *request, bint backwards, Py_ssize_t *start, Py_ssiz
 cdef int zcount(Lane lane, Request *request) except -1:
     cdef Py_ssize_t start, end
     if not score_span(request, &request.word[2], &request.word[3], &start, &end):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, end - start)
@@ -317,7 +317,7 @@ cdef int zcount(Lane lane, Request *request) except -1:
 cdef int by_place(Lane lane, Request *request, bint backwards, bint scored) except -1:
     cdef Py_ssize_t start, end
     if not rank_span(request, backwards, &start, &end):
-        return LEFT
+        return FALLBACK
     return add_reply_places(lane, request, start, end, backwards, scored)
 
 
@@ -326,9 +326,9 @@ cdef int by_score(Lane lane, Request *request, bint backwards, bint scored, int 
     cdef Py_ssize_t start, end
     cdef long long offset = 0, count = -1
     if limit and not (integer(&request.word[limit], &offset) and integer(&request.word[limit + 1], &count)):
-        return LEFT
+        return FALLBACK
     if offset < 0 or not score_span(request, &request.word[2 + backwards], &request.word[3 - backwards], &start, &end):
-        return LEFT
+        return FALLBACK
     offset = min(offset, end - start)
     if count < 0:
         count = end - start
@@ -356,11 +356,11 @@ cdef int zrange(Lane lane, Request *request) except -1:
             limit = i + 1
             i += 2
         else:
-            return LEFT
+            return FALLBACK
         i += 1
     if scores:
         return by_score(lane, request, backwards, scored, limit)
-    return LEFT if limit else by_place(lane, request, backwards, scored)
+    return FALLBACK if limit else by_place(lane, request, backwards, scored)
 
 
 cdef int old_range(Lane lane, Request *request, bint backwards, bint scores) except -1:
@@ -374,7 +374,7 @@ cdef int old_range(Lane lane, Request *request, bint backwards, bint scores) exc
             limit = i + 1
             i += 2
         else:
-            return LEFT
+            return FALLBACK
         i += 1
     if scores:
         return by_score(lane, request, backwards, scored, limit)
@@ -462,13 +462,13 @@ cdef int zadd_many(Lane lane, Request *request) except -1:
     cdef double score
     cdef int i, at, count = (request.count - 2) // 2
     if request.value != NULL or request.count & 1 or count > min(AT_ONCE, lane.zset_most):
-        return LEFT
+        return FALLBACK
     if not distinct(&request.word[3], request.count - 3, 2):
-        return LEFT
+        return FALLBACK
     for i in range(count):
         member = request.word[2 * i + 3]
         if not parse_double(&request.word[2 * i + 2], &score) or member.size > min(lane.zset_longest, SHORT):
-            return LEFT
+            return FALLBACK
         score += 0.0  # no -0
         at = i
         while at and (scores[at - 1] > score or (scores[at - 1] == score and is_before(&member, &members[at - 1]))):
@@ -509,16 +509,16 @@ cdef int zadd(Lane lane, Request *request) except -1:
         options |= option_of(&request.word[at])
         at += 1
     if at != request.count - 2:
-        return LEFT if options else zadd_many(lane, request)
+        return FALLBACK if options else zadd_many(lane, request)
     if (options & NX and options & (XX | GT | LT)) or (options & GT and options & LT):
-        return LEFT
+        return FALLBACK
     if not parse_double(&request.word[at], &score) or not lane.zset_most:
-        return LEFT
+        return FALLBACK
     if options & XX and request.value == NULL:
         return add_reply_integer(lane, 0)
     held = at_hand(lane, request)
     if held == NULL:
-        return LEFT
+        return FALLBACK
     given = give(lane, held, &request.word[at + 1], score, options)
     if given == SAME:
         used(lane, request)
@@ -535,14 +535,14 @@ cdef int geoadd(Lane lane, Request *request) except -1:
     cdef Given given
     cdef double longitude, latitude, score
     if request.count != 5 or not lane.zset_most:
-        return LEFT
+        return FALLBACK
     if not parse_short_double(&request.word[2], &longitude) or not parse_short_double(&request.word[3], &latitude):
-        return LEFT
+        return FALLBACK
     if not (WEST <= longitude <= EAST and SOUTH <= latitude <= NORTH):
-        return LEFT
+        return FALLBACK
     held = at_hand(lane, request)
     if held == NULL:
-        return LEFT
+        return FALLBACK
     score = hash_of(longitude, latitude)
     given = give(lane, held, &request.word[4], score, 0)
     used(lane, request)
@@ -561,16 +561,16 @@ cdef int zincrby(Lane lane, Request *request) except -1:
     cdef PyObject *held
     cdef double old, score
     if not parse_double(&request.word[2], &score):
-        return LEFT
+        return FALLBACK
     held = at_hand(lane, request)
     if held == NULL:
-        return LEFT
+        return FALLBACK
     member = word_at(request, 3)
     old = score_of(held, member)
     if not isnan(old):
         score += old
         if isnan(score) or score == old:
-            return LEFT
+            return FALLBACK
     put(lane, held, member, old, score)
     lane.changed(request, 1)
     return add_reply_double(lane, score)
@@ -590,7 +590,7 @@ cdef int zrem(Lane lane, Request *request) except -1:
     if request.value == NULL:
         return add_reply_integer(lane, 0)
     if not wake(request.value):
-        return LEFT
+        return FALLBACK
     for i in range(2, request.count):
         member = word_at(request, i)
         old = score_of(request.value, member)
@@ -615,7 +615,7 @@ cdef int remove_at(PyObject *held, Py_ssize_t rank) except -1:
 
 cdef int remove_range(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t end) except -1:
     if end - start > MANY:
-        return LEFT
+        return FALLBACK
     if request.value != NULL:
         for _ in range(end - start):
             remove_at(request.value, start)
@@ -626,22 +626,22 @@ cdef int remove_range(Lane lane, Request *request, Py_ssize_t start, Py_ssize_t 
 cdef int zremrangebyscore(Lane lane, Request *request) except -1:
     cdef Py_ssize_t start, end
     if not score_span(request, &request.word[2], &request.word[3], &start, &end):
-        return LEFT
+        return FALLBACK
     return remove_range(lane, request, start, end)
 
 
 cdef int zremrangebyrank(Lane lane, Request *request) except -1:
     cdef Py_ssize_t start, end
-    return remove_range(lane, request, start, end) if rank_span(request, False, &start, &end) else LEFT
+    return remove_range(lane, request, start, end) if rank_span(request, False, &start, &end) else FALLBACK
 
 
 cdef int zpopmin(Lane lane, Request *request) except -1:
     if request.count != 2:
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
         return add_reply(lane, b"*0\r\n", 4)
     if not wake(request.value):
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", 2)
     add_reply_entries(lane, field_get(request.value, ORDERED), 0, 1, False, True, False)
     remove_at(request.value, 0)
@@ -656,12 +656,12 @@ cdef int zrandmember(Lane lane, Request *request) except -1:
     cdef dict places = {}
     cdef bint scored = request.count == 4 and is_word(&request.word[3], b"WITHSCORES", 10)
     if request.count != 3 + scored or not integer(&request.word[2], &count) or not 0 < count <= MANY:
-        return LEFT
+        return FALLBACK
     if request.value == NULL or not wake(request.value):
-        return LEFT
+        return FALLBACK
     cdef PyObject *order = field_get(request.value, ORDERED)
     if count * SPARSE > size_of(order):
-        return LEFT
+        return FALLBACK
     random = lane.engine.rng.random
     while len(places) < count:
         places[<Py_ssize_t>(<double>random() * size_of(order))] = None

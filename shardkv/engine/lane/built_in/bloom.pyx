@@ -13,7 +13,7 @@ from ..core cimport Lane
 from ..doubles cimport add_reply_double, parse_double
 from ..keyspace cimport used
 from ..output cimport (
-    DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number,
+    DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number,
 )
 from ..requests cimport Request, integer
 
@@ -68,10 +68,10 @@ cdef bint parse_doubles(Request *request, double *numbers) noexcept:
 
 cdef int bf_add(Lane lane, Request *request) except -1:
     if not holds(request, BLOOM):
-        return LEFT
+        return FALLBACK
     added = bloom_add((<object>request.value).layers, item_at(request, 2))
     if added is None:
-        return LEFT
+        return FALLBACK
     add_reply_boolean(lane, added)
     return was_written(lane, request)
 
@@ -79,11 +79,11 @@ cdef int bf_add(Lane lane, Request *request) except -1:
 cdef int bf_madd(Lane lane, Request *request) except -1:
     cdef int i
     if not holds(request, BLOOM):
-        return LEFT
+        return FALLBACK
     layers = (<object>request.value).layers
     last = layers[len(layers) - 1]
     if <long long>last.capacity - <long long>last.items < request.count - 2:
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         add_reply_boolean(lane, bloom_add(layers, item_at(request, i)))
@@ -93,7 +93,7 @@ cdef int bf_madd(Lane lane, Request *request) except -1:
 cdef int bf_exists(Lane lane, Request *request) except -1:
     cdef int i
     if not holds(request, BLOOM):
-        return LEFT
+        return FALLBACK
     layers = (<object>request.value).layers
     for i in range(2, request.count):
         add_reply_boolean(lane, bloom_contains(layers, item_at(request, i)))
@@ -102,19 +102,19 @@ cdef int bf_exists(Lane lane, Request *request) except -1:
 
 cdef int bf_mexists(Lane lane, Request *request) except -1:
     if not holds(request, BLOOM):
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", request.count - 2)
     return bf_exists(lane, request)
 
 
 cdef int cf_add(Lane lane, Request *request) except -1:
     if not holds(request, CUCKOO):
-        return LEFT
+        return FALLBACK
     cuckoo = <object>request.value
     if len(cuckoo.tables) >= lane.engine.config.cf_max_expansions:
-        return LEFT
+        return FALLBACK
     if not cuckoo_insert(cuckoo.tables, cuckoo.bucket_size, cuckoo.iterations, item_at(request, 2)):
-        return LEFT
+        return FALLBACK
     cuckoo.items += 1
     add_reply_boolean(lane, True)
     return was_written(lane, request)
@@ -122,7 +122,7 @@ cdef int cf_add(Lane lane, Request *request) except -1:
 
 cdef int cf_exists(Lane lane, Request *request) except -1:
     if not holds(request, CUCKOO):
-        return LEFT
+        return FALLBACK
     cuckoo = <object>request.value
     add_reply_boolean(lane, cuckoo_count(cuckoo.tables, cuckoo.bucket_size, item_at(request, 2)))
     return was_read(lane, request)
@@ -133,15 +133,15 @@ cdef int cms_incrby(Lane lane, Request *request) except -1:
     cdef uint64_t added = 0
     cdef int i
     if not holds(request, CMS) or request.count & 1:
-        return LEFT
+        return FALLBACK
     sketch = <object>request.value
     counters, width = sketch.counters, sketch.width
     for i in range(2, request.count, 2):
         if not integer(&request.word[i + 1], &increments[i]) or increments[i] < 0:
-            return LEFT
+            return FALLBACK
         added += increments[i]
         if added + <uint64_t>cms_add(counters, width, item_at(request, i), 0) >= UINT32_MAX:
-            return LEFT  # it may overflow, and a path never replies with an error
+            return FALLBACK  # it may overflow, and a path never replies with an error
     add_reply_number(lane, c"*", request.count // 2 - 1)
     for i in range(2, request.count, 2):
         add_reply_integer(lane, cms_add(counters, width, item_at(request, i), increments[i]))
@@ -152,7 +152,7 @@ cdef int cms_incrby(Lane lane, Request *request) except -1:
 cdef int cms_query(Lane lane, Request *request) except -1:
     cdef int i
     if not holds(request, CMS):
-        return LEFT
+        return FALLBACK
     sketch = <object>request.value
     add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
@@ -164,7 +164,7 @@ cdef int topk_add_items(Lane lane, Request *request) except -1:
     cdef bytes expelled
     cdef int i
     if not holds(request, TOPK):
-        return LEFT
+        return FALLBACK
     add_reply_number(lane, c"*", request.count - 2)
     for i in range(2, request.count):
         expelled = topk_add(<object>request.value, item_at(request, i), 1)
@@ -178,12 +178,12 @@ cdef int topk_add_items(Lane lane, Request *request) except -1:
 cdef int tdigest_add(Lane lane, Request *request) except -1:
     cdef double[WORDS_MOST] values
     if not holds(request, TDIGEST) or not parse_doubles(request, values):
-        return LEFT
+        return FALLBACK
     digest = <object>request.value
     cdef array means = digest.means, weights = digest.weights
     cdef long long nodes = digest.nodes, weight = digest.weight, count = request.count - 2, i
     if weight > INT64_MAX - count:
-        return LEFT
+        return FALLBACK
     for i in range(count):
         if nodes + 1 >= len(means):  # the buffer has to be merged or enlarged
             digest.nodes, digest.weight = nodes, weight + i
@@ -205,12 +205,12 @@ cdef int tdigest_quantile(Lane lane, Request *request) except -1:
     cdef double[WORDS_MOST] fractions
     cdef int i, count = request.count - 2
     if not holds(request, TDIGEST) or not parse_doubles(request, fractions):
-        return LEFT
+        return FALLBACK
     digest = <object>request.value
     cdef double weight = <long long>digest.weight
     for i in range(count):
         if not weight or not 0 <= fractions[i] <= 1:
-            return LEFT
+            return FALLBACK
     if digest.merged != digest.nodes:
         digest.compress()
     add_reply_number(lane, c"*", count)

@@ -10,7 +10,7 @@ from ..borrowed cimport field_get, field_offset, field_set
 from ..core cimport Lane
 from ..keyspace cimport KEYS_MAX, miss, used
 from ..output cimport (
-    DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits,
+    DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits,
 )
 from ..requests cimport Request, Word, integer, is_word, word
 from ....types.json import nodes
@@ -140,11 +140,11 @@ cdef int get_matches(Lane lane, Request *request, Word *path) except -1:
     """JSON.GET with wildcards, slices or filters."""
     root = root_of(request)
     if root is None or not 2 < path.size <= LONGEST_PATH or is_legacy(path) or path.text[1] not in b".[":
-        return LEFT
+        return FALLBACK
     cdef bytes text = path.text[:path.size]
     text = path_of(text).array_at_once(root) if text.isascii() else None
     if text is None:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_bulk(lane, text, len(text))
@@ -154,14 +154,14 @@ cdef int get(Lane lane, Request *request) except -1:
     cdef Word path = request.word[2] if request.count == 3 else word(b".", 1)
     location = location_of(&path)
     if request.count > 3 or is_option(&path):
-        return LEFT
+        return FALLBACK
     if location is None:
         return get_matches(lane, request, &path)
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else LEFT
+        return add_reply_nil(lane) if miss(lane) else FALLBACK
     text = match_text(request, location)
     if text is None:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_match(lane, text, is_legacy(&path))
@@ -189,14 +189,14 @@ cdef int mget(Lane lane, Request *request) except -1:
     cdef Request[KEYS_MAX] others
     cdef int i, count = request.count - 2
     if not 0 < count <= KEYS_MAX:
-        return LEFT
+        return FALLBACK
     others[0] = request[0]
     for i in range(1, count):
         others[i].key = NULL
     try:
         texts = matches_at_keys(lane, request, others, count)
         if texts is None:
-            return LEFT
+            return FALLBACK
         add_reply_number(lane, c"*", count)
         for i in range(count):
             if texts[i] is None:
@@ -247,9 +247,9 @@ cdef bint set_member(Lane lane, Request *request, tuple location) except -1:
 cdef int set_(Lane lane, Request *request) except -1:
     location = location_of(&request.word[2]) if request.count == 4 else None
     if location is None:
-        return LEFT
+        return FALLBACK
     if not (set_member(lane, request, location) if location else set_document(lane, request, &request.word[3])):
-        return LEFT
+        return FALLBACK
     return add_reply(lane, b"+OK\r\n", 5)
 
 
@@ -275,14 +275,14 @@ cdef int numincrby(Lane lane, Request *request) except -1:
     location = location_of(&request.word[2]) if request.count == 4 else None
     page = None if location is None else reach(root_of(request), location, &start, trail)
     if type(page) is not bytes:
-        return LEFT
+        return FALLBACK
     end = member_end(start)
     total = sum_of(start[:end - start], &request.word[3])
     if total is None:
-        return LEFT
+        return FALLBACK
     text = decimal[:digits(decimal, total) - decimal] if type(total) is int and total >= 0 else dumps(total)
     if not stored(lane, request, rebuilt(page, start, end, text, trail, len(trail))):
-        return LEFT
+        return FALLBACK
     return lane.respond([total]) if lane.resp3 else add_reply_match(lane, text, is_legacy(&request.word[2]))
 
 
@@ -290,15 +290,15 @@ cdef int arrappend(Lane lane, Request *request) except -1:
     cdef Py_ssize_t length = 0
     cdef int i
     if not 4 <= request.count <= 16:
-        return LEFT
+        return FALLBACK
     root, location = root_of(request), location_of(&request.word[2])
     for i in range(3, request.count):
         value = None if root is None or location is None else small_value(&request.word[i], len(location) + 1)
         if value is None:
-            return LEFT
+            return FALLBACK
         root = append_in_page(root, location, value, &length)
     if not stored(lane, request, root):
-        return LEFT
+        return FALLBACK
     if not is_legacy(&request.word[2]):
         add_reply_number(lane, c"*", 1)
     return add_reply_integer(lane, length)

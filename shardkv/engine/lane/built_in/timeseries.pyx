@@ -10,7 +10,7 @@ from ..borrowed cimport (
 from ..core cimport Lane
 from ..doubles cimport parse_double
 from ..keyspace cimport used
-from ..output cimport DONE, LEFT, add_reply, add_reply_integer, add_reply_number, digits, room
+from ..output cimport DONE, FALLBACK, add_reply, add_reply_integer, add_reply_number, digits, room
 from ..requests cimport Request, Word, integer, is_word, word
 from ....types.timeseries.aggregation_kernels cimport Aggregator
 from ....types.timeseries.chunk_kernels cimport Chunk
@@ -132,7 +132,7 @@ cdef int add(Lane lane, Request *request) except -1:
     cdef Addition addition
     addition.target = request[0]
     if not (begin_plan(request.value) and plan(lane, &addition, &request.word[2]) and options_are_valid(request)):
-        return LEFT
+        return FALLBACK
     append(lane, &addition)
     return propagate(lane, request, word(b"TS.ADD", 6), 1)
 
@@ -155,13 +155,13 @@ cdef int madd(Lane lane, Request *request) except -1:
     cdef int i, count = request.count // 3
     cdef Addition *additions
     if request.count % 3 != 1:
-        return LEFT
+        return FALLBACK
     additions = <Addition *>PyMem_Calloc(count, sizeof(Addition))
     if additions == NULL:
         raise MemoryError
     try:
         if not plan_all(lane, request, additions, count):
-            return LEFT
+            return FALLBACK
         add_reply_number(lane, c"*", count)
         for i in range(count):
             append(lane, &additions[i])
@@ -176,7 +176,7 @@ cdef int get(Lane lane, Request *request) except -1:
     cdef Chunk tail
     cdef char *start
     if request.count != 2 or not is_series(request.value):
-        return LEFT
+        return FALLBACK
     tail = <Chunk>tail_of(request.value)
     lane.hits += 1
     used(lane, request)

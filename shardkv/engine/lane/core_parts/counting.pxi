@@ -96,10 +96,10 @@ cdef int take_timed(Lane lane, Turn *turn, Request *request) except -1:
     cdef Known known = <Known>request.known
     cdef size_t before = lane.size
     if lane.slot_counts is not None and request.key == NULL and not known.keyless:
-        return LEFT  # its slot is not known here
+        return FALLBACK  # its slot is not known here
     cdef double started = read_clock(lane)
     if not lane.take(request):
-        return LEFT
+        return FALLBACK
     cdef double seconds = read_clock(lane) - started
     if seconds >= lane.slow:
         lane.observer.took(<object>turn.session, known.command, words_of(lane, request), seconds)

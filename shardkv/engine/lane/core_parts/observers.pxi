@@ -51,7 +51,7 @@ cdef int run_reported(Lane lane, Known known, Request *request) except -1:
     cdef long long dirty = field_int(lane.db, DIRTY)
     lane.next_event = None
     if not run_path(lane, known, request):
-        return LEFT
+        return FALLBACK
     if known.event is False or field_int(lane.db, DIRTY) == dirty:
         return DONE
     cdef bytes key = <bytes>request.key

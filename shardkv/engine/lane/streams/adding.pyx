@@ -16,7 +16,7 @@ from ..borrowed cimport (
 from ..core cimport Lane
 from ..keyspace cimport used
 from ..packing cimport add_collection
-from ..output cimport LEFT, add_reply_bulk, add_reply_integer, digits
+from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
@@ -235,10 +235,10 @@ cdef int xtrim(Lane lane, Request *request) except -1:
     cdef long long most
     cdef bint roughly
     if not is_word(&request.word[2], b"MAXLEN", 6) or parse_threshold(request, 3, &most, &roughly) != request.count - 1:
-        return LEFT
+        return FALLBACK
     if request.value != NULL:
         if type_of(request.value) != STREAM or needs_trimming(request.value, most, roughly):
-            return LEFT
+            return FALLBACK
         used(lane, request)
     return add_reply_integer(lane, 0)
 
@@ -254,37 +254,37 @@ cdef int xadd(Lane lane, Request *request) except -1:
     cdef int at = 2, i, star, threshold = 0, count = request.count
     cdef bint roughly = False
     if held != NULL and type_of(held) != STREAM:
-        return LEFT
+        return FALLBACK
     cdef bint named = is_word(&request.word[2], b"IDMP", 4)
     cdef bint idempotent = named or is_word(&request.word[2], b"IDMPAUTO", 8)
     if idempotent:
         at = 4 + named
         if held == NULL or field_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
-            return LEFT
+            return FALLBACK
     if count > at + 3 and is_word(&request.word[at], b"MAXLEN", 6):
         threshold = parse_threshold(request, at + 1, &most, &roughly)
         if not threshold:
-            return LEFT
+            return FALLBACK
         at = threshold + 1
     star = at
     at += 1
     if at >= count or (count - at) & 1 or (count > REWRITTEN_MAX and PyList_GET_SIZE(<PyObject *>lane.sinks)):
-        return LEFT
+        return FALLBACK
     last.ms = last.seq = 0
     if held != NULL:
         read_id(field_get(held, LAST_ID), &last)
     if not (request.word[star].size == 1 and request.word[star].text[0] == c"*"):
         if idempotent or not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
-            return LEFT
+            return FALLBACK
     elif not lane.now:
-        return LEFT
+        return FALLBACK
     elif <unsigned long long>lane.now > last.ms:
         id.ms = lane.now
         id.seq = 0
     else:
         id = next_id(last)
         if not id.seq:
-            return LEFT
+            return FALLBACK
     if idempotent and is_duplicate(lane, request, named, at, &id):
         used(lane, request)
         return add_reply_bulk(lane, text, write_id(text, id) - text)

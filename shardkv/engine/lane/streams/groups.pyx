@@ -12,7 +12,7 @@ from ..borrowed cimport (
 )
 from ..core cimport Lane
 from ..keyspace cimport used
-from ..output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, digits
+from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     FIRST_ID, GROUPS, Id, MANY, MAX_DELETED, PyType_GenericAlloc, STREAM, TOP, below, lead, make_id, next_id, parse_id,
@@ -124,9 +124,9 @@ cdef int xreadgroup(Lane lane, Request *request) except -1:
     """Non-blocking XREADGROUP of one stream, for an existing consumer."""
     cdef Request other = request[0]
     cdef Reading reading
-    cdef int done = LEFT
+    cdef int done = FALLBACK
     if lane.attended or not parse_reading(request, &reading) or reading.group == NULL:
-        return LEFT
+        return FALLBACK
     other.key = NULL
     try:
         if lane.seek(&other, reading.key):
@@ -149,37 +149,37 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
     cdef long count
     cdef object now
     if held == NULL or type_of(held) != STREAM or not lane.now:
-        return LEFT
+        return FALLBACK
     group = group_of(held, reading.group)
     if group == NULL:
-        return LEFT
+        return FALLBACK
     name = text_of(reading.consumer)
     consumer = PyDict_GetItemWithError(field_get(group, GROUP.consumers), <PyObject *>name)
     top = field_get(held, TOP)
     if consumer == NULL or top == Py_None:
-        return LEFT
+        return FALLBACK
     read_id(top, &last)
     read_id(field_get(group, GROUP.last_id), &start)
     now = lane.now
     if reading.id.size != 1 or reading.id.text[0] != c">":
         if not parse_id(reading.id, &start, 0):
-            return LEFT
+            return FALLBACK
         add_reply_stream(lane, reading.key)
         if not add_reply_history(lane, held, group, consumer, now, next_id(start), reading.most):
             lane.size = before
-            return LEFT
+            return FALLBACK
     elif below(start, last):
         add_reply_stream(lane, reading.key)
         begin = lane.size
         count = add_reply_forwards(lane, held, next_id(start), last, reading.most, ids)
         if count < 0:
             lane.size = before
-            return LEFT
+            return FALLBACK
         lead(lane, begin, c"*", count)
         deliver(lane, reading, held, group, consumer, now, ids, count)
         lane.add_dirty(1)
     elif reading.waits:
-        return LEFT
+        return FALLBACK
     else:
         add_reply_nothing(lane)
     field_set(consumer, CONSUMER.seen, now)
@@ -298,16 +298,16 @@ cdef int xnack(Lane lane, Request *request) except -1:
     cdef long long count
     cdef Id place
     if held == NULL or type_of(held) != STREAM or request.count != 7 or not is_word(&request.word[3], b"FAIL", 4):
-        return LEFT
+        return FALLBACK
     if not is_word(&request.word[4], b"IDS", 3) or not integer(&request.word[5], &count) or count != 1:
-        return LEFT
+        return FALLBACK
     group = group_of(held, &request.word[2])
     if group == NULL or not parse_id(&request.word[6], &place, 0):
-        return LEFT
+        return FALLBACK
     id = make_id(place)
     delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>id)
     if delivery == NULL or not PyDict_GET_SIZE(field_get(group, GROUP.released)):
-        return LEFT  # the first release changes the stream's RDB version, which the plain command handles
+        return FALLBACK  # the first release changes the stream's RDB version, which the plain command handles
     disown(group, delivery, id, place)
     field_set(delivery, OWNER, UNOWNED)
     field_set(delivery, TIME, 0)
@@ -325,13 +325,13 @@ cdef int xack(Lane lane, Request *request) except -1:
     cdef object id, delivery
     cdef long i, count = 0
     if held == NULL or type_of(held) != STREAM or request.count - 3 > MAX_IDS:
-        return LEFT
+        return FALLBACK
     group = group_of(held, &request.word[2])
     if group == NULL:
-        return LEFT
+        return FALLBACK
     for i in range(request.count - 3):
         if not parse_id(&request.word[i + 3], &ids[i], 0):
-            return LEFT
+            return FALLBACK
     pending = field_get(group, GROUP.pending)
     for i in range(request.count - 3):
         id = make_id(ids[i])
@@ -361,10 +361,10 @@ cdef int xpending(Lane lane, Request *request) except -1:
     cdef size_t before
     cdef long owned, count = 0
     if request.count != 3 or held == NULL or type_of(held) != STREAM:
-        return LEFT
+        return FALLBACK
     group = group_of(held, &request.word[2])
     if group == NULL:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     add_reply(lane, b"*4\r\n", 4)

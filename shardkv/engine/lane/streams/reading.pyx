@@ -5,7 +5,7 @@ from cpython.object cimport PyObject
 from ..borrowed cimport Py_None, Py_XDECREF, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_int, type_of
 from ..core cimport Lane
 from ..keyspace cimport miss, used
-from ..output cimport DONE, LEFT, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
+from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from ..requests cimport Request, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, GROUPS, Id, LAST_ID, LENGTH, MAX_DELETED, NODES, PRODUCERS, STREAM, TOP, below, lead, next_id,
@@ -15,9 +15,9 @@ from .entries cimport (
 
 cdef int xlen(Lane lane, Request *request) except -1:
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else LEFT
+        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
     if type_of(request.value) != STREAM:
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return add_reply_integer(lane, field_int(request.value, LENGTH))
@@ -30,24 +30,24 @@ cdef int add_reply_range(Lane lane, Request *request, bint backwards) except -1:
     cdef Id start, end
     if request.count != 4:
         if request.count != 6 or not is_word(&request.word[4], b"COUNT", 5) or not integer(&request.word[5], &most):
-            return LEFT
+            return FALLBACK
         if most <= 0:
-            return LEFT
+            return FALLBACK
     if not parse_end(&request.word[3 if backwards else 2], &start, False):
-        return LEFT
+        return FALLBACK
     if not parse_end(&request.word[2 if backwards else 3], &end, True):
-        return LEFT
+        return FALLBACK
     if request.value == NULL:
-        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else LEFT
+        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else FALLBACK
     if type_of(request.value) != STREAM:
-        return LEFT
+        return FALLBACK
     if backwards:
         count = add_reply_backwards(lane, request.value, start, end, most)
     else:
         count = add_reply_forwards(lane, request.value, start, end, most, NULL)
     if count < 0:
         lane.size = before
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return lead(lane, before, c"*", count)
@@ -100,10 +100,10 @@ cdef int xread(Lane lane, Request *request) except -1:
     cdef Request other = request[0]
     cdef Reading reading
     if not parse_reading(request, &reading) or reading.group != NULL or reading.noack:
-        return LEFT
+        return FALLBACK
     other.key = NULL
     try:
-        return read_stream(lane, &other, &reading) if lane.seek(&other, reading.key) else LEFT
+        return read_stream(lane, &other, &reading) if lane.seek(&other, reading.key) else FALLBACK
     finally:
         Py_XDECREF(other.key)
 
@@ -115,14 +115,14 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
     cdef Id id, last
     cdef long count = 0
     if held == NULL or type_of(held) != STREAM:
-        return LEFT
+        return FALLBACK
     if reading.id.size == 1 and reading.id.text[0] == c"$":
         read_id(field_get(held, LAST_ID), &id)
     elif not parse_id(reading.id, &id, 0):
-        return LEFT
+        return FALLBACK
     top = field_get(held, TOP)
     if top == Py_None:
-        return LEFT
+        return FALLBACK
     read_id(top, &last)
     if field_int(held, LENGTH) and below(id, last):
         add_reply_stream(lane, reading.key)
@@ -130,10 +130,10 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
         count = add_reply_forwards(lane, held, next_id(id), last, reading.most, NULL)
         if count < 0:
             lane.size = before
-            return LEFT
+            return FALLBACK
         lead(lane, begin, c"*", count)
     elif reading.waits:
-        return LEFT
+        return FALLBACK
     else:
         add_reply_nothing(lane)
     lane.hits += 2  # once for the position, once for the entries
@@ -145,10 +145,10 @@ cdef int xinfo_stream(Lane lane, Request *request) except -1:
     """XINFO STREAM without FULL."""
     cdef Request other = request[0]
     if request.count != 3:
-        return LEFT
+        return FALLBACK
     other.key = NULL
     try:
-        return tell_stream(lane, &other) if lane.seek(&other, &request.word[2]) else LEFT
+        return tell_stream(lane, &other) if lane.seek(&other, &request.word[2]) else FALLBACK
     finally:
         Py_XDECREF(other.key)
 
@@ -158,7 +158,7 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
     cdef size_t before = lane.size
     cdef Id first, last
     if held == NULL or type_of(held) != STREAM or field_get(held, PRODUCERS) != Py_None:
-        return LEFT
+        return FALLBACK
     add_reply(lane, b"%16\r\n" if lane.resp3 else b"*32\r\n", 5)
     add_reply_bulk(lane, b"length", 6)
     add_reply_integer(lane, field_int(held, LENGTH))
@@ -192,13 +192,13 @@ cdef int tell_stream(Lane lane, Request *request) except -1:
         add_reply_nil(lane)
     elif add_reply_forwards(lane, held, first, last, 1, NULL) != 1:
         lane.size = before
-        return LEFT
+        return FALLBACK
     add_reply_bulk(lane, b"last-entry", 10)
     if not field_int(held, LENGTH):
         add_reply_nil(lane)
     elif add_reply_backwards(lane, held, first, last, 1) != 1:
         lane.size = before
-        return LEFT
+        return FALLBACK
     lane.hits += 1
     used(lane, request)
     return DONE
