@@ -54,7 +54,7 @@ def routed(ctx: Context, session: Session, command: Command, words: list[bytes])
 
 def redirected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """REDIRECT from a standalone replica, for clients with that capability. During FAILOVER they wait."""
-    if not session.redirects or not ctx.readiness.following or ctx.sharding.cluster is not None or session.is_primary:
+    if not session.redirects or not ctx.readiness.is_replica or ctx.sharding.cluster is not None or session.is_primary:
         return None
     primary = ctx.replication.address
     if primary is None or not belongs_to_primary(session, command):
@@ -95,7 +95,7 @@ def has_quorum(ctx: Context, session: Session, command: Command, words: list[byt
 
 def writable_here(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """READONLY for a client's write on a replica, unless ``replica-read-only`` is off."""
-    if not ctx.readiness.following or session.is_primary or not ctx.config.replica_read_only:
+    if not ctx.readiness.is_replica or session.is_primary or not ctx.config.replica_read_only:
         return None
     if not ctx.scripts.store.writes(session, command, words):
         return None
@@ -104,7 +104,7 @@ def writable_here(ctx: Context, session: Session, command: Command, words: list[
 
 def fresh_enough(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off."""
-    if not ctx.readiness.following or ctx.config.replica_serve_stale_data or not ctx.replication.stale:
+    if not ctx.readiness.is_replica or ctx.config.replica_serve_stale_data or not ctx.replication.stale:
         return None
     stale = command.flags & Flags.STALE and not (
         command.name == "exec" and any(not queued.flags & Flags.STALE for queued, _ in session.queue or ())

@@ -307,7 +307,7 @@ class Context(Call):
                 return
             self._open(self.opened, key, changed=key not in self.opened)
         self.db.expire_at(key, at)
-        if self.readiness.following and at is not None and not self.session.is_primary:
+        if self.readiness.is_replica and at is not None and not self.session.is_primary:
             self.keys.expiring.remember(self.db, key)
 
     def touch(self, key: bytes, event: str | None, changes: int = 1) -> None:

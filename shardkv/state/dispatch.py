@@ -87,7 +87,7 @@ class Commands:
 
     def _import(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
         """Run a command for an importing client, for which no key counts as expired."""
-        if not self._config.import_mode or self._readiness.following or not self._time.horizon:
+        if not self._config.import_mode or self._readiness.is_replica or not self._time.horizon:
             return self._invoke(ctx, command, words)
         self._time.set_horizon(1)
         try:

@@ -64,7 +64,7 @@ class Readiness:
         self.objections: set[Objection] = set()
         self.calm = True
         self.lane: DataPlane | None = None
-        self.following = False  #: this node is a replica
+        self.is_replica = False  #: this node is a replica
         self.loading = False
         self.loading_aside = False  #: a new data set is loading while the old one is served
         self.progress: LoadProgress | None = None
@@ -83,7 +83,7 @@ class Readiness:
         self.calm = not self.objections
         if objection is Objection.LOCKED_KEYS:
             return  # the lane looks at the locks themselves
-        if objection is not Objection.MAXMEMORY or self.following:
+        if objection is not Objection.MAXMEMORY or self.is_replica:
             self.update_lane()
         elif self.lane is not None and self.opens_lane:
             self.lane.calm = True  # the lane evicts before its own writes, so this objection never closes it
@@ -101,7 +101,7 @@ class Readiness:
     @property
     def serves_replica_reads(self) -> bool:
         """Whether this is a replica on which no gate could refuse a read."""
-        return self.following and self.objections <= _HARMLESS_TO_READS
+        return self.is_replica and self.objections <= _HARMLESS_TO_READS
 
     @property
     def calm_but_busy(self) -> bool:
@@ -114,10 +114,10 @@ class Readiness:
         self.loading = progress is not None
         self.object_if(Objection.LOADING, self.loading)
 
-    def set_following(self, following: bool) -> None:
+    def set_replica(self, is_replica: bool) -> None:
         """Become a replica or a primary."""
-        self.following = following
-        self.object_if(Objection.REPLICA, following)
+        self.is_replica = is_replica
+        self.object_if(Objection.REPLICA, is_replica)
 
     def set_busy(self, error: ReplyError | None) -> None:
         """Refuse other clients with this error while a script runs; None ends that."""
@@ -131,7 +131,7 @@ class Readiness:
 
     def write_refusal(self) -> ReplyError | None:
         """The error for a write by a script or stepped command that passed the gates earlier, or None."""
-        if self.following and self._config.replica_read_only:
+        if self.is_replica and self._config.replica_read_only:
             return ReplyError(READ_ONLY)
         if self.disk_fault is not None:
             return ReplyError(self.disk_fault)
@@ -140,7 +140,7 @@ class Readiness:
     @property
     def lacks_replicas(self) -> bool:
         """Whether this is a primary with fewer good replicas than ``min-replicas-to-write``."""
-        return Objection.MIN_REPLICAS in self.objections and not self.following
+        return Objection.MIN_REPLICAS in self.objections and not self.is_replica
 
     # ---- pauses
 

@@ -158,8 +158,8 @@ class Process(NoWorld):
             nodes[self.id] = Node(self.id, flags=SLAVE, primary=world.primaries[self.shard].id)
         self.view = ClusterView(self.id, nodes, state="ok")
         engine.sharding.migrating_keys.route(served_bitmap(self.view))
-        if self.view.me.is_replica and not engine.readiness.following:
-            engine.readiness.set_following(True)
+        if self.view.me.is_replica and not engine.readiness.is_replica:
+            engine.readiness.set_replica(True)
             for connection in dict.fromkeys(held[2] for held in self.held):
                 connection.cut()
             self.held.clear()

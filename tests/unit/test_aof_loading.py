@@ -42,7 +42,7 @@ class Log:
     def load(self, config: Config | None = None, *, follows: bool = False) -> EngineClient:
         """An engine with what is in the log; ``follows``: that of a replica. Raises LoadFault."""
         kv = EngineClient(config=config)
-        kv.engine.readiness.following = follows
+        kv.engine.readiness.is_replica = follows
         files = AofFolder(self.folder, NAME, Disk(), lambda level, text: self.told.append(text))
         files.read()
         lane = make_lane(kv.engine, None, kv.engine.time.stopwatch) if self.compiled else None
@@ -110,7 +110,7 @@ def test_scripts_in_old_aofs_run_in_the_selected_database_despite_write_restrict
     for follows in (False, True):
         kv = log.load(config, follows=follows)
         assert not [line for line in log.told if "refused" in line]
-        kv.engine.readiness.following = False
+        kv.engine.readiness.is_replica = False
         assert kv("DBSIZE") == 0
         kv("SELECT", 9)
         assert kv("GET", "k") == "22"

@@ -184,7 +184,7 @@ def test_a_slot_that_is_taken_over_is_the_old_owners_until_that_is_on_disk() -> 
     kv = EngineClient()
     port = Port(told, SimpleNamespace(view=decided, settings=Settings()))
     kv.engine.sharding.cluster = port  # type: ignore[assignment]  # see above
-    kv.engine.readiness.set_following(True)
+    kv.engine.readiness.set_replica(True)
     kv.engine.sharding.migrating_keys.route(served_bitmap(told))
     kv.engine.sharding.configure()
     with refused("MOVED 15495 2.2.2.2:7001"):

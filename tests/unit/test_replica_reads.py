@@ -15,7 +15,7 @@ def replica() -> EngineClient:
     kv("SET", "gone", "words", "PX", 5)
     kv("HSET", "hash", "field", "value")
     kv("RPUSH", "list", "a", "b")
-    kv.engine.replication.follow("127.0.0.1", 1)
+    kv.engine.replication.replicate_from("127.0.0.1", 1)
     kv.taken()
     return LaneClient(engine=kv.engine)
 

@@ -256,7 +256,7 @@ class ClusterNode:
                 callback()
         bus_effects = self.driver.bus_effects
         self.driver.on_written()
-        if self._demoting and (self.driver.persisted or self._engine.readiness.following):
+        if self._demoting and (self.driver.persisted or self._engine.readiness.is_replica):
             self._demoting = False
             self._engine.readiness.unpause(Reason.DEMOTION)
         if self.driver.bus_effects != bus_effects:
@@ -264,7 +264,7 @@ class ClusterNode:
         self._reactor.flush_woken()
 
     def _route(self, view: ClusterView) -> None:
-        if view.me.is_replica and not self._engine.readiness.following:
+        if view.me.is_replica and not self._engine.readiness.is_replica:
             self._begin_demotion()
         if self.machine.inherited_strays != self._inherited:
             self.hide()
@@ -293,7 +293,7 @@ class ClusterNode:
         replication = self._engine.replication
         self._proxy.view_changed()
         if primary is None:
-            replication.lead()
+            replication.promote()
             return
         node = self.machine.view.nodes.get(primary)
         if node is None:
@@ -301,7 +301,7 @@ class ClusterNode:
         self._dropping.cancel_all()  # it is up to the primary now
         address = (node.ip, node.port or node.tls_port)
         if node.ip and replication.address != address:
-            replication.follow(*address)
+            replication.replicate_from(*address)
         else:
             replication.downstream.transport.resume_stream()  # its address may have only just been confirmed
 

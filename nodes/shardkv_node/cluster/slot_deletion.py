@@ -68,7 +68,7 @@ class SlotDeleter:
         databases, readiness = self._engine.keys.databases, self._engine.readiness
         for slot in slots:
             while slot in self.slots and databases.holds(slot):
-                if readiness.pausing.until is not None or readiness.following:
+                if readiness.pausing.until is not None or readiness.is_replica:
                     await trio.sleep(PAUSED_SECONDS)
                     continue
                 drop_slots(self._engine.context, (slot,), PORTION)

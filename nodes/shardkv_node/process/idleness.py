@@ -22,7 +22,7 @@ _RELAXED_PING_SECONDS: Final = 10
 
 def _commands(engine: Engine) -> int:
     stats = engine.statistics.stats
-    return stats.commands - (stats.by_command["ping"].calls if engine.readiness.following else 0)
+    return stats.commands - (stats.by_command["ping"].calls if engine.readiness.is_replica else 0)
 
 
 def _has_deadlines(engine: Engine) -> bool:
@@ -30,7 +30,7 @@ def _has_deadlines(engine: Engine) -> bool:
     replication = engine.replication
     return bool(
         (engine.sharding.cluster is not None and not engine.sharding.cluster.machine.steady)
-        or (engine.readiness.following and not replication.linked)
+        or (engine.readiness.is_replica and not replication.linked)
         or any(replica.phase is not Phase.ONLINE for replica in replication.primary.replicas.values())
         or engine.config.repl_ping_replica_period < _RELAXED_PING_SECONDS
         or engine.config.min_replicas_to_write

@@ -99,7 +99,7 @@ class ReplicationManager:
             copy = self._snapshots.is_replica()
             self._replication.restore(name, offset, left_out, complete=complete, copy=copy)
         if address is not None:
-            self._replication.follow(*address)
+            self._replication.replicate_from(*address)
             if known and self._replication.feed_in is not None and selected < self._engine.config.databases:
                 self._replication.feed_in.session.db = self._engine.keys.databases.open(selected)
         self._replication.restored = True
@@ -121,7 +121,7 @@ class ReplicationManager:
         replication = self._replication
         replication.flush()
         history = replication.history
-        if history.known if replication.following else history.backlog is not None:
+        if history.known if replication.is_replica else history.backlog is not None:
             yield b"repl-stream-db", b"%d" % replication.selected
             yield b"repl-id", history.id.encode()
             yield b"repl-offset", b"%d" % history.offset

@@ -199,7 +199,7 @@ def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options, *, guard
     db, session, words = ctx.db, ctx.session, ctx.words
     reply = ctx.block((), None, lambda ctx: None, ReplyError("IOERR error or timeout reading from target instance"))
     blocked: Blocked | None = session.blocked
-    was_replica = ctx.readiness.following
+    was_replica = ctx.readiness.is_replica
 
     def landed(outcome: Outcome) -> None:
         port = ctx.sharding.cluster
@@ -208,7 +208,7 @@ def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options, *, guard
             port.when_persisted(lambda: landed(outcome))
             return
         ctx.sharding.migrating_keys.end(db, shipment.keys, guarded=guarded)
-        if ctx.readiness.following and not was_replica:
+        if ctx.readiness.is_replica and not was_replica:
             return  # the keys are the new primary's, and the client has been told
         answer = ctx.commands.apart(db, words, lambda: _finish_transfer(ctx, shipment, parsed, outcome))
         if session.blocked is blocked and blocked is not None:

@@ -35,8 +35,8 @@ def _follow(ctx: Context, host: bytes, port: bytes) -> Simple:
     if replication.failover.active:
         raise ReplyError("ERR REPLICAOF not allowed while failing over.")
     if host.lower() == b"no" and port.lower() == b"one":
-        if replication.following:
-            replication.lead()
+        if replication.is_replica:
+            replication.promote()
             ctx.world.log("notice", f"MASTER MODE enabled (user request from '{ctx.session.address}')")
         return OK
     if ctx.session.is_replica:
@@ -46,7 +46,7 @@ def _follow(ctx: Context, host: bytes, port: bytes) -> Simple:
     known = replication.address
     if known is not None and (known[0].lower(), known[1]) == (address[0].lower(), number):
         return Simple("OK Already connected to specified master")
-    replication.follow(*address)
+    replication.replicate_from(*address)
     ctx.world.log("notice", f"REPLICAOF {address[0]}:{number} enabled (user request from '{ctx.session.address}')")
     return OK
 
@@ -150,11 +150,11 @@ def _take_over(ctx: Context, replication_id: str) -> None:
     """Handle PSYNC FAILOVER, with which the primary promotes this node. Raises ReplyError."""
     replication = ctx.replication
     ctx.world.log("warning", f"Failover request received for replid {replication_id}.")
-    if not replication.following:
+    if not replication.is_replica:
         raise ReplyError("ERR PSYNC FAILOVER can't be sent to a master.")
     if replication_id.lower() != replication.history.id:
         raise ReplyError("ERR PSYNC FAILOVER replid must match my replid.")
-    replication.lead()
+    replication.promote()
     ctx.world.log("notice", f"MASTER MODE enabled (failover request from '{ctx.session.address}')")
 
 
@@ -294,7 +294,7 @@ def wait(ctx: Context, count: int, timeout: bytes) -> Any:
     """Blocks until the given number of replicas have acknowledged this client's writes or the timeout is reached;
     returns how many have."""
     replication = ctx.replication
-    if replication.following:
+    if replication.is_replica:
         raise ReplyError(
             "ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is "
             "configured to be writable (which is not the default) writes to replicas are just local and are not "
@@ -331,7 +331,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
         raise ReplyError("ERR value is out of range, must be positive")
     milliseconds = wait_timeout(timeout)
     replication = ctx.replication
-    if replication.following:
+    if replication.is_replica:
         raise ReplyError(
             "ERR WAITAOF cannot be used with replica instances. Please also note that writes to replicas are just "
             "local and are not propagated."
@@ -407,6 +407,6 @@ def failover(ctx: Context, words: list[bytes]) -> Simple:
 @debug("REPLICATE", "<word> [<word> ...]", 1, None)
 def replicate(ctx: Context, *words: bytes) -> Simple:
     """Send a command to the replicas without running it here, which makes their data diverge."""
-    if ctx.replication.history.backlog is not None and not ctx.replication.following:
+    if ctx.replication.history.backlog is not None and not ctx.replication.is_replica:
         ctx.replication.downstream.feed(None, list(words))
     return OK

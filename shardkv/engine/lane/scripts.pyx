@@ -194,7 +194,7 @@ cdef class Launcher:
         if (
             not launch.handle
             or not self.readiness.calm
-            or self.readiness.following
+            or self.readiness.is_replica
             or field(session, SCRIPT_DEBUG)
             or (flags & NO_CLUSTER and self.lane.clustered)
             or (self.read_only and not flags & (COMPATIBLE | NO_WRITES))

@@ -78,7 +78,7 @@ cdef int wait(Lane lane, Request *request) except -1:
     if not integer(&request.word[1], &wanted) or not integer(&request.word[2], &timeout) or timeout < 0:
         return FALLBACK
     replication = lane.engine.replication
-    if lane.routing or lane.propagated or replication.following:  # ``propagated``: the session's offset is not final yet
+    if lane.routing or lane.propagated or replication.is_replica:  # ``propagated``: the session's offset is not final yet
         return FALLBACK
     reached = replication.acks.reached(<object>lane.session)
     return reached >= wanted and add_reply_integer(lane, reached)

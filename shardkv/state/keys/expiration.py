@@ -91,7 +91,7 @@ class Expiring:
     @property
     def elsewhere(self) -> bool:
         """Whether another node decides on expiration: the primary, or the source of an import."""
-        return self._readiness.following or self._config.import_mode
+        return self._readiness.is_replica or self._config.import_mode
 
     @property
     def suspended(self) -> bool:
@@ -103,7 +103,7 @@ class Expiring:
         client's write deletes it. A locked key is left to its transaction, which has a time of its own."""
         if self._locks.holds and self._locks.covers(key):
             return
-        may_write = not self._readiness.following or not self._config.replica_read_only
+        may_write = not self._readiness.is_replica or not self._config.replica_read_only
         if not self.suspended or (may_write and self._call.command.is_write):
             self._expire(database, key)
 
@@ -167,7 +167,7 @@ class Expiring:
         self._revisit_extended(now, budget_seconds)
         if not self.active or self._readiness.pausing.until is not None:
             return False
-        if self._readiness.following:
+        if self._readiness.is_replica:
             return self._expire_own(now)
         if self._config.import_mode:
             return False

@@ -74,7 +74,7 @@ class MemoryLimit:
     def configure(self) -> None:
         """Call after options, the role or the loading state have changed."""
         config = self._config
-        exempt = self._readiness.loading or (self._readiness.following and config.replica_ignore_maxmemory)
+        exempt = self._readiness.loading or (self._readiness.is_replica and config.replica_ignore_maxmemory)
         known = (config.maxmemory, config.maxmemory_policy, config.lfu_decay_time, exempt)
         if known == self._known:
             return
@@ -200,7 +200,7 @@ class MemoryLimit:
                 self._readiness.loading
                 or self._readiness.pausing.until is not None
                 or self._readiness.busy is not None
-                or (self._readiness.following and self._config.replica_ignore_maxmemory)
+                or (self._readiness.is_replica and self._config.replica_ignore_maxmemory)
             )
         )
 

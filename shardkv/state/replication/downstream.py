@@ -100,7 +100,7 @@ class Downstream:
 
     def listen(self) -> None:
         """Register as a sink if this is a primary with a backlog, and unregister otherwise."""
-        wanted = not self._readiness.following and self.history.backlog is not None
+        wanted = not self._readiness.is_replica and self.history.backlog is not None
         if wanted and self.feed not in self._propagation.sinks:
             self._propagation.sinks.append(self.feed)
             self._propagation.listeners.append(self.feed)
@@ -204,7 +204,7 @@ class Downstream:
         """Send REPLCONF GETACK, unless one already follows the last write."""
         if self._asked and not self.history.stream.pieces:
             return
-        if self.primary.replicas and not self._readiness.following:
+        if self.primary.replicas and not self._readiness.is_replica:
             self.feed_raw(GETACK)
             self.flush()
             self._asked = True
@@ -212,7 +212,7 @@ class Downstream:
     def quorum_refusal(self) -> ReplyError | None:
         """The error for reads and writes while ``durability quorum`` cannot be guaranteed, or None."""
         refusal = self.answers.order.refusal
-        if not refusal or self._readiness.following:
+        if not refusal or self._readiness.is_replica:
             return None
         return ReplyError(f"NOREPLICAS durability quorum cannot be met now: {refusal}.")
 

@@ -64,7 +64,7 @@ class Failover:
         """Pause writes and wait for a replica. Raises ReplyError."""
         if self.active:
             raise ReplyError("ERR FAILOVER already in progress.")
-        if self._readiness.following:
+        if self._readiness.is_replica:
             raise ReplyError("ERR FAILOVER is not valid when server is a replica.")
         if not self._downstream.primary.replicas:
             raise ReplyError("ERR FAILOVER requires connected replicas.")

@@ -130,7 +130,7 @@ class Synchronizing:
     def snapshot_begins(self, order: Snapshot) -> None:
         """Send FULLRESYNC with the snapshot's offset to its replicas."""
         self._downstream.flush()
-        if not self._readiness.following:
+        if not self._readiness.is_replica:
             self._downstream.history.stream.restart()  # new replicas need a SELECT
         self._downstream.primary.snapshot_begins(order.replicas, to_file=order.to_file)
         for replica in order.replicas:

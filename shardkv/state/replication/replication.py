@@ -90,7 +90,9 @@ class Replication:
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
         self.life = downstream.new_id()  #: identifies this node's copy of the data (``cluster.in_sync``)
-        self.failover = Failover(world, readiness, time, downstream, sharding.migrating_keys, self.follow, self.lead)
+        self.failover = Failover(
+            world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
+        )
         self.syncs = Synchronizing(config, world, readiness, time, sessions, sharding, downstream, lambda: self.stale)
         self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover)
         self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream)
@@ -103,7 +105,7 @@ class Replication:
         self._keys.memory.configure()
 
     def _unpaused(self) -> None:
-        if self.following:
+        if self.is_replica:
             self.downstream.transport.resume_stream()
 
     def pass_on(self, data: bytes) -> None:
@@ -133,10 +135,10 @@ class Replication:
             return self.feed_in.session.db.index
         return max(self.history.stream.database, 0)
 
-    # ---- following
+    # ---- as a replica
 
     @property
-    def following(self) -> bool:
+    def is_replica(self) -> bool:
         """Whether this node is a replica."""
         return self.address is not None
 
@@ -158,7 +160,7 @@ class Replication:
             return None
         return self._time.stopwatch() - link.streamed
 
-    def follow(self, host: str, port: int) -> None:
+    def replicate_from(self, host: str, port: int) -> None:
         """Become a replica of this address. Loaded data are offered for a partial resynchronization. Sub-replicas stay
         connected until the replication ID changes or the data are replaced."""
         was_primary = self.address is None
@@ -168,7 +170,7 @@ class Replication:
                 self.history.known = True
                 self.history.keep(self._config.repl_backlog_size)
         self.address = (host, port)
-        self._readiness.set_following(True)
+        self._readiness.set_replica(True)
         self._remember(self.address)
         self.downstream.listen()
         self.answers.begin(self.history.offset)
@@ -183,7 +185,7 @@ class Replication:
         self.configure()
         self.downstream.transport.follow()
 
-    def lead(self) -> None:
+    def promote(self) -> None:
         """Become a primary, with a new replication ID that continues the old history."""
         if self.address is None:
             return
@@ -197,7 +199,7 @@ class Replication:
         self.history.branch(self.downstream.new_id())
         self.answers.begin(self.history.offset)
         self.primary.empty_since = self._time.now
-        self._readiness.set_following(False)
+        self._readiness.set_replica(False)
         self._keys.expiring.remembered.clear()
         self.downstream.listen()
         self.configure()

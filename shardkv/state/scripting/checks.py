@@ -77,7 +77,9 @@ class ScriptChecks:
 
     def is_stale(self) -> bool:
         """Whether this replica has lost its primary and may not serve stale data."""
-        return bool(self._readiness.following and not self._config.replica_serve_stale_data and self._replication.stale)
+        return bool(
+            self._readiness.is_replica and not self._config.replica_serve_stale_data and self._replication.stale
+        )
 
     def permitted(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
         """Apply the caller's permissions."""

@@ -187,7 +187,7 @@ class Scripts:
 
     def _run_script(self, ctx: Call, script: Script, words: list[bytes], keys: int, read_only: bool) -> Any:
         run = Running(script.name, words, ctx.session, self._time.stopwatch(), script.flags, read_only)
-        if not script.compatible or self._readiness.following:
+        if not script.compatible or self._readiness.is_replica:
             self._prepare(run)
         return self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
 
@@ -309,7 +309,7 @@ class Scripts:
             raise ReplyError(self._readiness.disk_fault)
         if self._readiness.lacks_replicas:
             raise ReplyError(NO_REPLICAS)
-        if self._readiness.following and self._config.replica_read_only:
+        if self._readiness.is_replica and self._config.replica_read_only:
             raise ReplyError(READ_ONLY)
 
     # ---- functions

@@ -127,7 +127,7 @@ class Locks:
 
     def covers(self, key: bytes) -> bool:
         """Whether only a transaction's steps may use a key."""
-        return (key in self.keys or self.whole is not None) and not self.stepping and not self._readiness.following
+        return (key in self.keys or self.whole is not None) and not self.stepping and not self._readiness.is_replica
 
     def obstacles(self, claim: Claim) -> list[Hold]:
         """The locks of other transactions that a claim has to wait for."""
@@ -147,7 +147,7 @@ class Locks:
 
     def stops(self, claim: Claim) -> bool:
         """Whether an ordinary request has to wait."""
-        if self._readiness.following:
+        if self._readiness.is_replica:
             return False
         return any(map(self.turns.__contains__, claim.keys)) or bool(self.obstacles(claim))
 

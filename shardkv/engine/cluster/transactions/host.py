@@ -97,7 +97,7 @@ class Host:
         self.leading = (
             view.state == "ok"
             and view.me.is_primary
-            and not (readiness.following or readiness.loading or ctx.replication.answers.order.refusal)
+            and not (readiness.is_replica or readiness.loading or ctx.replication.answers.order.refusal)
             and ctx.replication.restored
         )
         self.writable = self.leading and readiness.pausing.until is None

@@ -109,7 +109,7 @@ class Machine:
         self._inside = True
         try:
             host.look()
-            if host.view is not self._view or self._role != (ctx.readiness.following, host.ledger.generation):
+            if host.view is not self._view or self._role != (ctx.readiness.is_replica, host.ledger.generation):
                 self._notice_changes()
             while self._closed:
                 self._waiters.dismiss(self._closed.pop())
@@ -149,7 +149,7 @@ class Machine:
     def _notice_changes(self) -> None:
         """Compare the node's role and the owners of slots with those of the last event."""
         host, view = self.host, self.host.view
-        role = (self._ctx.readiness.following, host.ledger.generation)
+        role = (self._ctx.readiness.is_replica, host.ledger.generation)
         layout = (view.state, [(node.id, node.slots) for node in view.nodes.values() if node.slots])
         if role != self._role:
             host.term += 1
@@ -182,7 +182,7 @@ class Machine:
         if host.ready:
             return 0
         busy = self._jobs or self._waiters or host.locks.queue or self.relay.active
-        sweeps = busy or ((host.ledger or not self._participant.idle) and not self._ctx.readiness.following)
+        sweeps = busy or ((host.ledger or not self._participant.idle) and not self._ctx.readiness.is_replica)
         if host.timers:
             return min(host.timers[0][0], self._sweep_at) if sweeps else host.timers[0][0]
         return self._sweep_at if sweeps else None
