@@ -122,7 +122,7 @@ class _Node(NoWorld):
 
     def obey(self, requests: list[list[bytes]]) -> None:
         """Run requests as a replica or the AOF does, at another time."""
-        self.engine.time.begin(self.engine.time.now + _REPLICA_LAG_MS, obeying=True)
+        self.engine.time.begin(self.engine.time.now + _REPLICA_LAG_MS, applying_stream=True)
         Replay(self.engine).feed(requests)
 
 

@@ -25,11 +25,11 @@ class BatchTime:
         self.lease = 1 << 62  #: until when this node may serve without checking with the cluster
         self.on_lease_over: Callable[[], None] = lambda: None
 
-    def begin(self, now: int, *, obeying: bool = False) -> None:
-        """Set the time for the next requests. With ``obeying`` they come from an AOF or a primary, and no key counts as
-        expired."""
+    def begin(self, now: int, *, applying_stream: bool = False) -> None:
+        """Set the time for the next requests. With ``applying_stream`` they come from an AOF or a primary, and no key
+        counts as expired."""
         self.now = now
-        self.horizon = horizon = 0 if obeying else now
+        self.horizon = horizon = 0 if applying_stream else now
         if self._readiness.lane is not None:
             self._readiness.lane.begun = horizon
         self._call.now = now
@@ -45,7 +45,7 @@ class BatchTime:
     def catch_up(self) -> None:
         """Advance the time within a batch, after a slow command."""
         running = self._call.client
-        self.begin(max(self.now, self._world.microseconds() // 1000), obeying=not self.horizon)
+        self.begin(max(self.now, self._world.microseconds() // 1000), applying_stream=not self.horizon)
         self._call.client = running
 
     def set_horizon(self, horizon: int) -> None:

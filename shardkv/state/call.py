@@ -48,7 +48,7 @@ class Call:
         self.script_resp3: bool | None = None  #: the protocol of the running script (``redis.setresp``)
 
     @property
-    def obeying(self) -> bool:
+    def applying_stream(self) -> bool:
         """Whether the command comes from an AOF or a primary. It must then be applied exactly, and no key is
         expired."""
         return not self.db.now

@@ -428,7 +428,7 @@ class Context(Call):
 
     def reserve(self, size: int) -> None:
         """Raise the OOM error if ``size`` more bytes cannot be held under ``maxmemory``."""
-        if not self.obeying and not self.keys.memory.has_room(size):
+        if not self.applying_stream and not self.keys.memory.has_room(size):
             raise OutOfMemory
 
     @property

@@ -207,10 +207,10 @@ class DataPlane(Protocol):
     def feed(self, session: Session, data: bytes, owner: object = None) -> bytes:
         """Run the requests in these bytes. Returns the rest, which is for ``Engine.run``."""
 
-    def obey(
+    def apply_stream(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
     ) -> tuple[int, int]:
-        """Apply the bytes of a replication stream or an AOF; see ``Lane.obey``."""
+        """Apply the bytes of a replication stream or an AOF; see ``Lane.apply_stream``."""
 
     def give_way(self) -> None:
         """Hand the current round back to Python."""

@@ -31,6 +31,6 @@ def outdated_replica(ctx: Context) -> Replica | None:
 def require_current_replicas(ctx: Context, feature: str) -> None:
     """Raises ReplyError while there is an outdated replica. Call it before the first change."""
     replica = outdated_replica(ctx)
-    if replica is not None and not ctx.obeying:
+    if replica is not None and not ctx.applying_stream:
         address = f"{replica.shown_address}:{replica.port}"
         raise ReplyError(f"ERR replica {address} runs an earlier shardkv without {feature}; upgrade it first")

@@ -35,7 +35,7 @@ def test_databases_as_commands_make_another_engine_equal(number: int, step: int)
     log = b"".join(CommandSnapshot(writer.engine.keys.databases, seconds=1_700_000_000))
     reader = EngineClient(config=config())
     for engine in (writer.engine, reader.engine):
-        engine.time.begin(writer.now, obeying=True)
+        engine.time.begin(writer.now, applying_stream=True)
     replay, cutter = Replay(reader.engine), AofReader()
     for at in range(0, len(log), step):
         for run in cutter.feed(log[at : at + step]):
@@ -48,7 +48,7 @@ def test_databases_as_commands_make_another_engine_equal(number: int, step: int)
     assert {
         key: (ours.get(key), theirs.get(key)) for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)
     } == {}
-    reader.engine.time.begin(writer.now, obeying=True)
+    reader.engine.time.begin(writer.now, applying_stream=True)
     assert writer.other().raw("DEBUG", "DIGEST") == reader.raw("DEBUG", "DIGEST")
 
 
@@ -78,6 +78,6 @@ def test_replaying_the_aof_gives_an_equal_engine(number: int, step: int, compile
             pass
     assert not [line for line in told if "refused" in line]
     for engine in (writer.engine, reader.engine):
-        engine.time.begin(writer.now, obeying=True)
+        engine.time.begin(writer.now, applying_stream=True)
     assert reader.engine.statistics.stats.commands == 0
     assert state(writer.engine) == state(reader.engine)

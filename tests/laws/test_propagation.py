@@ -37,7 +37,7 @@ class Follower:
 
     def take(self, database: Database | None, words: list[bytes]) -> None:
         """Apply one propagated command."""
-        self.client.engine.time.begin(self.leader.now, obeying=True)
+        self.client.engine.time.begin(self.leader.now, applying_stream=True)
         if database is not None and database.index != self.client.db.index:
             self.client.raw("SELECT", database.index)
         reply = self.client.raw(*words)
@@ -115,7 +115,7 @@ def test_what_is_propagated_makes_another_engine_equal(number: int) -> None:
     play(draw(EVERY, f"law:{number}", 120), leader, Random(number))
     # Expired keys stay on both sides until the primary deletes them.
     for engine in (leader.engine, follower.client.engine):
-        engine.time.begin(leader.now, obeying=True)
+        engine.time.begin(leader.now, applying_stream=True)
     ours, theirs = state(leader.engine), state(follower.client.engine)
     different = {
         key: (ours.get(key), theirs.get(key)) for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)

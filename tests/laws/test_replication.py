@@ -51,7 +51,7 @@ def _play(world: SimWorld, primary: SimNode, number: int, requests: int) -> None
 
 def _same(nodes: list[SimNode]) -> None:
     for node in nodes:
-        node.engine.time.begin(node.now, obeying=True)  # keep expired keys on both sides
+        node.engine.time.begin(node.now, applying_stream=True)  # keep expired keys on both sides
     assert len({digest(node) for node in nodes}) == 1
     assert len({node.offset for node in nodes}) == 1
 

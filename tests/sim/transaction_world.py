@@ -70,7 +70,7 @@ class Process(NoWorld):
         self.view = ClusterView.alone(Node(self.id))
         config = load_config(cmdline.parse(OPTIONS.split()).lines)
         self.engine = engine = SmallEngine(config, self, Random(f"{world.seed}/{self.id}"), lambda: world.now / 1000)
-        engine.time.begin(world.now, obeying=True)
+        engine.time.begin(world.now, applying_stream=True)
         Replay(engine).feed(list(log))
         self.forwarder = Forwarder(self)
         engine.join_cluster(self, self.forwarder, self)

@@ -48,7 +48,7 @@ def test_idempotent_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
     kv.wait(100_000)
     kv.engine.keys.expiring.step(kv.now, 1.0)
     assert kv("MEMORY", "USAGE", "s") < before
-    kv.engine.time.begin(kv.now, obeying=True)
+    kv.engine.time.begin(kv.now, applying_stream=True)
     kv(*add)  # how Redis propagates a duplicate
     assert kv("XLEN", "s") == 2
 

@@ -106,7 +106,7 @@ class AofLoader:
 
     def obey(self) -> Replay:
         """A new replay on the engine."""
-        self._engine.time.begin(clock.unix_ms(), obeying=True)
+        self._engine.time.begin(clock.unix_ms(), applying_stream=True)
         return Replay(self._engine)
 
     def carry_out(self, replay: Replay, run: Run) -> int | None:
@@ -122,7 +122,7 @@ class AofLoader:
     @contextmanager
     def _time_of_the_aof(self) -> Iterator[None]:
         now = clock.unix_ms()
-        self._engine.time.begin(now, obeying=True)
+        self._engine.time.begin(now, applying_stream=True)
         try:
             yield
         finally:

@@ -99,7 +99,7 @@ def _status(task: MigrationTask) -> Reply:
 )
 def trimslots(ctx: Context, words: list[bytes]) -> Reply:
     """Deletes the keys of slots that this node does not serve. Redis writes it to its AOF after a migration."""
-    port = None if ctx.obeying else cluster_port(ctx)
+    port = None if ctx.applying_stream else cluster_port(ctx)
     if words[1].upper() != b"RANGES":
         raise ReplyError("ERR missing ranges argument")
     if 2 * parse_int(words[2]) != len(words) - 3:

@@ -290,7 +290,7 @@ def move(ctx: Context, words: list[bytes]) -> int:
     with Elsewhere(ctx, target):
         if ctx.peek(name) is not None:
             return 0
-        if not ctx.obeying and linked_keys(held):  # they stay behind, and a copy has no links
+        if not ctx.applying_stream and linked_keys(held):  # they stay behind, and a copy has no links
             held = copied(held)
             ctx.replicate(b"COPY", name, name, b"DB", b"%d" % target.index, db=here)
             ctx.replicate(b"DEL", name, db=here)

@@ -19,7 +19,7 @@ def linked_keys(value: Any) -> Collection[bytes]:
 def require_linked_keys(ctx: Context, key: bytes, value: Any) -> None:
     """Raises TRYAGAIN if a key that the value refers to may be on the other side of a key-by-key migration."""
     sharding = ctx.sharding
-    if not (sharding.exported or sharding.imported) or ctx.obeying:
+    if not (sharding.exported or sharding.imported) or ctx.applying_stream:
         return
     is_open = (slot := key_slot(key)) in sharding.exported or slot in sharding.imported
     if is_open and any(ctx.peek(name) is None for name in linked_keys(value)):

@@ -105,7 +105,7 @@ def xidmprecord(ctx: Context, name: bytes, producer: bytes, iid: bytes, word: by
         raise ReplyError(f"ERR {'idempotent' if producer else 'producer'} ID must be non-empty")
     held = _existing(ctx, name)
     known = current_producers(ctx, held).find(producer, iid)
-    if not ctx.obeying:  # an AOF also tracks IDs of entries that were deleted since
+    if not ctx.applying_stream:  # an AOF also tracks IDs of entries that were deleted since
         if not held.look_up((id,)):
             raise ReplyError("ERR No such message in stream")
         if known not in (None, id):

@@ -107,7 +107,7 @@ def _duplicate_of(ctx: Context, held: StreamValue, options: TrimOptions) -> int 
     """
     producers = current_producers(ctx, held)
     first = producers.find(options.producer, options.iid)
-    if first is None and not ctx.obeying:
+    if first is None and not ctx.applying_stream:
         return None
     producers.duplicates += 1
     return first or 0

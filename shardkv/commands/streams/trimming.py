@@ -130,7 +130,7 @@ def read_trim(ctx: Context, words: list[bytes], *, adding: bool) -> TrimOptions:
             at = _read_producer(options, words, at)
         elif adding:
             options.id, options.sequence_given = parse_new_id(word)
-            if options.producer and not ctx.obeying:
+            if options.producer and not ctx.applying_stream:
                 raise ReplyError("ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs")
             options.id_at = at
             break
@@ -180,7 +180,7 @@ def _read_threshold(options: TrimOptions, words: list[bytes], at: int, *, length
 
 def _limit(ctx: Context, options: TrimOptions, given: int | None) -> int:
     """The maximum number of entries to delete. Raises ReplyError for a LIMIT on an exact trim."""
-    if ctx.obeying:
+    if ctx.applying_stream:
         return 0  # a replicated trim is already exact
     if given is not None:
         if not options.approximately:

@@ -142,7 +142,7 @@ cdef class Blocker:
         cdef list keys = words[1:2] if self.moves else words[1 : len(words) - 1]
         cdef bytes timeout = words[len(words) - 1]
         cdef Word given = word(timeout, len(timeout))
-        if lane.obeying or not is_timeout(&given) or not self.are_missing(keys) or not has_sides(words, self.moves):
+        if lane.applying_stream or not is_timeout(&given) or not self.are_missing(keys) or not has_sides(words, self.moves):
             lane.called_python = True
             return self.plain(ctx, words)
         cdef long long now = ctx.now, milliseconds = <long long>ceil(<double>float(timeout) * 1000)
@@ -188,7 +188,7 @@ cdef class Unblocker:
             known.delegates
             and len(words) <= KEYS_MAX + 2
             and self.readiness.calm
-            and not (lane.obeying or lane.attended or lane.timed or lane.propagation_size)
+            and not (lane.applying_stream or lane.attended or lane.timed or lane.propagation_size)
             and not (blocked.elsewhere or session.reply_off or session.no_touch)
             and (accounting is None or accounting.used <= accounting.early_limit)  # otherwise ``open`` would evict
             and self.try_path(session, blocked, known, words)

@@ -76,7 +76,7 @@ cdef class Lane(Keyspace):
     cdef Py_ssize_t queued  #: bytes not yet added to the session's count
     cdef object ended  #: the queue that EXEC is running
     # ---- a primary's stream
-    cdef bint obeying  #: gates are skipped and replies discarded
+    cdef bint applying_stream  #: gates are skipped and replies discarded
     cdef public bint replaying  #: the stream is an AOF, whose calls are not counted
     cdef object disagree, failure
     cdef const char *left  #: the start of the input that is left to Python

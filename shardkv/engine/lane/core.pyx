@@ -393,7 +393,7 @@ cdef class Lane(Keyspace):
             return True
         session = self.session = turn.session
         slots = None
-        if not self.obeying:
+        if not self.applying_stream:
             if field_get(session, SESSION.on_lane) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):
                 return False
             self.reads_only = not self.calm or field_get(session, SESSION.readonly) == Py_True
@@ -428,7 +428,7 @@ cdef class Lane(Keyspace):
         """One request: by its path, or by the plain command."""
         cdef size_t before = self.size
         cdef Known known = <Known>request.known
-        if self.obeying:
+        if self.applying_stream:
             return self.follow(turn, request)
         if (self.reads_only and not known.reads) or (
             known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
@@ -562,7 +562,7 @@ cdef class Lane(Keyspace):
             spill(self, &turn)
         return self.rest if turn.rest == NULL else turn.rest[:turn.end - turn.rest]
 
-    def obey(self, session, bytes data, Py_ssize_t begin, disagree):
+    def apply_stream(self, session, bytes data, Py_ssize_t begin, disagree):
         """Apply a primary's writes from offset ``begin``. Returns the offset reached, and the end of the next request,
         which is for Python: 0 if it is incomplete, -1 if it is long or unusual. Errors go to ``disagree(words, error)``."""
         cdef const char *text = PyBytes_AS_STRING(<PyObject *>data)
@@ -575,13 +575,13 @@ cdef class Lane(Keyspace):
         self.refused = NULL
         self.partial = False
         self.left = turn.end
-        self.obeying = self.stale = True
+        self.applying_stream = self.stale = True
         self.disagree = disagree
         try:
             self.run(&turn, 1)
         finally:
             self.turns = NULL
-            self.obeying = False
+            self.applying_stream = False
             self.stale = True
             if self.replaying:
                 self.hits = self.misses = 0

@@ -28,7 +28,7 @@ class ReplayFault(ValueError):
 
 
 class Replay:
-    """Replays one AOF. The caller sets the time with ``obeying=True``."""
+    """Replays one AOF. The caller sets the time with ``applying_stream=True``."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -57,10 +57,10 @@ class Replay:
 
     def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """Let the lane replay raw bytes. Returns how far it got, and the end of the next command, which is for ``feed``
-        (see ``Lane.obey``). No command may be running."""
+        (see ``Lane.apply_stream``). No command may be running."""
         lane.replaying = True
         try:
-            return lane.obey(self._session, data, begin, self._count_failure)
+            return lane.apply_stream(self._session, data, begin, self._count_failure)
         finally:
             lane.replaying = False
 

@@ -101,12 +101,12 @@ class PrimaryFeed:
         return quiet and not self._upstream.raw_size and self.session.queue is None
 
     def _apply_fast(self, data: bytes, begin: int) -> tuple[int, int]:
-        """Have the compiled data plane apply what it can: see ``Lane.obey``."""
+        """Have the compiled data plane apply what it can: see ``Lane.apply_stream``."""
         engine = self._engine
         assert engine.lane is not None
         served = self._suspend_checks()
         try:
-            done, end = engine.lane.obey(self.session, data, begin, self._handle_failure)
+            done, end = engine.lane.apply_stream(self.session, data, begin, self._handle_failure)
         finally:
             self._restore_checks(served)
         if done > begin:
@@ -155,7 +155,7 @@ class PrimaryFeed:
         engine = self._engine
         if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
             engine.world.panic("Replica was unable to write command to disk.")
-        engine.time.begin(engine.time.now, obeying=True)
+        engine.time.begin(engine.time.now, applying_stream=True)
         for database in engine.keys.databases.opened:
             database.served = _ALL_SERVED
         return engine.sharding.served

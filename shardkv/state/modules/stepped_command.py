@@ -80,7 +80,7 @@ class SteppedCommand:
         self._downstream = downstream
         self._steps = steps
         self._session = session = ctx.session
-        self._may_wait = not (ctx.inside or ctx.obeying or session.is_primary or commands.replies_at_once)
+        self._may_wait = not (ctx.inside or ctx.applying_stream or session.is_primary or commands.replies_at_once)
         self._silent = session.reply_off or bool(session.reply_skip)
         self._received: list[Any] | ReplyError | None = None  #: the result of the last yield
         self._fallback: list[bytes] | None = None  #: the request to run here if the primary's reply is an error

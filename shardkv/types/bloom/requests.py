@@ -77,12 +77,12 @@ def defaults(ctx: Context) -> BloomOptions:
     A replica, or this node after a restart, may be configured differently. So replicated requests always use the
     standard values, and a primary that uses others replicates the parameters explicitly.
     """
-    return STANDARD if ctx.obeying else ctx.options(BloomOptions)
+    return STANDARD if ctx.applying_stream else ctx.options(BloomOptions)
 
 
 def check_size(ctx: Context, error: str, more: int, present: int = 0) -> None:
     """Raise ReplyError if a value may not grow by ``more`` bytes. Replicated requests were checked by the primary."""
-    if ctx.obeying:
+    if ctx.applying_stream:
         return
     limit = ctx.options(BloomOptions).bf_max_value_size
     if present + more > limit:

@@ -61,12 +61,12 @@ def on_current(ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]
 
 def matches_to_change(ctx: Context, path: Path, root: Node) -> Matches:
     """A replica changes whatever its primary did."""
-    return path.as_stored.matches(root, limited=False) if ctx.obeying else path.matches(root)
+    return path.as_stored.matches(root, limited=False) if ctx.applying_stream else path.matches(root)
 
 
 def replicate_outcome(ctx: Context, *paths: Path) -> None:
     """After a write: send the documents instead of the request, if a replica or the AOF could misread a path."""
-    if not ctx.obeying and any(path.parsed.is_extended for path in paths):
+    if not ctx.applying_stream and any(path.parsed.is_extended for path in paths):
         propagate_outcome(ctx)
 
 
@@ -76,7 +76,7 @@ class TooDeep(ReplyError):
 
 def check_depth(ctx: Context, level: int, value: Node) -> None:
     """Refuses an argument that would be nested too deeply inside of ``level`` containers. Raises TooDeep."""
-    if not is_shallow(value, (MAX_DEPTH if ctx.obeying else MAX_VALUE_DEPTH) - level):
+    if not is_shallow(value, (MAX_DEPTH if ctx.applying_stream else MAX_VALUE_DEPTH) - level):
         raise TooDeep("ERR recursion limit exceeded")
 
 

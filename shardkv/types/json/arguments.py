@@ -31,7 +31,7 @@ def optional_path(words: list[bytes], index: int = 2) -> Steps[Path]:
 
 def json_value(ctx: Context, word: bytes) -> Steps[Node]:
     """A value to be stored. Redis before 8.4 ignores text after it, so that is accepted from a primary or an AOF."""
-    return parse(word, lenient=ctx.obeying)
+    return parse(word, lenient=ctx.applying_stream)
 
 
 def integer_value(word: bytes) -> int:

@@ -78,7 +78,7 @@ def _pop_format(ctx: Context, words: list[bytes]) -> tuple[bytes, list[bytes]]:
         return b"STRINGS", words[2:]
     if words[3] not in (b"STRINGS", b"EXPAND", b"EXPAND1"):
         raise ReplyError(WRONG_FORMAT)
-    if not ctx.resp3 and not ctx.obeying:
+    if not ctx.resp3 and not ctx.applying_stream:
         raise ReplyError(FORMAT_NEEDS_RESP3)
     return words[3], words[4:]
 

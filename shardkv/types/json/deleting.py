@@ -86,7 +86,9 @@ def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     if count and root is None:
         ctx.delete(key, "json.del")
         replicate_outcome(ctx, path)
-    elif count and root in _CLEARED.values() and not ctx.obeying:  # earlier releases and Redis Stack keep such a key
+    elif (
+        count and root in _CLEARED.values() and not ctx.applying_stream
+    ):  # earlier releases and Redis Stack keep such a key
         ctx.delete(key, "json.del")
         ctx.replicate(b"JSON.DEL", key, b"$")
     elif count and root:
@@ -103,7 +105,7 @@ def _clear(location: Location, node: Node) -> tuple[Node | None, bool]:
 
 def clear(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     """JSON.CLEAR."""
-    if len(words) > 3 and not ctx.obeying:
+    if len(words) > 3 and not ctx.applying_stream:
         raise ctx.command.arity_error()
     path = yield from optional_path(words)
     return (yield from update(ctx, words[1], path, CONTAINERS + NUMBERS, _clear, Count))

@@ -51,7 +51,7 @@ def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, flo
             raise ReplyError("bad input number")
         result = operation(number(node), number(operand))
         if isinstance(result, int) and not -INT64 <= result < INT64:
-            if not ctx.obeying:
+            if not ctx.applying_stream:
                 raise ReplyError("ERR numeric overflow")
             result = (result + INT64) % (2 * INT64) - INT64  # on earlier releases and Redis Stack it wraps around
         elif not math.isfinite(result):

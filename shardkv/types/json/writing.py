@@ -39,7 +39,7 @@ def _merged(target: Node | None, patch: Node) -> Steps[Node]:
 
 def _added(ctx: Context, root: Node, path: Path, value: Node) -> Node | None:
     """The root with a new member; None if it exists, or the object for it does not."""
-    location = (path.as_stored if ctx.obeying else path).query.location
+    location = (path.as_stored if ctx.applying_stream else path).query.location
     if location is None:
         raise ReplyError("Err wrong static path")
     if find(root, location) is not None:
@@ -153,7 +153,7 @@ def mset(ctx: Context, words: list[bytes]) -> Steps[Reply]:
     changes = yield from on_current(ctx, keys, work)
     for key, root, whole in changes:
         store(ctx, key, root, "json.mset", whole=whole)
-    if changes and too_deep and not ctx.obeying:
+    if changes and too_deep and not ctx.applying_stream:
         propagate_outcome(ctx)  # a replica would store those values
     elif changes:
         replicate_outcome(ctx, *(path for _, path, _ in assignments if path.is_valid))

@@ -67,7 +67,7 @@ def _is_ignored(ctx: Context, key: bytes, series: Series, time: int, value: floa
     tail = series.timeline.tail
     if not (0 <= time - tail.last_time <= series.ignore_time and abs(value - tail.last_value) <= series.ignore_value):
         return False
-    if not policy and not ctx.obeying:
+    if not policy and not ctx.applying_stream:
         policy = ctx.options(SeriesOptions).ts_duplicate_policy
     return policy == "last" and tail.count > 0 and source_of(ctx, key, series) is None
 

@@ -19,7 +19,7 @@ from .settings import Settings, create_request
 
 def create(ctx: Context, key: bytes, settings: Settings, *, implicitly: bool) -> Series:
     """Stores a new series. If it is created ``implicitly``, by its first sample, ``ts-compaction-policy`` applies."""
-    if ctx.obeying:
+    if ctx.applying_stream:
         return _store(ctx, key, settings)
     options = ctx.options(SeriesOptions)
     planned = _planned(ctx, key, options.ts_compaction_policy) if implicitly else {}

@@ -5,7 +5,7 @@ from unittest.mock import patch
 
 def as_from_a_primary(kv):
     def obey(*words):
-        with patch.object(type(kv.engine.context), "obeying", True):
+        with patch.object(type(kv.engine.context), "applying_stream", True):
             return kv(*words)
 
     return obey

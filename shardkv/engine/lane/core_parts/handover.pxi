@@ -46,7 +46,7 @@ cdef int leave(Lane lane, Turn *turn, const char *start) except -1:
     close_run(lane)
     turn.over = True
     lane.stale = lane.busy = lane.called_python = True
-    if lane.obeying:
+    if lane.applying_stream:
         lane.left = start
         return restart_clocks(lane)
     rest = PyBytes_FromStringAndSize(start, turn.end - start)

@@ -100,7 +100,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
     ended = read_clock(lane)
     seconds = ended - started
     if failed or PyObject_TypeCheck(reply, <PyTypeObject *>ERROR):
-        if lane.obeying:
+        if lane.applying_stream:
             lane.failure = reply
         if not lane.replaying:
             field_add(<PyObject *>known.stats, CALLS.failed, 1)
@@ -143,7 +143,7 @@ cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
         turn.spilled = True
     # CLIENT REPLY, alone or in a transaction, applies to this reply already.
     silent = field_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
-    if reply is not NO_REPLY and not lane.obeying and not silent:
+    if reply is not NO_REPLY and not lane.applying_stream and not silent:
         lane.resp3 = field_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
         if is_large(<PyObject *>reply):
             spill(lane, turn)

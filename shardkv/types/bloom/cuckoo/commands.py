@@ -67,7 +67,7 @@ def _grow(ctx: Context, cuckoo: CuckooFilter) -> None:
 
 
 def _check_expansions(ctx: Context, cuckoo: CuckooFilter, at_least: int) -> None:
-    if len(cuckoo.tables) >= max(at_least, ctx.options(BloomOptions).cf_max_expansions) and not ctx.obeying:
+    if len(cuckoo.tables) >= max(at_least, ctx.options(BloomOptions).cf_max_expansions) and not ctx.applying_stream:
         raise ReplyError("Maximum expansions reached")
 
 
@@ -86,7 +86,7 @@ def _add(ctx: Context, cuckoo: CuckooFilter, item: bytes, *, unique: bool, singl
 
 def _insert(ctx: Context, words: list[bytes], *, unique: bool, single: bool) -> list[Reply]:
     given, first = ({}, 2) if single else requests.insert_options(ctx, words, _INSERT_OPTIONS)
-    if given and not ctx.obeying:
+    if given and not ctx.applying_stream:
         _plan(given, requests.defaults(ctx))  # an invalid capacity is an error even if the filter exists
     cuckoo = ctx.edit(words[1], CuckooFilter)
     if cuckoo is not None:

@@ -45,7 +45,7 @@ def on_all_nodes(body: Body) -> Body:
 
     @wraps(body)
     def run(ctx: Context, words: list[bytes]) -> Reply:
-        if ctx.obeying or ctx.command.internal or not ctx.sharded:
+        if ctx.applying_stream or ctx.command.internal or not ctx.sharded:
             return body(ctx, words)
         return ctx.run_steps(_broadcast([ctx.command.name.upper().encode(), *words[1:]]))
 

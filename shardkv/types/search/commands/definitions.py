@@ -90,8 +90,8 @@ def create(ctx: Context, words: list[bytes]) -> Reply:
         if _is_lenient(ctx):
             return OK
         raise ReplyError("Index already exists")
-    schema = parse_create(words, stored=ctx.obeying or _is_lenient(ctx))
-    if not (ctx.obeying or _is_lenient(ctx)):
+    schema = parse_create(words, stored=ctx.applying_stream or _is_lenient(ctx))
+    if not (ctx.applying_stream or _is_lenient(ctx)):
         check_names(schema.fields.values())
     check_rights(ctx, schema, write=schema.temporary is not None)  # a temporary index takes its documents with it
     indexes.create(schema)
@@ -121,7 +121,7 @@ def alter(ctx: Context, words: list[bytes]) -> Reply:
     if not args:
         raise ReplyError("No fields provided")
     fields = parse_fields(args, index.schema, skip_existing=_is_lenient(ctx))
-    if not (ctx.obeying or _is_lenient(ctx)):
+    if not (ctx.applying_stream or _is_lenient(ctx)):
         check_names(field for name, field in fields.items() if name not in index.schema.fields)
     if not _is_lenient(ctx):
         check_widening(index.schema, fields)
