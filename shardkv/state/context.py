@@ -99,7 +99,7 @@ class Context(Call):
             return None
         return value
 
-    def look(self, key: bytes) -> Value | None:
+    def lookup_read(self, key: bytes) -> Value | None:
         """The live value of any type for a reading command: hits and misses are counted and the access time is kept."""
         db = self.db
         slot = key_slot(key)
@@ -129,14 +129,14 @@ class Context(Call):
 
     def read(self, key: bytes, kind: type[V]) -> V | None:
         """The value of a type, or None if there is no key. Raises WrongType."""
-        value = self.look(key)
+        value = self.lookup_read(key)
         if value is None or isinstance(value, kind):
             return value
         raise WrongType
 
     def read_string(self, key: bytes) -> bytes | None:
         """The string at ``key``, or None. Raises WrongType."""
-        value = self.look(key)
+        value = self.lookup_read(key)
         if value is None or type(value) is bytes:
             return value
         if type(value) is int:
@@ -152,7 +152,7 @@ class Context(Call):
 
     # ---- writing
 
-    def find(self, key: bytes, kind: type[V]) -> V | None:
+    def lookup_write(self, key: bytes, kind: type[V]) -> V | None:
         """The value of a type for a writing command that makes no key, or None. Raises WrongType."""
         value = self.peek(key)
         if value is None:
@@ -182,7 +182,7 @@ class Context(Call):
 
     def write(self, key: bytes, make: Callable[[], V], kind: type[V]) -> V:
         """The value of a type, made by ``make()`` if there is no key. Raises WrongType."""
-        value = self.find(key, kind)
+        value = self.lookup_write(key, kind)
         if value is None:
             value = make()
             self.create(key, value)
@@ -194,7 +194,7 @@ class Context(Call):
     def edit(self, key: bytes, kind: type[V], make: Callable[[], V]) -> V: ...
     def edit(self, key: bytes, kind: type[V], make: Callable[[], V] | None = None) -> V | None:
         """The value to be changed in place. Without a key it is ``make()``, or None. Raises WrongType."""
-        value = self.find(key, kind)
+        value = self.lookup_write(key, kind)
         if value is not None:
             if self.opened is not None:
                 self._open(self.opened, key, changed=False)
@@ -336,6 +336,8 @@ class Context(Call):
         if self.effects is None:
             self.effects = []
         self.effects.append(((db or self.db).index, list(words)))
+
+    look, find = lookup_read, lookup_write  # their earlier names, which modules may use
 
     # ---- databases, nested calls and blocking
 

@@ -83,7 +83,7 @@ def arring(ctx: Context, words: list[bytes]) -> int:
 def arseek(ctx: Context, words: list[bytes]) -> int:
     """Moves the cursor at which ARINSERT and ARRING write. Returns 0 if the key does not exist."""
     cursor = parse_index(words[2], MAX_INDEX + 1)
-    held = ctx.find(words[1], ArrayValue)
+    held = ctx.lookup_write(words[1], ArrayValue)
     if held is None:
         return 0
     held.cursor = cursor
@@ -114,7 +114,7 @@ def ardelrange(ctx: Context, words: list[bytes]) -> int:
 
 
 def _delete(ctx: Context, name: bytes, starts: Sequence[int], ends: Sequence[int], event: str) -> int:
-    held = ctx.find(name, ArrayValue)
+    held = ctx.lookup_write(name, ArrayValue)
     deleted = 0 if held is None else sum(map(held.delete, starts, ends))
     if deleted:
         ctx.touch(name, event, deleted)

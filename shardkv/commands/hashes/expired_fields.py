@@ -33,7 +33,7 @@ def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) 
 
 def find_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
     """Like ``read_hash``, for a write command that does not create the key."""
-    held = ctx.find(name, HashValue)
+    held = ctx.lookup_write(name, HashValue)
     if held is not None and held.times is not None:
         return without_expired(ctx, name, held, fields)
     return held

@@ -146,7 +146,7 @@ def hpexpireat(ctx: Context, words: list[bytes]) -> list[int]:
 def _expire(ctx: Context, words: list[bytes], *, seconds: bool, relative: bool) -> list[int]:
     name = words[1]
     # Check the type first. Expired fields are deleted only after all arguments are validated.
-    ctx.find(name, HashValue)
+    ctx.lookup_write(name, HashValue)
     at = field_time(ctx, words[2], seconds=seconds, relative=relative)
     conditions: set[bytes] = set()
 
@@ -225,7 +225,7 @@ def _allowed(condition: bytes, old: int | None, new: int) -> bool:
 def hpersist(ctx: Context, words: list[bytes]) -> list[int]:
     """Removes the expiration time of hash fields."""
     name = words[1]
-    ctx.find(name, HashValue)
+    ctx.lookup_write(name, HashValue)
     fields = field_names(words, 2)
     held = find_hash(ctx, name, fields)
     if held is None:

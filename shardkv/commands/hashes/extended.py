@@ -81,7 +81,7 @@ def _only(before: bytes, token: bytes, choices: str) -> bytes:
 def hgetdel(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     """Returns the values of fields of a hash and deletes the fields."""
     name = words[1]
-    ctx.find(name, HashValue)
+    ctx.lookup_write(name, HashValue)
     fields = field_names(words, 2)
     held = find_hash(ctx, name, fields)
     if held is None:
@@ -115,7 +115,7 @@ def hgetdel(ctx: Context, words: list[bytes]) -> list[bytes | None]:
 def hgetex(ctx: Context, words: list[bytes]) -> list[bytes | None]:
     """Returns the values of fields of a hash and sets or clears their expiry times."""
     name = words[1]
-    ctx.find(name, HashValue)
+    ctx.lookup_write(name, HashValue)
     options = _Options(ctx, words, sets=False)
     fields, at = options.words, options.at
     held = find_hash(ctx, name, fields)

@@ -36,7 +36,7 @@ _DRAWS: Final = 16
 def _set(ctx: Context, name: bytes, pairs: tuple[bytes, ...]) -> int:
     if len(pairs) & 1:
         raise ctx.command.arity_error()
-    held = ctx.find(name, HashValue)
+    held = ctx.lookup_write(name, HashValue)
     if held is not None and held.times is not None:
         held = without_expired(ctx, name, held, pairs[::2])
     if held is None:

@@ -49,7 +49,7 @@ _INT64: Final = 1 << 64
 )
 def dump_(ctx: Context, name: bytes) -> bytes | None:
     """Returns the value at a key serialized for RESTORE, or null if the key does not exist."""
-    held = ctx.look(name)
+    held = ctx.lookup_read(name)
     return None if held is None else dump(held, ctx.config, name)
 
 

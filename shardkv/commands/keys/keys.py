@@ -32,7 +32,7 @@ def look_no_touch(ctx: Context, name: bytes) -> Any:
     slot = key_slot(name)
     kept = access[slot]
     kept_use = None if usage is None else usage.kept(slot, name)
-    held = ctx.look(name)
+    held = ctx.lookup_read(name)
     access[slot] = kept
     if usage is not None:
         usage.keep(slot, name, kept_use)
@@ -93,7 +93,7 @@ def touch(ctx: Context, *names: bytes) -> int:
     """Updates the last access time of keys and returns how many of them exist."""
     count = 0
     for name in names:
-        if ctx.look(name) is not None:
+        if ctx.lookup_read(name) is not None:
             # TOUCH applies even with CLIENT NO-TOUCH.
             slot = key_slot(name)
             ctx.db.access[slot] = ctx.now // 1000
@@ -234,7 +234,7 @@ def copy(ctx: Context, words: list[bytes]) -> int:
     here = ctx.db
     if target is here and source == destination:
         raise _same()
-    held = ctx.look(source)
+    held = ctx.lookup_read(source)
     if held is None:
         return 0
     expires_at = here.expiry(source)

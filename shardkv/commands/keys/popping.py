@@ -60,7 +60,7 @@ def pop_request(words: list[bytes], at: int, first: bytes, last: bytes) -> tuple
 def pop_first(ctx: Context, names: Sequence[bytes], kind: type[V], pop: Pop[V]) -> list[Any] | None:
     """Pop from the first key that exists; None if none does. Raises WrongType."""
     for name in names:
-        held = ctx.find(name, kind)
+        held = ctx.lookup_write(name, kind)
         if held is not None:
             return pop(ctx, name, held)
     return None

@@ -146,12 +146,12 @@ def pattern_keys(words: list[bytes], elements: Sequence[bytes]) -> list[bytes]:
 
 
 def _string_at(ctx: Context, name: bytes) -> bytes | None:
-    held: Any = ctx.look(name)
+    held: Any = ctx.lookup_read(name)
     return string_bytes(held) if type(held) in STRING_TYPES else None
 
 
 def _field_at(ctx: Context, name: bytes, wanted: bytes) -> bytes | None:
-    held = ctx.look(name)
+    held = ctx.lookup_read(name)
     if type(held) is not HashValue:
         return None
     live = without_expired(ctx, name, held, (wanted,))
@@ -232,7 +232,7 @@ def _slice(held: ListValue | ZSetValue, start: int, end: int) -> list[bytes]:
 
 def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
     options = _options(ctx, words, may_store=may_store)
-    held = ctx.look(words[1])
+    held = ctx.lookup_read(words[1])
     if held is None:
         held = ListValue()
     elif not isinstance(held, Sortable):

@@ -46,7 +46,7 @@ class _Move:
 
     def attempt(self, ctx: Context) -> list[bytes] | None:
         """Move the elements and return them in the destination's order; None if the source has too few."""
-        held = ctx.find(self.source, ListValue)
+        held = ctx.lookup_write(self.source, ListValue)
         if held is None or (self.exactly and len(held) < self.count):
             return None
         target = ctx.write(self.destination, ListValue, ListValue)

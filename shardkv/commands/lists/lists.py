@@ -100,7 +100,7 @@ def rpush(ctx: Context, name: bytes, *elements: bytes) -> int:
 )
 def lpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Prepends elements to a list only if the list exists."""
-    held = ctx.find(name, ListValue)
+    held = ctx.lookup_write(name, ListValue)
     if held is None:
         return 0
     held.push_left(elements, fill_of(ctx))
@@ -120,7 +120,7 @@ def lpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
 )
 def rpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Appends elements to a list only if the list exists."""
-    held = ctx.find(name, ListValue)
+    held = ctx.lookup_write(name, ListValue)
     if held is None:
         return 0
     held.push_right(elements, fill_of(ctx))
@@ -148,7 +148,7 @@ def linsert(ctx: Context, words: list[bytes]) -> int:
     where = where.upper()
     if where not in (b"BEFORE", b"AFTER"):
         raise SyntaxFault
-    held = ctx.find(name, ListValue)
+    held = ctx.lookup_write(name, ListValue)
     if held is None:
         return 0
     held.make_room((element,), fill_of(ctx))
@@ -174,7 +174,7 @@ def linsert(ctx: Context, words: list[bytes]) -> int:
 def lset(ctx: Context, words: list[bytes]) -> Simple:
     """Sets the value of the element of a list at an index."""
     _, name, index, element = words
-    held = ctx.find(name, ListValue)
+    held = ctx.lookup_write(name, ListValue)
     if held is None:
         raise ReplyError("ERR no such key")
     place = parse_int(index)
@@ -194,7 +194,7 @@ def lset(ctx: Context, words: list[bytes]) -> Simple:
 
 def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     if len(words) == 2:
-        held = ctx.find(words[1], ListValue)
+        held = ctx.lookup_write(words[1], ListValue)
         if held is None:
             return None
         fill = ctx.config.list_max_listpack_size
@@ -204,7 +204,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     if len(words) > 3:
         raise ctx.command.arity_error()
     count = count_of(words[2])
-    held = ctx.find(words[1], ListValue)
+    held = ctx.lookup_write(words[1], ListValue)
     if held is None:
         return NullArray
     if not count:
@@ -262,7 +262,7 @@ def lrem(ctx: Context, words: list[bytes]) -> int:
     is 0."""
     _, name, word, element = words
     count = parse_signed_count(word)
-    held = ctx.find(name, ListValue)
+    held = ctx.lookup_write(name, ListValue)
     if held is None:
         return 0
     removed = held.remove(element, count, fill_of(ctx))
@@ -286,7 +286,7 @@ def ltrim(ctx: Context, words: list[bytes]) -> Simple:
     """Removes elements from both ends of a list, so that only a range is left."""
     _, name, first, last = words
     start, stop = parse_int(first), parse_int(last)
-    held = ctx.find(name, ListValue)
+    held = ctx.lookup_write(name, ListValue)
     if held is not None:
         start, end = span(start, stop, len(held))
         # As in Redis this counts as a change even when nothing is removed.

@@ -35,10 +35,10 @@ def is_left(word: bytes) -> bool:
 
 def move(ctx: Context, source: bytes, destination: bytes, *, from_left: bool, to_left: bool) -> bytes | None:
     """Take an element from one list and add it to another, or the same; the element, or None if there was none."""
-    held = ctx.find(source, ListValue)
+    held = ctx.lookup_write(source, ListValue)
     if held is None:
         return None
-    ctx.find(destination, ListValue)  # check the type before popping
+    ctx.lookup_write(destination, ListValue)  # check the type before popping
     fill = fill_of(ctx)
     if source == destination:
         element = held.rotate(fill, from_left=from_left, to_left=to_left)

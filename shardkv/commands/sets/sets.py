@@ -43,7 +43,7 @@ _BATCH: Final = 1024
 )
 def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
     """Adds members to a set and returns how many are new. Creates the key if it does not exist."""
-    held = ctx.find(name, SetValue)
+    held = ctx.lookup_write(name, SetValue)
     limits = ctx.config
     if held is None:
         held = SetValue.of(members, limits)
@@ -71,7 +71,7 @@ def sadd(ctx: Context, name: bytes, *members: bytes) -> int:
 )
 def srem(ctx: Context, name: bytes, *members: bytes) -> int:
     """Removes members from a set and returns how many were removed. An empty set is deleted."""
-    held = ctx.find(name, SetValue)
+    held = ctx.lookup_write(name, SetValue)
     if held is None:
         return 0
     count = sum(map(held.remove, members))
@@ -100,8 +100,8 @@ def smove(ctx: Context, source: bytes, destination: bytes, member: bytes) -> int
     """Moves a member from one set to another."""
     if ctx.peek(source) is None:
         return 0  # whatever the destination holds
-    held = ctx.find(source, SetValue)
-    target = ctx.find(destination, SetValue)
+    held = ctx.lookup_write(source, SetValue)
+    target = ctx.lookup_write(destination, SetValue)
     assert held is not None
     if held is target:
         return int(member in held)
@@ -136,7 +136,7 @@ def spop(ctx: Context, words: list[bytes]) -> Any:
         if len(words) > 3:
             raise SyntaxFault
         return SetReply(_pop_many(ctx, name, words[2]))
-    held = ctx.find(name, SetValue)
+    held = ctx.lookup_write(name, SetValue)
     if held is None:
         return None
     member = held.pop(ctx.rng)
@@ -148,7 +148,7 @@ def spop(ctx: Context, words: list[bytes]) -> Any:
 
 def _pop_many(ctx: Context, name: bytes, word: bytes) -> list[bytes]:
     count = count_of(word)
-    held = ctx.find(name, SetValue)
+    held = ctx.lookup_write(name, SetValue)
     if held is None or not count:
         return []
     left = len(held) - count

@@ -83,7 +83,7 @@ def entry_replies(entries: Iterable[tuple[int, list[bytes]]]) -> list[Any]:
 
 def find_stream(ctx: Context, name: bytes) -> StreamValue | None:
     """The stream at a key for a writing command. Raises WrongType."""
-    return ctx.find(name, StreamValue)
+    return ctx.lookup_write(name, StreamValue)
 
 
 def read_stream(ctx: Context, name: bytes) -> StreamValue | None:

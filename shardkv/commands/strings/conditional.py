@@ -50,7 +50,7 @@ def delex(ctx: Context, words: list[bytes]) -> int:
 
 
 def _passes(ctx: Context, name: bytes, token: bytes, word: bytes) -> bool:
-    held = ctx.look(name)
+    held = ctx.lookup_read(name)
     if held is None:
         return False
     if type(held) not in STRING_TYPES:

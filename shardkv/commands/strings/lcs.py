@@ -55,7 +55,7 @@ def lcs_(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _text(ctx: Context, name: bytes) -> bytes:
-    held = ctx.look(name)
+    held = ctx.lookup_read(name)
     if held is None:
         return b""
     if type(held) not in STRING_TYPES:

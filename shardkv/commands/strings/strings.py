@@ -28,7 +28,7 @@ _OVERWRITE = KeyUse.OW | KeyUse.UPDATE
 
 def held_string(ctx: Context, name: bytes) -> StringValue | None:
     """The string at a key for a reading command, in whichever form it is held and not copied. Raises WrongType."""
-    held = ctx.look(name)
+    held = ctx.lookup_read(name)
     if held is None or type(held) in STRING_TYPES:
         return held
     raise WrongType
@@ -61,7 +61,7 @@ def mget(ctx: Context, *names: bytes) -> list[bytes | None]:
     """Returns the strings at several keys, null where there is none or a value of another type."""
     found: list[bytes | None] = []
     for name in names:
-        held = ctx.look(name)
+        held = ctx.lookup_read(name)
         if held is None or type(held) is bytes:
             found.append(held)
         else:

@@ -97,7 +97,7 @@ def _read(ctx: Context, words: list[bytes], at: int, *, weights: bool, scores: b
         raise SyntaxFault
     sources = []
     for name in words[at + 1 : at + 1 + count]:
-        held = ctx.look(name)
+        held = ctx.lookup_read(name)
         if held is not None and not isinstance(held, (ZSetValue, SetValue)):
             raise WrongType
         sources.append(Source(held))

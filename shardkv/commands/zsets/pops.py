@@ -37,7 +37,7 @@ def _pop(ctx: Context, words: list[bytes], *, lowest: bool) -> Any:
     if len(words) > 3:
         raise SyntaxFault
     count = count_of(words[2]) if len(words) == 3 else None
-    held = ctx.find(words[1], ZSetValue)
+    held = ctx.lookup_write(words[1], ZSetValue)
     if held is None or count == 0:
         return []
     entries = take(ctx, words[1], held, 1 if count is None else count, lowest=lowest)

@@ -302,7 +302,7 @@ def zlexcount(ctx: Context, words: list[bytes]) -> int:
 
 def _remove(ctx: Context, words: list[bytes], kind: str) -> int:
     bounds = _MAKE[kind](words[2], words[3])
-    held = ctx.find(words[1], ZSetValue)
+    held = ctx.lookup_write(words[1], ZSetValue)
     if held is None:
         return 0
     start, end = bounds.span(held)

@@ -93,7 +93,7 @@ def zadd(ctx: Context, words: list[bytes]) -> Any:
 def _add(ctx: Context, name: bytes, scores: list[float], members: list[bytes], options: int) -> int:
     config = ctx.config
     if options & _XX:
-        found = ctx.find(name, ZSetValue)
+        found = ctx.lookup_write(name, ZSetValue)
         if found is None:
             return 0
         held = found
@@ -124,7 +124,7 @@ def _kept(options: int, old: float, score: float) -> bool:
 
 def _increment(ctx: Context, name: bytes, by: float, member: bytes, options: int) -> float | None:
     """Add to a member's score; the new score, or None where a condition forbids it."""
-    held = ctx.find(name, ZSetValue)
+    held = ctx.lookup_write(name, ZSetValue)
     old = None if held is None else held.score(member)
     score = by
     if old is None:
@@ -174,7 +174,7 @@ def zincrby(ctx: Context, name: bytes, by: float, member: bytes) -> float | None
 )
 def zrem(ctx: Context, name: bytes, *members: bytes) -> int:
     """Removes members from a sorted set and returns how many existed."""
-    held = ctx.find(name, ZSetValue)
+    held = ctx.lookup_write(name, ZSetValue)
     if held is None:
         return 0
     gone = sum(map(held.remove, members))

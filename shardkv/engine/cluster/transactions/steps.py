@@ -118,7 +118,7 @@ class Steps:
         ctx = self._ctx
         ctx.command = ctx.commands.names.table["dump"]
         for key in keys:
-            if linked_keys(ctx.look(key)):  # the lookup deletes an expired key
+            if linked_keys(ctx.lookup_read(key)):  # the lookup deletes an expired key
                 raise ReplyError("CROSSSLOT A key that refers to other keys cannot be used with keys of another shard")
         copies = [self._copy(ctx.db, key) for key in keys]
         if sum(len(copy[2] or b"") for copy in copies) > BYTES_MAX:
