@@ -244,7 +244,7 @@ class Node:
         self.world.user_lines = partial(kept_lines, self.engine.clients.access, config)
         self.reactor = Reactor(self.engine, log)
         self.world.reactor = self.reactor
-        self.world.shipping = MigrateSender(self.reactor, self.world.cluster_tls)
+        self.world.migrating = MigrateSender(self.reactor, self.world.cluster_tls)
         self.append_only.reactor = self.reactor
         self.world.shutdown_hooks += [self.append_only.before_shutdown, self.snapshots.before_shutdown]
         self.world.on_options_changed += [
@@ -351,7 +351,7 @@ class Node:
                 await nursery.start(self.cluster.run)
             nursery.start_soon(self.reactor.run)
             nursery.start_soon(self.metrics.run)
-            nursery.start_soon(self.world.shipping.run)
+            nursery.start_soon(self.world.migrating.run)
             nursery.start_soon(self.world.children.run)
             side_task("The watchdog", self.watchdog.run)
             side_task("Reloading certificates", self.world.tls.watch_files)

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.commands.keys.migrate import Outcome, Shipment
+from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 from shardkv.config import Config, rewrite
 from shardkv.config.quoting import quote
 from shardkv.config.texts import read_text
@@ -68,7 +68,7 @@ class NodeWorld:
     listeners: Listeners
     tls_listeners: Listeners
     metrics_listeners: Listeners
-    shipping: MigrateSender
+    migrating: MigrateSender
     snapshots: Snapshots
     append_only: AppendOnly
     replication: ReplicationManager
@@ -237,13 +237,13 @@ class NodeWorld:
         """Serve a session again."""
         self.reactor.wake(session)
 
-    def ship(self, shipment: Shipment, landed: Callable[[Outcome], None]) -> None:
+    def migrate(self, batch: MigrateBatch, done: Callable[[Outcome], None]) -> None:
         """MIGRATE."""
-        self.shipping.ship(shipment, landed)
+        self.migrating.migrate(batch, done)
 
-    def ship_now(self, shipment: Shipment) -> Outcome:
+    def migrate_now(self, batch: MigrateBatch) -> Outcome:
         """MIGRATE in a transaction or script."""
-        return carry_now(shipment, self.cluster_tls())
+        return carry_now(batch, self.cluster_tls())
 
     # ---- the process
 
@@ -396,7 +396,7 @@ class NodeWorld:
             "cpu_sys_main": system,
             "forks": self.children.forks,
             "fork_seconds": self.children.last_fork_seconds,
-            "migrate_connections": self.shipping.kept,
+            "migrate_connections": self.migrating.kept,
             "child": self.children.facts(),
         }
 

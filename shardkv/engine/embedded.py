@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from hiredis import Reader
 
-from ..commands.keys.migrate import Outcome, Shipment
+from ..commands.keys.migrate import MigrateBatch, Outcome
 from ..config import Config
 from ..errors import ReplyError
 from ..state.session import Session
@@ -124,23 +124,13 @@ class NoWorld:
         """There is no process to end."""
         raise AssertionError(text)
 
-    def ship(self, shipment: Shipment, landed: Callable[[Outcome], None]) -> None:
+    def migrate(self, batch: MigrateBatch, done: Callable[[Outcome], None]) -> None:
         """Fail: there is no network."""
-        landed(self.ship_now(shipment))
+        self.ship(batch, done)
 
-    def ship_now(self, shipment: Shipment) -> Outcome:
+    def migrate_now(self, batch: MigrateBatch) -> Outcome:
         """Fail: there is no network."""
-        return Outcome(fault="connecting to the client")
-
-    # ---- earlier names, which subclasses may override
-
-    def rewrite_log(self) -> None:
-        """See ``rewrite_aof``."""
-        self.save()
-
-    def reload_log(self) -> None:
-        """See ``reload_aof``."""
-        self.save()
+        return self.ship_now(batch)
 
     def facts(self) -> Facts:
         """Zeros: the embedding process is not measured."""
@@ -152,6 +142,24 @@ class NoWorld:
             cpu_user=0.0, cpu_sys=0.0, cpu_user_children=0.0, cpu_sys_children=0.0, cpu_user_main=0.0, cpu_sys_main=0.0,
             forks=0, fork_seconds=0.0, migrate_connections=0, child=None,
         )  # fmt: skip
+
+    # ---- earlier names, which subclasses may override
+
+    def rewrite_log(self) -> None:
+        """See ``rewrite_aof``."""
+        self.save()
+
+    def reload_log(self) -> None:
+        """See ``reload_aof``."""
+        self.save()
+
+    def ship(self, shipment: MigrateBatch, landed: Callable[[Outcome], None]) -> None:
+        """See ``migrate``."""
+        landed(self.migrate_now(shipment))
+
+    def ship_now(self, shipment: MigrateBatch) -> Outcome:
+        """See ``migrate_now``."""
+        return Outcome(fault="connecting to the client")
 
 
 class Embedded:

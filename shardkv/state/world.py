@@ -140,8 +140,8 @@ class World(Protocol):
     def panic(self, text: str) -> None:
         """Exit at once, because continuing would do harm."""
 
-    def ship(self, shipment: Any, landed: Callable[[Any], None]) -> None:
-        """Send keys to another node (``migrate.Shipment``); ``landed`` is called with the ``Outcome``, once."""
+    def migrate(self, batch: Any, done: Callable[[Any], None]) -> None:
+        """Send keys to another node (``migrate.MigrateBatch``); ``done`` is called with the ``Outcome``, once."""
 
-    def ship_now(self, shipment: Any) -> Any:
-        """``ship``, blocking the node. Returns the ``Outcome``."""
+    def migrate_now(self, batch: Any) -> Any:
+        """``migrate``, blocking the node. Returns the ``Outcome``."""

@@ -113,7 +113,7 @@ class Limited:
         self.seen: list[bytes] = []
         self._under_way: list[Callable[[Outcome], None]] = []
         # MIGRATE locks its keys for all clients until the transfer ends.
-        vars(self.owner.world)["ship"] = lambda shipment, landed: self._under_way.append(landed)
+        vars(self.owner.world)["migrate"] = lambda batch, done: self._under_way.append(done)
         self.client = self._enter()
         self.fill()
         database: Database = self.owner.db

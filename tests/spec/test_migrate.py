@@ -4,23 +4,23 @@ from __future__ import annotations
 
 import pytest
 
-from shardkv.commands.keys.migrate import Outcome, Shipment
+from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 from tests.support.engine_client import EngineClient, refused
 
 TARGET = ("127.0.0.1", 7001)
 
 
-def shipment(kv: EngineClient) -> Shipment:
+def batch(kv: EngineClient) -> MigrateBatch:
     """What the world was asked to send last."""
     verb, sent = kv.world.asked[-1]
-    assert verb == "ship"
-    assert isinstance(sent, Shipment)
+    assert verb == "migrate"
+    assert isinstance(sent, MigrateBatch)
     return sent
 
 
 def land(kv: EngineClient, outcome: Outcome) -> None:
     """Deliver the target's replies."""
-    kv.world.landed(outcome)
+    kv.world.done(outcome)
     kv.settle()
 
 
@@ -28,7 +28,7 @@ def test_keys_are_gone_once_they_are_there(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("SET", "b", 2, "PX", 1000)
     assert kv.raw("MIGRATE", *TARGET, "", 3, 500, "REPLACE", "AUTH2", "ada", "pw", "KEYS", "a", "b", "nothing") == b""
-    sent = shipment(kv)
+    sent = batch(kv)
     assert (sent.host, sent.port, sent.database, sent.timeout) == (b"127.0.0.1", 7001, 3, 0.5)
     assert sent.login == (b"AUTH", b"ada", b"pw")
     assert [request[:3] for request in sent.requests] == [(b"RESTORE", b"a", b"0"), (b"RESTORE", b"b", b"1000")]
@@ -85,7 +85,7 @@ def test_a_write_to_a_migrating_key_waits_and_a_read_does_not(kv: EngineClient, 
     assert other("GET", "a") == "1"
     assert other("INCR", "b") == 2
     assert other.raw("INCR", "a") == b""
-    assert kv.world.asked[-1][0] == "ship"
+    assert kv.world.asked[-1][0] == "migrate"
     land(kv, Outcome(errors=(None,)))
     assert kv.taken() == b"+OK\r\n"
     assert other.taken() == b":1\r\n"  # it found no key any more
@@ -150,8 +150,8 @@ def test_in_a_transaction_the_node_stands_still_meanwhile(kv: EngineClient) -> N
     kv("EXISTS", "a", "b")
     assert kv("EXEC") == [2, "OK", 0]
     verb, sent = kv.world.asked[-1]
-    assert verb == "ship_now"
-    assert isinstance(sent, Shipment)
+    assert verb == "migrate_now"
+    assert isinstance(sent, MigrateBatch)
     assert sent.keys == (b"a", b"b")
 
 
@@ -184,7 +184,7 @@ def test_the_end_of_a_transfer_does_not_reopen_a_paused_slot(kv: EngineClient, o
 def test_strings_of_any_size_arrive_unchanged(kv: EngineClient, other: EngineClient, size: int) -> None:
     kv("SET", "a", "x" * size)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
-    other("RESTORE", "b", *shipment(kv).requests[0][2:])
+    other("RESTORE", "b", *batch(kv).requests[0][2:])
     assert other("GET", "b") == "x" * size
 
 

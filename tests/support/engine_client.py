@@ -15,7 +15,7 @@ from typing import Any, TypeAlias
 
 import pytest
 
-from shardkv.commands.keys.migrate import Outcome, Shipment
+from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.engine.lane import make_lane
@@ -109,15 +109,15 @@ class FakeWorld:
         """DEBUG LOADAOF."""
         self.asked.append(("reload_aof", None))
 
-    def ship(self, shipment: Shipment, landed: Callable[[Outcome], None]) -> None:
-        """MIGRATE: the test supplies the outcome through ``landed``."""
-        self.asked.append(("ship", shipment))
-        self.landed = landed
+    def migrate(self, batch: MigrateBatch, done: Callable[[Outcome], None]) -> None:
+        """MIGRATE: the test supplies the outcome through ``done``."""
+        self.asked.append(("migrate", batch))
+        self.done = done
 
-    def ship_now(self, shipment: Shipment) -> Outcome:
+    def migrate_now(self, batch: MigrateBatch) -> Outcome:
         """MIGRATE in a transaction or script: always succeeds."""
-        self.asked.append(("ship_now", shipment))
-        return Outcome(errors=(None,) * len(shipment.keys))
+        self.asked.append(("migrate_now", batch))
+        return Outcome(errors=(None,) * len(batch.keys))
 
     def emptied(self) -> bool:
         """FLUSHALL."""

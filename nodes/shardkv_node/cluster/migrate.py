@@ -13,21 +13,21 @@ from typing import TYPE_CHECKING, Any
 import trio
 from hiredis import ReplyError
 
-from shardkv.commands.keys.migrate import Outcome, Shipment
+from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
-from .migrate_connections import ConnectionCache, Landed, Route, outcome_of
+from .migrate_connections import ConnectionCache, Done, Route, outcome_of
 
 if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..clients.tls import Tls
 
 
-def needed_before(shipment: Shipment, database: int) -> list[tuple[bytes, ...]]:
-    """The requests that must precede a shipment on a connection with ``database`` selected. They are not pipelined with
+def needed_before(batch: MigrateBatch, database: int) -> list[tuple[bytes, ...]]:
+    """The requests that must precede a batch on a connection with ``database`` selected. They are not pipelined with
     it: after a failed SELECT, keys would land in the wrong database."""
-    before: list[tuple[bytes, ...]] = [shipment.login] if shipment.login else []
-    if shipment.database != database:
-        before.append((b"SELECT", b"%d" % shipment.database))
+    before: list[tuple[bytes, ...]] = [batch.login] if batch.login else []
+    if batch.database != database:
+        before.append((b"SELECT", b"%d" % batch.database))
     return before
 
 
@@ -37,7 +37,7 @@ def refusal_of(answers: Sequence[Any]) -> Outcome | None:
 
 
 class MigrateSender:
-    """Sends shipments (the requests of one MIGRATE), sequentially per target."""
+    """Sends batches (the requests of one MIGRATE), sequentially per target."""
 
     def __init__(self, reactor: Reactor, tls: Callable[[], Tls | None]) -> None:
         """``tls``: the TLS setup for connecting to targets, if the cluster uses TLS."""
@@ -47,20 +47,20 @@ class MigrateSender:
         self._nursery: trio.Nursery | None = None
         self._under_way = 0
 
-    def ship(self, shipment: Shipment, landed: Landed) -> None:
-        """Send a shipment. ``landed`` is called once with the outcome."""
+    def migrate(self, batch: MigrateBatch, done: Done) -> None:
+        """Send a batch. ``done`` is called once with the outcome."""
         if self._nursery is None:
-            landed(Outcome(fault="connecting to the client"))  # this node is shutting down
+            done(Outcome(fault="connecting to the client"))  # this node is shutting down
             return
-        route = self._kept.take((shipment.host, shipment.port))
+        route = self._kept.take((batch.host, batch.port))
         if route is not None:
-            if not needed_before(shipment, route.database):
-                route.send_at_once(shipment.requests)
+            if not needed_before(batch, route.database):
+                route.send_at_once(batch.requests)
                 if route.fd >= 0 and not route.unsent:
-                    self._kept.wait(route, shipment, landed)
+                    self._kept.wait(route, batch, done)
                     return
             self._kept.unwatch(route)
-        self._begin(shipment, landed, route)
+        self._begin(batch, done, route)
 
     @property
     def kept(self) -> int:
@@ -76,31 +76,31 @@ class MigrateSender:
             finally:
                 self._nursery = None
 
-    def _begin(self, shipment: Shipment, landed: Landed, kept: Route | None = None) -> None:
-        """Start a task for a shipment, on a new connection or a cached one that the reactor is not watching."""
+    def _begin(self, batch: MigrateBatch, done: Done, kept: Route | None = None) -> None:
+        """Start a task for a batch, on a new connection or a cached one that the reactor is not watching."""
         assert self._nursery is not None
-        self._nursery.start_soon(self._carry, shipment, landed, kept)
+        self._nursery.start_soon(self._carry, batch, done, kept)
         self._under_way += 1
-        self._reactor.keep_yielding("shipments", True)
+        self._reactor.keep_yielding("batches", True)
 
-    async def _carry(self, shipment: Shipment, landed: Landed, kept: Route | None) -> None:
-        outcome = await self._try(shipment, kept)
+    async def _carry(self, batch: MigrateBatch, done: Done, kept: Route | None) -> None:
+        outcome = await self._try(batch, kept)
         if outcome is None:
             # A cached connection turned out to be dead: the target may have closed it for being idle.
-            outcome = await self._try(shipment, None)
+            outcome = await self._try(batch, None)
         self._under_way -= 1
-        self._reactor.keep_yielding("shipments", bool(self._under_way))
-        landed(outcome if outcome is not None else Outcome(fault="writing to target instance"))
+        self._reactor.keep_yielding("batches", bool(self._under_way))
+        done(outcome if outcome is not None else Outcome(fault="writing to target instance"))
         self._reactor.flush_woken()
 
-    async def _try(self, shipment: Shipment, kept: Route | None) -> Outcome | None:
+    async def _try(self, batch: MigrateBatch, kept: Route | None) -> Outcome | None:
         """The outcome, or None if a cached connection turned out to be dead."""
-        route = kept or await self._dial(shipment)
+        route = kept or await self._dial(batch)
         if isinstance(route, Outcome):
             return route
         try:
-            with trio.fail_after(shipment.timeout):
-                outcome = await self._send(route, shipment)
+            with trio.fail_after(batch.timeout):
+                outcome = await self._send(route, batch)
         except trio.TooSlowError:
             await trio.aclose_forcefully(route.stream)
             return Outcome(fault="reading from target instance")
@@ -110,24 +110,24 @@ class MigrateSender:
                 return None
             return Outcome(fault="reading from target instance")
         route.used, route.fresh = trio.current_time(), False
-        if not self._kept.keep((shipment.host, shipment.port), route):
+        if not self._kept.keep((batch.host, batch.port), route):
             await trio.aclose_forcefully(route.stream)
         return outcome
 
     @staticmethod
-    async def _send(route: Route, shipment: Shipment) -> Outcome:
-        before = needed_before(shipment, route.database)
+    async def _send(route: Route, batch: MigrateBatch) -> Outcome:
+        before = needed_before(batch, route.database)
         if before:
             refused = refusal_of(await route.ask(before))
-            route.database = shipment.database if refused is None else -1
+            route.database = batch.database if refused is None else -1
             if refused is not None:
                 return refused
-        return outcome_of(await route.ask(shipment.requests, begun=not before and not route.fresh))
+        return outcome_of(await route.ask(batch.requests, begun=not before and not route.fresh))
 
-    async def _dial(self, shipment: Shipment) -> Route | Outcome:
+    async def _dial(self, batch: MigrateBatch) -> Route | Outcome:
         try:
-            with trio.fail_after(shipment.timeout):
-                stream = await trio.open_tcp_stream(shipment.host.decode("utf-8", "surrogateescape"), shipment.port)
+            with trio.fail_after(batch.timeout):
+                stream = await trio.open_tcp_stream(batch.host.decode("utf-8", "surrogateescape"), batch.port)
         except (gaierror, ValueError, trio.TooSlowError):
             return Outcome(fault="connecting to the client")
         except OSError:

@@ -12,18 +12,18 @@ from typing import Any
 
 from hiredis import ProtocolError, Reader, ReplyError
 
-from shardkv.commands.keys.migrate import Outcome, Shipment
+from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
 from ..clients.tls import Tls, clear_openssl_errors
 from .migrate import needed_before, refusal_of
 from .migrate_connections import outcome_of, packed
 
 
-def carry_now(shipment: Shipment, tls: Tls | None) -> Outcome:
-    """Send a shipment and wait for the replies. The shipment's timeout applies to each step."""
+def carry_now(batch: MigrateBatch, tls: Tls | None) -> Outcome:
+    """Send a batch and wait for the replies. The batch's timeout applies to each step."""
     try:
-        host = shipment.host.decode("utf-8", "surrogateescape")
-        connection: socket.socket = socket.create_connection((host, shipment.port), shipment.timeout)
+        host = batch.host.decode("utf-8", "surrogateescape")
+        connection: socket.socket = socket.create_connection((host, batch.port), batch.timeout)
     except (socket.gaierror, TimeoutError, UnicodeError):
         return Outcome(fault="connecting to the client")
     except OSError:
@@ -32,17 +32,17 @@ def carry_now(shipment: Shipment, tls: Tls | None) -> Outcome:
         try:
             if tls is not None:
                 connection = tls.wrapped(connection)
-            return _exchange(connection, shipment)
+            return _exchange(connection, batch)
         except (OSError, ProtocolError, ssl.SSLError):
             if tls is not None:
                 clear_openssl_errors()
             return Outcome(fault="reading from target instance")
 
 
-def _exchange(connection: socket.socket, shipment: Shipment) -> Outcome:
+def _exchange(connection: socket.socket, batch: MigrateBatch) -> Outcome:
     reader = Reader(replyError=ReplyError)
-    refused = refusal_of(_ask(connection, reader, needed_before(shipment, database=0)))
-    return refused or outcome_of(_ask(connection, reader, shipment.requests))
+    refused = refusal_of(_ask(connection, reader, needed_before(batch, database=0)))
+    return refused or outcome_of(_ask(connection, reader, batch.requests))
 
 
 def _ask(connection: socket.socket, reader: Reader, requests: Sequence[tuple[bytes, ...]]) -> list[Any]:

@@ -1,7 +1,7 @@
 """Cached connections to the targets of MIGRATE.
 
 The reactor polls them like clients: the command sends directly on an idle connection, and the reactor's rounds read the
-replies. A task per shipment would cost more than the shipment. TLS connections are cached too, but are used by the
+replies. A task per batch would cost more than the batch. TLS connections are cached too, but are used by the
 tasks of ``migrate``.
 """
 
@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import trio
 from hiredis import ProtocolError, Reader, ReplyError, pack_command
 
-from shardkv.commands.keys.migrate import Outcome, Shipment
+from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
 from ..process.periodic import poll
 
@@ -30,7 +30,7 @@ KEPT_MAX: Final = 64
 KEPT_SECONDS: Final = 10.0
 RECEIVE: Final = 65536
 
-Landed: TypeAlias = Callable[[Outcome], None]
+Done: TypeAlias = Callable[[Outcome], None]
 Target: TypeAlias = tuple[bytes, int]
 
 
@@ -84,16 +84,16 @@ def packed(requests: Sequence[tuple[bytes, ...]]) -> bytes:
 
 
 def outcome_of(answers: Sequence[Any]) -> Outcome:
-    """The outcome, from the replies to the shipment's own requests."""
+    """The outcome, from the replies to the batch's own requests."""
     return Outcome(errors=tuple([str(reply) if isinstance(reply, ReplyError) else None for reply in answers]))
 
 
 @dataclass(slots=True, eq=False)
 class _Waiting:
-    """A sent shipment, its replies so far, and its deadline on trio's clock."""
+    """A sent batch, its replies so far, and its deadline on trio's clock."""
 
-    shipment: Shipment
-    landed: Landed
+    batch: MigrateBatch
+    done: Done
     until: float
     answers: list[Any] = field(default_factory=list)
 
@@ -101,8 +101,8 @@ class _Waiting:
 class ConnectionCache:
     """The cached connections: idle ones by target, and those awaiting replies."""
 
-    def __init__(self, reactor: Reactor, anew: Callable[[Shipment, Landed], None]) -> None:
-        """``anew``: resends a shipment whose connection turned out to be dead."""
+    def __init__(self, reactor: Reactor, anew: Callable[[MigrateBatch, Done], None]) -> None:
+        """``anew``: resends a batch whose connection turned out to be dead."""
         self._reactor = reactor
         self._anew = anew
         self._free: dict[Target, list[Route]] = {}
@@ -132,10 +132,10 @@ class ConnectionCache:
             self._reactor.attend(route.fd, partial(self._readable, target, route))
         return True
 
-    def wait(self, route: Route, shipment: Shipment, landed: Landed) -> None:
-        """Let the reactor read the replies to a shipment that was fully sent on a connection from ``take``."""
-        until = trio.current_time() + shipment.timeout
-        self._waiting[route] = _Waiting(shipment, landed, until)
+    def wait(self, route: Route, batch: MigrateBatch, done: Done) -> None:
+        """Let the reactor read the replies to a batch that was fully sent on a connection from ``take``."""
+        until = trio.current_time() + batch.timeout
+        self._waiting[route] = _Waiting(batch, done, until)
         if until < self._looks_at:
             self._wake.set()
 
@@ -150,12 +150,12 @@ class ConnectionCache:
         if waiting is None or not data or not self._answered(route, waiting, data):
             self._lose(target, route)
             if waiting is not None:
-                self._anew(waiting.shipment, waiting.landed)
-        elif len(waiting.answers) == len(waiting.shipment.requests):
+                self._anew(waiting.batch, waiting.done)
+        elif len(waiting.answers) == len(waiting.batch.requests):
             del self._waiting[route]
             route.used = trio.current_time()
             self._free.setdefault(target, []).append(route)
-            waiting.landed(outcome_of(waiting.answers))
+            waiting.done(outcome_of(waiting.answers))
 
     @staticmethod
     def _answered(route: Route, waiting: _Waiting, data: bytes) -> bool:
@@ -167,7 +167,7 @@ class ConnectionCache:
                 waiting.answers.append(reply)
         except ProtocolError:
             return False
-        return len(waiting.answers) <= len(waiting.shipment.requests)
+        return len(waiting.answers) <= len(waiting.batch.requests)
 
     def _lose(self, target: Target, route: Route) -> None:
         self._waiting.pop(route, None)
@@ -179,7 +179,7 @@ class ConnectionCache:
         route.stream.socket.close()
 
     async def run(self) -> None:
-        """Time out shipments and close idle connections, until cancelled."""
+        """Time out batches and close idle connections, until cancelled."""
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._close_idle)
             while True:
@@ -192,8 +192,8 @@ class ConnectionCache:
     def _fail(self, now: float) -> None:
         late = [(route, waiting) for route, waiting in self._waiting.items() if waiting.until <= now]
         for route, waiting in late:
-            self._lose((waiting.shipment.host, waiting.shipment.port), route)
-            waiting.landed(Outcome(fault="reading from target instance"))
+            self._lose((waiting.batch.host, waiting.batch.port), route)
+            waiting.done(Outcome(fault="reading from target instance"))
         if late:
             self._reactor.flush_woken()
 

@@ -1,6 +1,6 @@
 """MIGRATE: transfers keys to another node and deletes them once the target has confirmed.
 
-The command serializes the values and passes a ``Shipment`` to the world. The client blocks; inside a transaction or
+The command serializes the values and passes a ``MigrateBatch`` to the world. The client blocks; inside a transaction or
 script the whole node does. Writes to these keys also wait until the target replies (``MigratingKeys``). The
 result is an ``Outcome`` with one reply per key.
 """
@@ -28,7 +28,7 @@ _REPLIED: Final = "ERR Target instance replied with error: "
 
 
 @dataclass(frozen=True, slots=True)
-class Shipment:
+class MigrateBatch:
     """The data to send and its target. ``timeout`` is in seconds per step; ``login`` has the AUTH arguments, if any.
 
     ``requests`` are RESTORE commands, one for each of ``keys``, for database ``database`` of the target.
@@ -167,7 +167,7 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
         return Simple("NOKEY")
     if not 0 < port < 65536:
         raise ReplyError("IOERR error or timeout connecting to the client")
-    shipment = Shipment(
+    batch = MigrateBatch(
         words[1],
         port,
         database,
@@ -178,52 +178,52 @@ def migrate(ctx: Context, words: list[bytes]) -> Reply:
     )
     ctx.sharding.migrating_keys.transfers += 1
     if ctx.inside:
-        return _transfer_synchronously(ctx, shipment, parsed)
-    return _start_transfer(ctx, shipment, parsed, guarded=guarded)
+        return _transfer_synchronously(ctx, batch, parsed)
+    return _start_transfer(ctx, batch, parsed, guarded=guarded)
 
 
-def _transfer_synchronously(ctx: Context, shipment: Shipment, parsed: _Options) -> Reply:
+def _transfer_synchronously(ctx: Context, batch: MigrateBatch, parsed: _Options) -> Reply:
     """Transfer synchronously, to keep a transaction or script atomic. This blocks the node, as MIGRATE does in
     Redis.
     """
     if ctx.sharding.cluster is not None:
         ctx.sharding.cluster.settle()  # the migrating state must be on disk before a key is deleted
-    reply = _finish_transfer(ctx, shipment, parsed, ctx.world.ship_now(shipment))
+    reply = _finish_transfer(ctx, batch, parsed, ctx.world.migrate_now(batch))
     if isinstance(reply, ReplyError):
         raise reply
     return reply
 
 
-def _start_transfer(ctx: Context, shipment: Shipment, parsed: _Options, *, guarded: bool) -> Reply:
+def _start_transfer(ctx: Context, batch: MigrateBatch, parsed: _Options, *, guarded: bool) -> Reply:
     """Start the transfer and block the client until it ends. ``guarded``: see ``MigratingKeys``."""
     db, session, words = ctx.db, ctx.session, ctx.words
     reply = ctx.block((), None, lambda ctx: None, ReplyError("IOERR error or timeout reading from target instance"))
     blocked: Blocked | None = session.blocked
     was_replica = ctx.readiness.is_replica
 
-    def landed(outcome: Outcome) -> None:
+    def done(outcome: Outcome) -> None:
         port = ctx.sharding.cluster
         if port is not None and not port.persisted:
             # The migrating state must be on disk first. Without it the moved keys would appear lost after a restart.
-            port.when_persisted(lambda: landed(outcome))
+            port.when_persisted(lambda: done(outcome))
             return
-        ctx.sharding.migrating_keys.end(db, shipment.keys, guarded=guarded)
+        ctx.sharding.migrating_keys.end(db, batch.keys, guarded=guarded)
         if ctx.readiness.is_replica and not was_replica:
             return  # the keys are the new primary's, and the client has been told
-        answer = ctx.commands.apart(db, words, lambda: _finish_transfer(ctx, shipment, parsed, outcome))
+        answer = ctx.commands.apart(db, words, lambda: _finish_transfer(ctx, batch, parsed, outcome))
         if session.blocked is blocked and blocked is not None:
             ctx.observers.waiting.end(session, answer)
 
     if ctx.sharding.cluster is not None:
         ctx.sharding.cluster.depart()
-    ctx.sharding.migrating_keys.begin(db, shipment.keys, guarded=guarded)
-    ctx.world.ship(shipment, landed)
+    ctx.sharding.migrating_keys.begin(db, batch.keys, guarded=guarded)
+    ctx.world.migrate(batch, done)
     return reply
 
 
-def _finish_transfer(ctx: Context, shipment: Shipment, parsed: _Options, outcome: Outcome) -> Any:
+def _finish_transfer(ctx: Context, batch: MigrateBatch, parsed: _Options, outcome: Outcome) -> Any:
     """Delete the keys that the target accepted, and return the client's reply."""
-    arrived = [name for name, error in zip(shipment.keys, outcome.errors, strict=False) if error is None]
+    arrived = [name for name, error in zip(batch.keys, outcome.errors, strict=False) if error is None]
     gone: list[bytes] = []
     if not parsed.copy and outcome.refused is None:
         gone = [name for name in arrived if ctx.delete(name)]
