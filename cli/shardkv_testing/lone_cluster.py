@@ -16,7 +16,7 @@ from shardkv.cluster.view import ClusterView
 from shardkv.errors import ReplyError
 
 if TYPE_CHECKING:
-    from shardkv.cluster.orders import Order
+    from shardkv.cluster.orders import AdminCommand
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session
 
@@ -48,7 +48,7 @@ class LoneCluster:
         """See ``ClusterPort``, as for all that follow."""
         return self.machine.view
 
-    def order(self, order: Order) -> Any:
+    def order(self, order: AdminCommand) -> Any:
         self._orders += 1
         effects = self.machine.handle(Ordered(order, self._orders), self._clock.seconds)
         self._route()

@@ -20,6 +20,7 @@ from .manual_failover import fail_over
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from .orders import (
     AddSlots,
+    AdminCommand,
     BumpEpoch,
     DelSlots,
     Failover,
@@ -28,7 +29,6 @@ from .orders import (
     GiveSlots,
     MeetNode,
     OfferSlots,
-    Order,
     Replicate,
     ResetNode,
     SaveConfig,
@@ -45,7 +45,7 @@ from .slot_claims import announce, announce_soon, bump_without_consensus
 from .view import ClusterView
 
 
-def perform(core: Core, order: Order) -> Reply:
+def perform(core: Core, order: AdminCommand) -> Reply:
     """Execute an order. Raises ``ReplyError`` with Redis's text if it is refused."""
     return _PERFORMERS[type(order)](core, order)
 

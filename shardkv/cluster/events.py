@@ -7,7 +7,7 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeAlias
 
 from .in_sync import CopyState as CopyState
-from .orders import Order
+from .orders import AdminCommand
 from .settings import Settings
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ class LinkLost:
 class Ordered:
     """A parsed CLUSTER command that changes state. It gets exactly one ``Answer`` with this ticket."""
 
-    order: Order
+    order: AdminCommand
     ticket: int
 
 

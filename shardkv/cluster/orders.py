@@ -1,6 +1,6 @@
-"""Orders: parsed CLUSTER commands that change state, and parsers for their arguments.
+"""Admin commands: parsed CLUSTER commands that change state, and parsers for their arguments.
 
-The machine has no access to the keyspace, so orders carry the key counts it needs.
+The machine has no access to the keyspace, so they carry the key counts it needs.
 """
 
 from __future__ import annotations
@@ -161,7 +161,7 @@ class SendPublish:
     sharded: bool
 
 
-Order: TypeAlias = (
+AdminCommand: TypeAlias = (
     MeetNode
     | AddSlots
     | DelSlots

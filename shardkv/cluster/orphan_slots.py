@@ -5,17 +5,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from .orders import AddSlots, Order, SetSlotImporting
+from .orders import AddSlots, AdminCommand, SetSlotImporting
 from .view import ClusterView
 
 
-def claims_of(view: ClusterView, filled: Iterable[int]) -> tuple[list[Order], list[str]]:
+def claims_of(view: ClusterView, filled: Iterable[int]) -> tuple[list[AdminCommand], list[str]]:
     """The orders and log lines for the slots that hold keys."""
     if not view.me.is_primary:
         return [], []  # the keys are its primary's
     filled = [slot for slot in filled if not view.strays >> slot & 1]
     free: list[int] = []
-    orders: list[Order] = []
+    orders: list[AdminCommand] = []
     log_lines: list[str] = []
     for slot in sorted(filled):
         owner = view.owners[slot]

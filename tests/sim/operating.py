@@ -13,10 +13,10 @@ from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.orders import (
     AddSlots,
+    AdminCommand,
     BumpEpoch,
     DelSlots,
     FlushSlots,
-    Order,
     Replicate,
     ResetNode,
     SetSlotImporting,
@@ -67,7 +67,7 @@ class Operator:
 
     # Commands -------------------------------------------------------------------------------------------------------
 
-    def order(self, name: str, order: Order) -> bool:
+    def order(self, name: str, order: AdminCommand) -> bool:
         """Whether a node accepted a command."""
         return not isinstance(self.world.order(name, order), ReplyError)
 

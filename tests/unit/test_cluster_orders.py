@@ -14,13 +14,13 @@ from shardkv.cluster.messages import AuthAck, AuthRequest, Header
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, pack_bitmap, slots_of
 from shardkv.cluster.orders import (
     AddSlots,
+    AdminCommand,
     BumpEpoch,
     DelSlots,
     Failover,
     FlushSlots,
     ForgetNode,
     MeetNode,
-    Order,
     Replicate,
     ResetNode,
     SaveConfig,
@@ -50,7 +50,7 @@ def a_machine(*others: Node) -> ClusterMachine:
     return ClusterMachine(view, Settings(), Random(1), 100.0)
 
 
-def answer(machine: ClusterMachine, order: Order) -> Any:
+def answer(machine: ClusterMachine, order: AdminCommand) -> Any:
     """The reply as text."""
     replies = [effect.reply for effect in machine.handle(Ordered(order, 7), 101.0) if isinstance(effect, Answer)]
     assert len(replies) == 1
@@ -89,7 +89,7 @@ def answer(machine: ClusterMachine, order: Order) -> Any:
         ),
     ],
 )
-def test_an_invalid_cluster_command_gets_the_error_of_redis_and_changes_nothing(order: Order, text: str) -> None:
+def test_an_invalid_cluster_command_gets_the_error_of_redis_and_changes_nothing(order: AdminCommand, text: str) -> None:
     machine = a_machine()
     machine.handle(Ordered(SaveConfig(), 1), 101.0)
     before = machine.view

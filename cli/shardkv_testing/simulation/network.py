@@ -48,7 +48,7 @@ from shardkv.cluster.events import (
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.messages import AuthAck, Message, OffsetReply, OffsetRequest
 from shardkv.cluster.nodes import FAIL, Node, bitmap_of
-from shardkv.cluster.orders import AddSlots, MeetNode, Order, Replicate, SetConfigEpoch
+from shardkv.cluster.orders import AddSlots, AdminCommand, MeetNode, Replicate, SetConfigEpoch
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
 from shardkv.errors import ReplyError
@@ -161,7 +161,7 @@ class Cluster:
 
     # Commands and faults --------------------------------------------------------------------------------------------
 
-    def order(self, name: str, order: Order) -> Any:
+    def order(self, name: str, order: AdminCommand) -> Any:
         """Give a node an order and return its reply, an error as a ``ReplyError`` value."""
         self._tickets += 1
         self._handle(self.hosts[name], Ordered(order, self._tickets))

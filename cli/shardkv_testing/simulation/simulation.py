@@ -8,7 +8,7 @@ from typing import Final
 
 from shardkv.cluster.effects import Log
 from shardkv.cluster.nodes import FAIL
-from shardkv.cluster.orders import Failover, Order, SetSlotImporting, SetSlotMigrating, SetSlotNode
+from shardkv.cluster.orders import AdminCommand, Failover, SetSlotImporting, SetSlotMigrating, SetSlotNode
 from shardkv.errors import ReplyError
 
 from ..keys import slot_of
@@ -163,7 +163,7 @@ class Simulation:
         for name in (target, source, *(name for name in self.primaries if name not in (target, source))):
             self._order(name, SetSlotNode(slot, self._world.id(target), 0))
 
-    def _order(self, node: str, order: Order) -> None:
+    def _order(self, node: str, order: AdminCommand) -> None:
         reply = self._world.order(node, order)
         if isinstance(reply, ReplyError):
             raise reply

@@ -20,7 +20,7 @@ from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.migration_tasks import MigrationTask
 from shardkv.cluster.nodes import NodeId, bitmap_of, slots_of
-from shardkv.cluster.orders import Order, ResetNode
+from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.view import ClusterView
@@ -415,7 +415,7 @@ class ClusterNode:
 
     # ---- for commands
 
-    def order(self, order: Order) -> Any:
+    def order(self, order: AdminCommand) -> Any:
         """Execute a CLUSTER command that changes state and return its reply."""
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects

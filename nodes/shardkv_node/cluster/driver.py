@@ -35,7 +35,7 @@ from shardkv.cluster.effects import (
 from shardkv.cluster.events import Event, LinkId, Ordered, Tick
 from shardkv.cluster.messages import Message
 from shardkv.cluster.nodes import NodeId
-from shardkv.cluster.orders import Order
+from shardkv.cluster.orders import AdminCommand
 from shardkv.cluster.view import ClusterView
 from shardkv.resp.replies import Reply
 
@@ -186,7 +186,7 @@ class ClusterDriver:
             self._set_alarm()
         return answers
 
-    def order(self, order: Order) -> Reply:
+    def order(self, order: AdminCommand) -> Reply:
         """The reply to a CLUSTER command, when all its effects are done. Not for use from within an effect."""
         assert not self._busy, "an order from within an effect can't be answered"
         self._tickets += 1
