@@ -17,7 +17,7 @@ from shardkv_testing.simulation.network import Cluster
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow
 from shardkv.cluster.events import Event, Progress
 from shardkv.cluster.in_sync import Copy, InSync
-from shardkv.state.replication.answers import Answers
+from shardkv.state.replication.quorum_acks import QuorumAcks
 from tests.sim.linearizability import Operation
 
 STEP = 0.02
@@ -48,7 +48,7 @@ class Data:
     linked: str = ""
     """The primary that it is linked to."""
     loaded_at: float = 0.0
-    answers: Answers = field(default_factory=Answers)
+    quorum_acks: QuorumAcks = field(default_factory=QuorumAcks)
     waiting: deque[Reply] = field(default_factory=deque)
     frozen_until: float = 0.0
 
@@ -72,7 +72,7 @@ class DurableWorld(Cluster):
     def _boot(self, host: Host) -> None:
         store = self.stores.setdefault(host.name, Data())
         store.log = list(store.disk)
-        store.answers = Answers()
+        store.quorum_acks = QuorumAcks()
         store.waiting.clear()
         store.whole, store.linked = False, ""
         self._renew(store)
@@ -118,13 +118,13 @@ class DurableWorld(Cluster):
     def _perform(self, host: Host, effect: Effect) -> None:
         store = self.stores[host.name]
         if isinstance(effect, AwaitCopies):
-            store.answers.obey(effect)
+            store.quorum_acks.obey(effect)
             if effect.abandon:
                 store.waiting.clear()
         elif isinstance(effect, Follow):
             store.linked, store.whole = "", False
             store.waiting.clear()
-            store.answers.begin(len(store.log))
+            store.quorum_acks.begin(len(store.log))
         super()._perform(host, effect)
 
     # Replication ----------------------------------------------------------------------------------------------------
@@ -182,7 +182,7 @@ class DurableWorld(Cluster):
 
     def _acknowledge(self, primary: Host, life: int, copy: Copy, offset: int) -> None:
         if primary.lives == life and primary.machine is not None and primary.machine.view.me.is_primary:
-            self.stores[primary.name].answers.acknowledged(copy, offset, self.now)
+            self.stores[primary.name].quorum_acks.acknowledged(copy, offset, self.now)
             self._release(primary)
 
     def _report_progress(self, host: Host) -> None:
@@ -194,8 +194,8 @@ class DurableWorld(Cluster):
             if other.linked == host.name and other.whole and self.hosts[name].machine is not None
         ]
         silence = self.now - host.byte_at if store.whole else None
-        states = store.answers.states(linked, self.now)
-        serial = store.answers.order.serial
+        states = store.quorum_acks.states(linked, self.now)
+        serial = store.quorum_acks.order.serial
         self._handle(
             host,
             Progress(len(store.log), len(store.log), silence, bool(store.linked), False, store.life, states, serial),
@@ -217,7 +217,9 @@ class DurableWorld(Cluster):
             return False
         store = self.stores[host.name]
         now = self.now + host.skew
-        return now < host.machine.leased_until and not store.answers.order.refusal and self.now >= store.frozen_until
+        return (
+            now < host.machine.leased_until and not store.quorum_acks.order.refusal and self.now >= store.frozen_until
+        )
 
     def ask(self, name: str, key: int, value: int | None = None, pause: float = 0.0) -> None:
         """A client reads a key at a node, or writes ``value``. ``pause``: the process is stopped for this long between
@@ -241,7 +243,7 @@ class DurableWorld(Cluster):
         else:
             assert operation.value is not None
             store.log.append((operation.key, operation.value))
-            store.answers.written = len(store.log)
+            store.quorum_acks.written = len(store.log)
         view = host.machine.view
         noted = view.in_sync.get(view.me.shard_id)
         ballot = noted.ballot if noted is not None else (0, "")
@@ -250,7 +252,7 @@ class DurableWorld(Cluster):
 
     def _release(self, host: Host) -> None:
         store = self.stores[host.name]
-        while store.waiting and store.answers.release(store.waiting[0].offset, store.waiting[0].made):
+        while store.waiting and store.quorum_acks.release(store.waiting[0].offset, store.waiting[0].made):
             reply = store.waiting.popleft()
             reply.operation.ended = self.now
             if self.syncs or self.rng.random() < 0.05:

@@ -10,18 +10,18 @@ import pytest
 from shardkv.cluster import durability, election, leading
 from shardkv.cluster.core import Core
 from shardkv.cluster.in_sync import Copy, InSync
-from shardkv.state.replication.answers import Answers
+from shardkv.state.replication.quorum_acks import QuorumAcks
 
 
 def answer_too_early(patch: pytest.MonkeyPatch) -> None:
     """Replies wait for no replica."""
-    patch.setattr(Answers, "safe", property(lambda answers: answers.written))
+    patch.setattr(QuorumAcks, "safe", property(lambda acks: acks.written))
 
 
 def answer_without_a_lease(patch: pytest.MonkeyPatch) -> None:
     """A reply leaves though another may have led when it was made."""
-    release = Answers.release
-    patch.setattr(Answers, "release", lambda answers, offset, made: release(answers, offset, float("-inf")))
+    release = QuorumAcks.release
+    patch.setattr(QuorumAcks, "release", lambda acks, offset, made: release(acks, offset, float("-inf")))
 
 
 def change_the_set_alone(patch: pytest.MonkeyPatch) -> None:

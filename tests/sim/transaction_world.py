@@ -77,11 +77,11 @@ class Process(NoWorld):
         engine.proxy.configure()
         self.transactions = engine.proxy.transactions
         engine.replication.propagation.sinks.append(lambda database, words: self.stream.append(words))
-        self.answers = engine.replication.answers
-        self.answers.begin(len(log))
+        self.quorum_acks = engine.replication.quorum_acks
+        self.quorum_acks.begin(len(log))
         if world.quorum:
-            self.answers.obey(AwaitCopies((REPLICA,), 0, inf))
-            self.answers.acknowledged(REPLICA, len(log), 0.0)
+            self.quorum_acks.obey(AwaitCopies((REPLICA,), 0, inf))
+            self.quorum_acks.acknowledged(REPLICA, len(log), 0.0)
 
     # ---- for the engine
 
@@ -120,7 +120,7 @@ class Process(NoWorld):
                 engine.resume(self.woken.pop(0))
             self.transactions.send()
             if self.whole != len(self.stream):
-                self.whole = self.answers.written = len(self.stream)
+                self.whole = self.quorum_acks.written = len(self.stream)
                 world.later(world.lag(), self.handle, self._acknowledge, self.whole)
             self._reply()
             if not (self.transactions.after_round() or self.woken):
@@ -137,7 +137,7 @@ class Process(NoWorld):
     def _acknowledge(self, offset: int) -> None:
         if self.world.primaries[self.shard] is self:
             self.acknowledged = max(self.acknowledged, offset)
-            self.answers.acknowledged(REPLICA, offset, 0.0)
+            self.quorum_acks.acknowledged(REPLICA, offset, 0.0)
 
     def _reply(self) -> None:
         for session, connection in list(self.connections.items()):
@@ -146,7 +146,7 @@ class Process(NoWorld):
                 session.out.clear()
             if session.close_after_reply:
                 connection.cut()
-        while self.held and self.answers.release(*self.held[0][:2]):
+        while self.held and self.quorum_acks.release(*self.held[0][:2]):
             _, _, connection, data = self.held.popleft()
             connection.answer(data)
 
@@ -163,7 +163,7 @@ class Process(NoWorld):
             for connection in dict.fromkeys(held[2] for held in self.held):
                 connection.cut()
             self.held.clear()
-            self.answers.obey(AwaitCopies((), 0, inf))
+            self.quorum_acks.obey(AwaitCopies((), 0, inf))
         engine.end_shard_channels(lambda slot: True)
         engine.proxy.view_changed()
 
@@ -389,7 +389,7 @@ class TransactionWorld:
         self.processes[new.id] = new
         new.handle(new.learn)
         if self.quorum:
-            old.answers.obey(AwaitCopies((REPLICA,), 1, self.now / 1000))
+            old.quorum_acks.obey(AwaitCopies((REPLICA,), 1, self.now / 1000))
         self.later(0 if kill else self._cut_off_for(old) + self.dice.randrange(200, 3000), old.kill)
         self._spread_news()
 

@@ -12,7 +12,7 @@ from .poller import READ
 
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
-    from shardkv.state.replication.answers import Answers
+    from shardkv.state.replication.quorum_acks import QuorumAcks
 
     from .connection import Connection
     from .connections import Connections
@@ -128,20 +128,20 @@ class Sender:
 
     # ---- durability quorum
 
-    def hold_until_safe(self, answers: Answers | None, *, abandon: bool) -> None:
-        """Send replies only when ``answers`` allows it; None: at once. ``abandon``: the replies held now are discarded,
-        and their clients disconnected at the end of the round."""
+    def hold_until_safe(self, quorum_acks: QuorumAcks | None, *, abandon: bool) -> None:
+        """Send replies only when ``quorum_acks`` allows it; None: at once. ``abandon``: the replies held now are
+        discarded, and their clients disconnected at the end of the round."""
         held = self._held
-        if held is not None and (abandon or answers is None):
+        if held is not None and (abandon or quorum_acks is None):
             for connection, data in held.all():
                 if abandon:
                     self._abandoned[connection] = None
                 else:
                     self._release(connection, data)
-        if answers is None or held is None:
-            self._held = None if answers is None else HeldReplies(answers)
+        if quorum_acks is None or held is None:
+            self._held = None if quorum_acks is None else HeldReplies(quorum_acks)
         if self._connections.rounds is not None:
-            self._connections.rounds.holds = answers is not None
+            self._connections.rounds.holds = quorum_acks is not None
 
     def may_answer(self) -> bool:
         """Whether the replies just produced may be sent at once."""

@@ -342,7 +342,7 @@ class ClusterNode:
         keys = sum(database.shown for database in self._engine.keys.databases.opened)
         replication.flush()
         loading = self._loading or not replication.restored
-        copies, serial = replication.downstream.copies(), replication.answers.order.serial
+        copies, serial = replication.downstream.copies(), replication.quorum_acks.order.serial
         offset, life = replication.history.offset, "" if loading else replication.life
         transferring = bool(self._engine.sharding.migrating_keys)
         silence, linked = replication.silence, replication.linked
@@ -352,7 +352,7 @@ class ClusterNode:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
         until = order.until - self._clock() + clock.stopwatch()
         self._engine.replication.downstream.await_copies(replace(order, until=until))
-        answers = self._engine.replication.answers
+        answers = self._engine.replication.quorum_acks
         # While key commands are refused, no reply can expose a write that could be lost.
         waits = answers.waits and not order.refusal
         self._reactor.hold_until_safe(answers if waits else None, abandon=order.abandon or bool(order.refusal))

@@ -422,8 +422,8 @@ class SlotJobs:
         about to leave."""
         replication = self._engine.replication
         replication.flush()
-        written = replication.answers.written
-        while replication.answers.safe < written:  # noqa: ASYNC110  # no event reports an acknowledgement
+        written = replication.quorum_acks.written
+        while replication.quorum_acks.safe < written:  # noqa: ASYNC110  # no event reports an acknowledgement
             await trio.sleep(_ACK_POLL_SECONDS)
 
     async def _hand_over(self, job: SlotJob, target: _Peer) -> None:

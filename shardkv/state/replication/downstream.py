@@ -20,8 +20,8 @@ from ..session import Session
 from ..sharding.sharding import Sharding
 from ..statistics.stats import Stats
 from ..world import World
-from .answers import Answers
 from .propagation import Propagation
+from .quorum_acks import QuorumAcks
 from .transport import NoTransport, Transport
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class Downstream:
         self.history = history
         self.primary = primary
         self.transport: Transport = NoTransport()
-        self.answers = Answers()
+        self.quorum_acks = QuorumAcks()
         self._asked = False  #: GETACK was sent after the last write
 
     def new_id(self) -> str:
@@ -83,8 +83,8 @@ class Downstream:
     def flush(self) -> None:
         """Pass the appended commands to the backlog and the replicas. Called once a round, before replies are sent."""
         if self.history.stream.pieces:
-            self.answers.written = self.history.offset
-            if self.answers.may_ask():
+            self.quorum_acks.written = self.history.offset
+            if self.quorum_acks.may_ask():
                 self.feed_raw(GETACK)
             self._asked = False
             self.share(self.history.gather())
@@ -141,17 +141,17 @@ class Downstream:
     def await_copies(self, order: AwaitCopies) -> None:
         """Set the replicas whose acknowledgements replies wait for."""
         self.flush()
-        before = self.answers.order
-        self.answers.obey(order)
+        before = self.quorum_acks.order
+        self.quorum_acks.obey(order)
         if order.copies and order.copies != before.copies:
             self.ask()
         self._readiness.object_if(Objection.NO_QUORUM, bool(order.refusal))
 
     def confirmed(self, session: Session, copy: Copy, offset: int) -> None:
         """Record a replica's acknowledgement, which may release replies."""
-        self.answers.acknowledged(copy, offset, self._time.stopwatch())
+        self.quorum_acks.acknowledged(copy, offset, self._time.stopwatch())
         self.flush()
-        if self.answers.may_ask():
+        if self.quorum_acks.may_ask():
             self.feed_raw(GETACK)
             self.share(self.history.gather())
         self._world.wake(session)  # starts a round, which sends them
@@ -159,9 +159,9 @@ class Downstream:
     def copies(self) -> tuple[CopyState, ...]:
         """The progress of the replicas that have identified their copy."""
         linked = [Copy(*replica.copy) for replica in self.primary.replicas.values() if replica.copy is not None]
-        if not self.answers.awaits(linked):
+        if not self.quorum_acks.awaits(linked):
             self.ask()  # a replica joins the in-sync set once it has caught up
-        return self.answers.states(linked, self._time.stopwatch())
+        return self.quorum_acks.states(linked, self._time.stopwatch())
 
     def rules(self) -> Rules:
         """The options of a primary as they are now."""
@@ -211,7 +211,7 @@ class Downstream:
 
     def quorum_refusal(self) -> ReplyError | None:
         """The error for reads and writes while ``durability quorum`` cannot be guaranteed, or None."""
-        refusal = self.answers.order.refusal
+        refusal = self.quorum_acks.order.refusal
         if not refusal or self._readiness.is_replica:
             return None
         return ReplyError(f"NOREPLICAS durability quorum cannot be met now: {refusal}.")

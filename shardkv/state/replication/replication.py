@@ -83,7 +83,7 @@ class Replication:
         self.downstream = downstream
         self.history = downstream.history
         self.primary = downstream.primary
-        self.answers = downstream.answers
+        self.quorum_acks = downstream.quorum_acks
         self.flush = downstream.flush
         self.address: Endpoint | None = None
         self.link: ReplicaLink | None = None
@@ -173,7 +173,7 @@ class Replication:
         self._readiness.set_replica(True)
         self._remember(self.address)
         self.downstream.listen()
-        self.answers.begin(self.history.offset)
+        self.quorum_acks.begin(self.history.offset)
         self._waiting.end_all(_FORCED, None if self._sharding.cluster is not None else redirection((host, port)))
         self.acks.forget_all()
         if self.feed_in is None:
@@ -197,7 +197,7 @@ class Replication:
             self.feed_in = None
         self.downstream.disconnect_replicas()
         self.history.branch(self.downstream.new_id())
-        self.answers.begin(self.history.offset)
+        self.quorum_acks.begin(self.history.offset)
         self.primary.empty_since = self._time.now
         self._readiness.set_replica(False)
         self._keys.expiring.remembered.clear()

@@ -46,7 +46,7 @@ def replication(ctx: Context, facts: Facts) -> Fields:
 
 def _durability(ctx: Context) -> Fields:
     """The in-sync replicas and their acknowledged offsets."""
-    state, answers = ctx.replication, ctx.replication.answers
+    state, answers = ctx.replication, ctx.replication.quorum_acks
     order = answers.order
     yield "durability", "quorum"
     if state.address is not None:

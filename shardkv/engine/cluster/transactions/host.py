@@ -97,7 +97,7 @@ class Host:
         self.leading = (
             view.state == "ok"
             and view.me.is_primary
-            and not (readiness.is_replica or readiness.loading or ctx.replication.answers.order.refusal)
+            and not (readiness.is_replica or readiness.loading or ctx.replication.quorum_acks.order.refusal)
             and ctx.replication.restored
         )
         self.writable = self.leading and readiness.pausing.until is None
@@ -169,7 +169,7 @@ class Host:
     def logged(self, term: int) -> Waits[None]:
         """Wait until all that this node has written so far is as safe as an acknowledged write. Raises Deposed."""
         replication = self.ctx.replication
-        if not (replication.propagation.sinks or replication.answers.waits):
+        if not (replication.propagation.sinks or replication.quorum_acks.waits):
             return
         offset = [-1]  # known at the end of the round; removed once it is safe
         self._unlogged.append((offset, self.task))
@@ -187,7 +187,7 @@ class Host:
 
     def check_log(self) -> None:
         """A round has ended, so the AOF is written and the stream is sent: wake the tasks that this satisfies."""
-        answers, now = self.ctx.replication.answers, self.ctx.time.stopwatch()
+        answers, now = self.ctx.replication.quorum_acks, self.ctx.time.stopwatch()
         waiting, self._unlogged = self._unlogged, []
         for offset, task in waiting:
             if offset:

@@ -24,7 +24,7 @@ class _Progress:
     """When the replica last made progress or was fully caught up."""
 
 
-class Answers:
+class QuorumAcks:
     """The acknowledged offsets on one primary. ``written`` is the offset after the last write."""
 
     __slots__ = ("_asked", "_copies", "_last_look", "_order", "released", "written")
