@@ -69,8 +69,8 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
         learn(core, shard, request.known)
     agreed = _sound(request) and _note(core, shard, leader.id, request)
     known = None if agreed else core.view.in_sync.get(shard)
-    life = core.leadership.life
-    core.send(link, SyncAck(core.header, request.term, request.number, request.sent, agreed, life, known))
+    copy_id = core.leadership.copy_id
+    core.send(link, SyncAck(core.header, request.term, request.number, request.sent, agreed, copy_id, known))
 
 
 def _sound(request: SyncRequest) -> bool:
@@ -79,7 +79,7 @@ def _sound(request: SyncRequest) -> bool:
         and request.number >= 0
         and 0 <= request.lease <= _LEASE_MAX
         and valid_id(request.header.shard_id)
-        and all(valid_id(copy.node) and valid_id(copy.life) for copy in request.copies)
+        and all(valid_id(copy.node) and valid_id(copy.copy_id) for copy in request.copies)
     )
 
 

@@ -83,7 +83,7 @@ class Progress:
     linked: bool = False
     loading: bool = False
     """The dataset is still being loaded from disk."""
-    life: str = ""
+    copy_id: str = ""
     """The id of this node's copy (``in_sync.Copy``)."""
     copies: tuple[CopyState, ...] = ()
     awaited: int = 0

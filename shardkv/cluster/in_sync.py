@@ -10,10 +10,10 @@ from .nodes import NodeId
 
 class Copy(NamedTuple):
     """A node's dataset, from when it is complete until the node restarts or the data is replaced. After that it is a
-    new copy with a new ``life``."""
+    new copy with a new ``copy_id``."""
 
     node: NodeId
-    life: str
+    copy_id: str
 
 
 @dataclass(frozen=True, slots=True)

@@ -14,9 +14,9 @@ from .nodes import NodeId
 class Leadership:
     """Times are on the machine's clock."""
 
-    life: str = ""
+    copy_id: str = ""
     """The id of this node's copy; empty until the engine reports it."""
-    lives: dict[NodeId, str] = field(default_factory=dict)
+    copy_ids: dict[NodeId, str] = field(default_factory=dict)
     """The ids of other nodes' copies, as reported since the start."""
     promises: dict[str, tuple[NodeId, float]] = field(default_factory=dict)
     """The leases granted, by shard: the leader, and until when no other node gets a vote."""

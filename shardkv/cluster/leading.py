@@ -35,14 +35,14 @@ _NEVER = float("inf")
 def progressed(core: Core, event: Progress) -> None:
     """Record the engine's report of this copy's id and the replicas' progress."""
     lead = core.leadership
-    lead.life, lead.replicas, lead.awaited = event.life, event.copies, event.awaited
+    lead.copy_id, lead.replicas, lead.awaited = event.copy_id, event.copies, event.awaited
 
 
 def may_stand(core: Core) -> bool:
     """Whether this copy may replace a primary: there is no in-sync set, it is a member, or it is the best that remains
     of the set."""
     noted, lead = core.view.in_sync.get(core.view.me.shard_id), core.leadership
-    if noted is None or not noted.copies or Copy(core.view.myself, lead.life) in noted.copies:
+    if noted is None or not noted.copies or Copy(core.view.myself, lead.copy_id) in noted.copies:
         return True
     return core.now < lead.called_until and noted.names(core.view.myself)
 
@@ -77,12 +77,12 @@ def uncertain(core: Core) -> list[Copy]:
 
 def _may_be_intact(core: Core, copy: Copy) -> bool:
     """Whether a copy may still be intact, as far as this node knows."""
-    return core.leadership.lives.get(copy.node, copy.life) == copy.life
+    return core.leadership.copy_ids.get(copy.node, copy.copy_id) == copy.copy_id
 
 
 def _restarted_empty(core: Core, copy: Copy) -> bool:
     """Whether a node restarted without its data, which makes this node's copy the better one."""
-    loaded = bool(core.leadership.lives.get(copy.node))
+    loaded = bool(core.leadership.copy_ids.get(copy.node))
     return loaded and not _may_be_intact(core, copy) and not core.peers[copy.node].keys and core.keys > 0
 
 
@@ -98,7 +98,7 @@ def lead_shard(core: Core) -> None:
         lead.since, lead.trouble_at = core.now, core.now + _GRACE
     if lead.term and (noted is None or noted.ballot != (lead.term, view.myself)):
         lead.resign(core.now)
-    if lead.life and not lead.term:
+    if lead.copy_id and not lead.term:
         _request_leadership(core)
     if lead.term:
         _maintain_set(core)
@@ -128,7 +128,7 @@ def _send(core: Core, node: NodeId, message: SyncRequest | StepAside) -> None:
 def receive_sync_ack(core: Core, witness: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
-    lead.lives[witness.id] = ack.life
+    lead.copy_ids[witness.id] = ack.copy_id
     if not core.view.me.votes:
         return
     if ack.known is not None:
@@ -166,7 +166,7 @@ def _request_leadership(core: Core) -> None:
     doubts = uncertain(core)
     all_restarted = not any(_may_be_intact(core, copy) for copy in doubts)
     for copy in doubts:
-        if all_restarted or lead.lives.get(copy.node) == copy.life:
+        if all_restarted or lead.copy_ids.get(copy.node) == copy.copy_id:
             _send(core, copy.node, StepAside(core.header))
         question = evidence(core)  # it may have restarted, too, or not know that it is in sync
         if question is not None:
@@ -174,7 +174,7 @@ def _request_leadership(core: Core) -> None:
     if doubts:
         lead.claim = 0
         return
-    mine = Copy(view.myself, lead.life)
+    mine = Copy(view.myself, lead.copy_id)
     noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
     if not lead.claim or core.now >= lead.claim_until or noted.ballot != (lead.claim, view.myself):
         lead.claim = view.current_epoch + 1
@@ -223,7 +223,7 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
     patience = core.settings.node_timeout / 2
     certain = lead.awaited == lead.last_order.serial
     return (
-        Copy(core.view.myself, lead.life),
+        Copy(core.view.myself, lead.copy_id),
         *(
             state.copy
             for state in lead.replicas

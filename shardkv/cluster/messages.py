@@ -210,7 +210,7 @@ class SyncRequest:
 
 @dataclass(frozen=True, slots=True)
 class SyncAck:
-    """The reply to the ``SyncRequest`` with the same three numbers. ``life``: the sender's copy id. ``known``: its
+    """The reply to the ``SyncRequest`` with the same three numbers. ``copy_id``: the sender's copy id. ``known``: its
     record for the shard, if it refuses."""
 
     header: Header
@@ -218,7 +218,7 @@ class SyncAck:
     number: int
     sent: float
     agreed: bool
-    life: str
+    copy_id: str
     known: InSync | None = None
 
 

@@ -2,10 +2,11 @@
 
 One line per node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVoteEpoch N``, and shardkv's own vars if
 they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offeredSlots`` alike, and ``inSync
-SHARD:term,LEADER,term,LEADER,number/NODE=life/NODE=life;SHARD...`` and ``newborn 1`` (Redis skips those that it doesn't
-know; a shardkv without support for ``inSync`` refuses the file, rather than lose its commitments). The vars line comes
-last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and 7.2+ are accepted:
-the address may have a bus port, a hostname and named extras (``ip:port@bus,hostname,shard-id=...,tls-port=...``).
+SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...`` and ``newborn 1`` (Redis skips those that it
+doesn't know; a shardkv without support for ``inSync`` refuses the file, rather than lose its commitments). The vars
+line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and 7.2+ are
+accepted: the address may have a bus port, a hostname and named extras
+(``ip:port@bus,hostname,shard-id=...,tls-port=...``).
 """
 
 from __future__ import annotations
@@ -77,7 +78,7 @@ def _ranges_text(slots: int) -> str:
 
 
 def _noted_text(noted: InSync) -> str:
-    copies = "".join(f"/{copy.node}={copy.life}" for copy in noted.copies)
+    copies = "".join(f"/{copy.node}={copy.copy_id}" for copy in noted.copies)
     return f"{noted.term},{noted.leader},{','.join(map(str, noted.since))}{copies}"
 
 
@@ -273,11 +274,11 @@ def _slots_by_node(text: str) -> dict[NodeId, int]:
 
 
 def _noted(text: str) -> tuple[str, InSync]:
-    """A shard and its set, from ``SHARD:term,LEADER,term,LEADER,number/NODE=life``."""
+    """A shard and its set, from ``SHARD:term,LEADER,term,LEADER,number/NODE=copy_id``."""
     shard, _, given = text.partition(":")
     first, *words = given.split("/")
     term, leader, since, then, number = (first.split(",") + [""] * 5)[:5]
-    copies = tuple(Copy(node, life) for node, _, life in (word.partition("=") for word in words))
+    copies = tuple(Copy(node, copy_id) for node, _, copy_id in (word.partition("=") for word in words))
     if not all(map(valid_id, (shard, leader, then or leader, *(copy.node for copy in copies)))):
         raise ValueError(f"invalid in-sync set: {text:.200}")
     return shard, InSync(_number(term), leader, copies, (_number(since), then, _number(number)))

@@ -80,19 +80,19 @@ class DurableWorld(Cluster):
 
     def _renew(self, store: Data) -> None:
         """Give its data a new copy id."""
-        store.life = f"{self.rng.getrandbits(160):040x}"
+        store.copy_id = f"{self.rng.getrandbits(160):040x}"
 
     def expendable(self, name: str) -> bool:
         """Whether a node may be killed: with what is on the disks nothing is lost, or another copy of its set lives."""
         if self.syncs:
             return True
-        lives = {Copy(self.id(other), self.stores[other].life) for other in self.up() if other != name}
+        lives = {Copy(self.id(other), self.stores[other].copy_id) for other in self.up() if other != name}
         views = [host.machine.view if host.machine is not None else host.disk for host in self.hosts.values()]
         newest: dict[str, InSync] = {}
         for view in views:
             for shard, noted in view.in_sync.items():
                 newest[shard] = max(noted, newest.get(shard, noted), key=lambda known: known.since)
-        mine = Copy(self.id(name), self.stores[name].life)
+        mine = Copy(self.id(name), self.stores[name].copy_id)
         return not any(mine in noted.copies and not lives & set(noted.copies) for noted in newest.values())
 
     def freeze(self, name: str, seconds: float) -> None:
@@ -176,7 +176,7 @@ class DurableWorld(Cluster):
                 self._acknowledge,
                 primary,
                 primary.lives,
-                Copy(self.id(host.name), store.life),
+                Copy(self.id(host.name), store.copy_id),
                 len(store.log),
             )
 
@@ -189,7 +189,7 @@ class DurableWorld(Cluster):
         store = self.stores[host.name]
         host.data = list(range(len(store.log)))
         linked = [
-            Copy(self.id(name), other.life)
+            Copy(self.id(name), other.copy_id)
             for name, other in self.stores.items()
             if other.linked == host.name and other.whole and self.hosts[name].machine is not None
         ]
@@ -198,7 +198,7 @@ class DurableWorld(Cluster):
         serial = store.quorum_acks.order.serial
         self._handle(
             host,
-            Progress(len(store.log), len(store.log), silence, bool(store.linked), False, store.life, states, serial),
+            Progress(len(store.log), len(store.log), silence, bool(store.linked), False, store.copy_id, states, serial),
         )
 
     def save(self, name: str) -> None:

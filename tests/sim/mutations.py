@@ -41,7 +41,7 @@ def admit_who_lags(patch: pytest.MonkeyPatch) -> None:
 
     def wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
         lead = core.leadership
-        return (Copy(core.view.myself, lead.life), *(state.copy for state in lead.replicas))
+        return (Copy(core.view.myself, lead.copy_id), *(state.copy for state in lead.replicas))
 
     patch.setattr(leading, "_wanted", wanted)
 

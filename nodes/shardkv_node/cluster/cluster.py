@@ -343,10 +343,10 @@ class ClusterNode:
         replication.flush()
         loading = self._loading or not replication.restored
         copies, serial = replication.downstream.copies(), replication.quorum_acks.order.serial
-        offset, life = replication.history.offset, "" if loading else replication.life
+        offset, copy_id = replication.history.offset, "" if loading else replication.copy_id
         transferring = bool(self._engine.sharding.migrating_keys)
         silence, linked = replication.silence, replication.linked
-        return Progress(offset, keys, silence, linked, loading, life, copies, serial, transferring)
+        return Progress(offset, keys, silence, linked, loading, copy_id, copies, serial, transferring)
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""

@@ -192,7 +192,7 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
 
 
 def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
-    """ACK offset [FACK offset | COPY node/life]. It never gets a reply."""
+    """ACK offset [FACK offset | COPY node/copy_id]. It never gets a reply."""
     if ctx.session.is_replica:
         try:
             offset = parse_int(words[at + 1])
@@ -200,9 +200,9 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
         except ReplyError:
             return NO_REPLY
         if len(words) > at + 3 and words[at + 2].lower() == b"copy":
-            node, _, life = words[at + 3].decode("ascii", "replace").partition("/")
+            node, _, copy_id = words[at + 3].decode("ascii", "replace").partition("/")
             replication = ctx.replication
-            replication.downstream.introduce(ctx.session).copy = (node, life)
+            replication.downstream.introduce(ctx.session).copy = (node, copy_id)
         ctx.replication.acks.acknowledged(ctx.session, offset, fsynced)
     return NO_REPLY
 

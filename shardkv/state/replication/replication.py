@@ -89,7 +89,7 @@ class Replication:
         self.link: ReplicaLink | None = None
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
-        self.life = downstream.new_id()  #: identifies this node's copy of the data (``cluster.in_sync``)
+        self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.in_sync``)
         self.failover = Failover(
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
         )
@@ -257,13 +257,13 @@ class Replication:
     def replacing(self) -> None:
         """Disconnect the sub-replicas before all data are replaced. A FAILOVER has succeeded by then."""
         self.failover.succeeded()
-        self.life = self.downstream.new_id()
+        self.copy_id = self.downstream.new_id()
         self.history.known = False
         self.downstream.disconnect_replicas()
 
     def mark_diverged(self) -> None:
         """The data have diverged from the primary's: rule out partial resynchronization in both directions."""
-        self.life = self.downstream.new_id()
+        self.copy_id = self.downstream.new_id()
         self.history.end(self.downstream.new_id())
         self.history.known = False
         self.downstream.disconnect_replicas()
@@ -297,7 +297,7 @@ class Replication:
         """Identify this copy to the primary, under ``durability quorum``."""
         cluster = self._sharding.cluster
         if cluster is not None and self._config.durability == "quorum" and self.linked:
-            copy = f"{cluster.view.myself}/{self.life}".encode()
+            copy = f"{cluster.view.myself}/{self.copy_id}".encode()
             self.downstream.transport.send_to_primary(
                 pack_request((b"REPLCONF", b"ACK", b"%d" % self.history.offset, b"COPY", copy))
             )
