@@ -277,12 +277,12 @@ class Cluster(Started):
         replicas = self.replicas_of(primary)
         if not replicas:
             raise ServerFault(f"{primary} has no running replica")
-        heir = replicas[0]
+        successor = replicas[0]
         self.tampered = True
-        heir.request("CLUSTER", "FAILOVER")
-        wait_for(lambda: heir.has_taken(slot_of(key)), START_SECONDS, f"{heir} takes over")
+        successor.request("CLUSTER", "FAILOVER")
+        wait_for(lambda: successor.has_taken(slot_of(key)), START_SECONDS, f"{successor} takes over")
         self.wait_until_ok()
-        return heir
+        return successor
 
     def reshard(self, key: str | bytes, target: ClusterServer) -> None:
         """Move the slot of a key, with all keys in it, to another primary, while both serve."""

@@ -27,7 +27,7 @@ class LoneCluster:
     """Implements ``shardkv.state.ports.ClusterPort`` where there are no other nodes."""
 
     persisted = True
-    hesitates = False
+    checks_replicas = False
 
     def __init__(self, engine: Engine, clock: Clock, seed: int) -> None:
         rng = Random(seed)

@@ -110,7 +110,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.
     core.view = core.view.amend(me.id, shard_id=core.new_id())
-    core.heir = None
+    core.successor = None
     core.lost.clear()
     core.remove_nodes(list(core.peers))
     core.forgotten.clear()
@@ -270,7 +270,7 @@ def _give_slots(core: Core, order: GiveSlots) -> Reply:
 def _lost_last(core: Core, owner: NodeId) -> None:
     """If this node lost its last slot, replicate the new owner once no keys are left."""
     if not core.view.me.slots and core.settings.allow_replica_migration:
-        core.heir = owner
+        core.successor = owner
         core.out.append(CountKeys(0))
 
 

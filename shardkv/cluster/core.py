@@ -59,7 +59,7 @@ class Core:
         self.manual_until: float | None = None
         self.manual_target: int | None = None
         self.pausing_for: NodeId | None = None
-        self.hesitating = bool(view.me.slots and view.replicas_of(view.myself))
+        self.checking_replicas = bool(view.me.slots and view.replicas_of(view.myself))
         self.newborn = False
         """The cluster has never served a client, so this node cannot have missed any change."""
         self.aside_for: NodeId | None = None
@@ -71,9 +71,9 @@ class Core:
         self.partners_of: ClusterView | None = None
         self.lost: dict[NodeId, int] = {}
         """Slots taken from this node's shard whose new owners have not yet claimed them directly."""
-        self.heir: NodeId | None = None
+        self.successor: NodeId | None = None
         """The node that took the last slot. This node replicates it once it has no keys left."""
-        self.parted = False
+        self.split = False
         """Another node of this shard has also become a primary."""
         self.offered_before = bool(view.offered)
         self.primary_strays = 0

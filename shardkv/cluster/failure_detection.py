@@ -133,7 +133,7 @@ def assess(core: Core) -> None:
             core.health_due = now + _LOOK_SOON
             return
         core.newborn = False
-    elif view.me.is_primary and view.state == "fail" and (now < waiting_from_start or core.hesitating):
+    elif view.me.is_primary and view.state == "fail" and (now < waiting_from_start or core.checking_replicas):
         core.health_due = max(waiting_from_start, now + _LOOK_AGAIN)
         return
     if _in_minority(core):

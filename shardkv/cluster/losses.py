@@ -39,10 +39,10 @@ def settle_losses(core: Core, owner: Node) -> None:
         if received:
             hand_over(core, owner.id, received)
         # Two primaries of one shard that both serve hold different keys from now on.
-        core.parted = core.parted or related
+        core.split = core.split or related
         core.out.append(CountKeys(lost & ~received))
     if deposed:
-        core.heir = owner.id
+        core.successor = owner.id
 
 
 def hand_over(core: Core, owner: NodeId, slots: int) -> None:
@@ -72,15 +72,15 @@ def keep(core: Core, filled: int) -> None:
 def follow_successor(core: Core) -> None:
     """Become a replica of the node that took the last slot, unless keys remain here that it may lack."""
     view = core.view
-    heir = view.nodes.get(core.heir or "")
-    if heir is None or view.my_shard_primary.slots or heir.id == view.me.primary:
-        core.heir = None
-    elif heir.is_replica:
-        core.heir = heir.primary  # it has been replaced by a failover
+    successor = view.nodes.get(core.successor or "")
+    if successor is None or view.my_shard_primary.slots or successor.id == view.me.primary:
+        core.successor = None
+    elif successor.is_replica:
+        core.successor = successor.primary  # it has been replaced by a failover
     elif not core.keys and not core.loading and not view.importing and not _led(core):
-        core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {heir.id}")
-        core.heir = None
-        core.follow(heir.id)
+        core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {successor.id}")
+        core.successor = None
+        core.follow(successor.id)
 
 
 def _led(core: Core) -> bool:
@@ -93,9 +93,9 @@ def prepare_to_serve(core: Core) -> None:
     """Prepare to accept writes that other nodes will lack. Leave a shard that has a second primary, and withdraw slot
     offers made before a restart."""
     view = core.view
-    if core.parted and view.me.slots:
+    if core.split and view.me.slots:
         view = view.amend(view.myself, shard_id=core.new_id())
     if core.offered_before:
         view = view.but(offered={})
-    core.parted = core.offered_before = False
+    core.split = core.offered_before = False
     core.view = view

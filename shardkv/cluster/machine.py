@@ -101,7 +101,7 @@ _RELAXED_TIMEOUT = 2.0
 """The shortest node timeout, in seconds, at which ``Progress`` may come late."""
 
 
-_BREATH = 100e-6
+_SCAN_PAUSE = 100e-6
 """Seconds per known node between two scans of the node table. A thousand nodes may change at once, and a full scan
 after each change would starve all other work."""
 
@@ -115,12 +115,12 @@ class ClusterMachine:
         nodes = {n.id: replace(n, flags=n.flags & ~PFAIL) if n.flags & PFAIL else n for n in view.nodes.values()}
         self._core = Core(view.but(nodes=nodes, state="fail", newborn=False), settings, rng, now)
         if view.newborn:
-            self._core.newborn, self._core.hesitating = True, False
+            self._core.newborn, self._core.checking_replicas = True, False
         self._started = False
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
         self._assessed: ClusterView | None = None
-        self._breath_until = now
+        self._scan_paused_until = now
 
     @property
     def view(self) -> ClusterView:
@@ -144,7 +144,7 @@ class ClusterMachine:
         return due if core.manual_until is None else min(due, core.manual_until)
 
     @property
-    def hurried(self) -> bool:
+    def failover_pending(self) -> bool:
         """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up."""
         return self._core.manual_until is not None and self._core.view.me.is_replica
 
@@ -153,7 +153,7 @@ class ClusterMachine:
         """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
         core, settings = self._core, self._core.settings
         strict = settings.quorum or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT
-        changing = core.alerted or core.hesitating or core.heir or core.manual_until is not None
+        changing = core.alerted or core.checking_replicas or core.successor or core.manual_until is not None
         return core.view.state == "ok" and not (strict or changing or core.view.my_shard_primary.flags & FAILING)
 
     def is_behind(self, header: Header) -> bool:
@@ -162,10 +162,10 @@ class ClusterMachine:
         return header.offset > self._core.offset and header.sender == self._core.view.me.primary
 
     @property
-    def hesitates(self) -> bool:
+    def checks_replicas(self) -> bool:
         """Whether this restarted or newly elected primary is still checking if a replica has more data. Replicas must
         not sync from it meanwhile."""
-        return self._core.hesitating or not leads(self._core)
+        return self._core.checking_replicas or not leads(self._core)
 
     @property
     def primary_found(self) -> bool:
@@ -236,13 +236,13 @@ class ClusterMachine:
             ask_offset(core)
             campaign(core)
             adopt(core)
-        if core.hesitating:
-            self._hesitate()
+        if core.checking_replicas:
+            self._check_replicas()
         if core.now >= core.health_due or (core.view is not self._assessed and self._worth_assessing()):
             assess(core)
             self._assessed = core.view
-            self._breath_until = core.now + len(core.peers) * _BREATH
-        if core.view.state == "ok" and (core.parted or core.offered_before):
+            self._scan_paused_until = core.now + len(core.peers) * _SCAN_PAUSE
+        if core.view.state == "ok" and (core.split or core.offered_before):
             prepare_to_serve(core)
         if core.now >= core.news_due:
             announce(core)
@@ -260,10 +260,10 @@ class ClusterMachine:
         elif core.pausing_for is not None and not event.transferring:
             core.mflags |= PAUSED
             send_paused_offset(core)
-        if core.heir is not None:
+        if core.successor is not None:
             follow_successor(core)
 
-    def _hesitate(self) -> None:
+    def _check_replicas(self) -> None:
         """After a restart, keep waiting while a replica has, or may have, more data."""
         core = self._core
         waited = core.now - core.started
@@ -280,16 +280,16 @@ class ClusterMachine:
                     "warning",
                     f"Replica {core.aside_for} has more data than this node but did not take over. Serving clients.",
                 )
-            core.hesitating = False
+            core.checking_replicas = False
             core.health_due = core.now
 
     def _worth_assessing(self) -> bool:
         """Whether changes to other nodes may affect the cluster state and the next scan is allowed. Changes to this
         node are assessed at once."""
         core, assessed = self._core, self._assessed
-        if assessed is None or core.view.me is not assessed.me or core.now >= self._breath_until:
+        if assessed is None or core.view.me is not assessed.me or core.now >= self._scan_paused_until:
             return True
-        core.health_due = min(core.health_due, self._breath_until)
+        core.health_due = min(core.health_due, self._scan_paused_until)
         return False
 
     def _perform_order(self, event: Ordered) -> Reply:

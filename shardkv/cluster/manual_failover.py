@@ -6,7 +6,7 @@ although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER als
 
 A primary that restarts with less data than one of its replicas must not serve, because a full sync would overwrite
 their data. It asks the best replica to take over (``StepAside``), and serves neither clients nor replicas until then
-(``hesitates``).
+(``checks_replicas``).
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ def receive_paused(core: Core, header: Header) -> None:
 
 
 def compare_with_replicas(core: Core) -> None:
-    """If a replica has more data than was restored, ask it to take over. Called while ``hesitates``."""
+    """If a replica has more data than was restored, ask it to take over. Called while ``checks_replicas``."""
     core.aside_for = _better(core)
     if core.aside_for is not None and core.now >= core.insist_at:
         core.insist_at = core.now + _INSIST_EVERY

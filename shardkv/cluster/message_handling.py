@@ -193,9 +193,9 @@ def _learn_moves(core: Core, peer: Peer, header: Header) -> None:
         and (view.migrating or view.importing)
         and view.me.is_primary
     ):
-        heir = {peer.id: nodes[header.primary].id}
-        migrating = {slot: heir.get(there, there) for slot, there in view.migrating.items()}
-        importing = {slot: heir.get(there, there) for slot, there in view.importing.items()}
+        successor = {peer.id: nodes[header.primary].id}
+        migrating = {slot: successor.get(there, there) for slot, there in view.migrating.items()}
+        importing = {slot: successor.get(there, there) for slot, there in view.importing.items()}
     else:
         return
     if (migrating, importing) != (view.migrating, view.importing):

@@ -76,7 +76,7 @@ class ClusterPort(Protocol):
         """Finish an import by taking ownership of its slots. Raises ReplyError."""
 
     @property
-    def hesitates(self) -> bool:
+    def checks_replicas(self) -> bool:
         """Whether this restarted primary is still checking if a replica has newer data, and must not sync them."""
 
     def lease_over(self) -> None:

@@ -35,7 +35,7 @@ WORDS = (
 class Port:
     """A cluster port around a state machine. Messages and file writes are discarded."""
 
-    hesitates = False
+    checks_replicas = False
     persisted = True
 
     def __init__(self) -> None:

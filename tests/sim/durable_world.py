@@ -152,7 +152,7 @@ class DurableWorld(Cluster):
             return
         there = len(store.log)
         if store.linked != primary.name:
-            if (host.name, primary.name) in self.cuts or primary.machine.hesitates:
+            if (host.name, primary.name) in self.cuts or primary.machine.checks_replicas:
                 return
             store.linked = primary.name
             if not (store.whole or there) or source.log[:there] != store.log:

@@ -130,12 +130,12 @@ def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more
     """Its replica may be the last to have every acknowledged write, and not know its new primary yet."""
     world = DurableWorld(6, seed, syncs=True, node_timeout=NODE_TIMEOUT)
     world.form_shards(3, 1)
-    assert not world.machine("n0").hesitates
+    assert not world.machine("n0").checks_replicas
     slots = ((0, 5460),)
     assert world.order("n0", DelSlots(slots)) == OK
-    assert world.machine("n0").hesitates
+    assert world.machine("n0").checks_replicas
     assert world.order("n0", AddSlots(slots)) == OK
-    world.until(lambda: not world.machine("n0").hesitates, 10, "it leads its shard again")
+    world.until(lambda: not world.machine("n0").checks_replicas, 10, "it leads its shard again")
 
 
 def go_wrong(mutation: Mutation, seed: int, most: int) -> bool:

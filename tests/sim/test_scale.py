@@ -116,7 +116,7 @@ def test_a_thousand_nodes_elect_and_agree(seed: int) -> None:
     world.crash(*victims)
 
     def replaced() -> bool:
-        return all(sum(bool(world.view(heir).me.slots) for heir in shard) == 1 for shard in heirs)
+        return all(sum(bool(world.view(successor).me.slots) for successor in shard) == 1 for shard in heirs)
 
     took = world.until(replaced, 60, "one replica of each takes over")
     agreed = took + world.until(world.agreed, 300, "all agree", every=1.0)

@@ -48,10 +48,10 @@ def test_a_node_that_was_dead_a_moment_ago_keeps_the_place_that_it_is_given(mome
     assert once is not None
     cluster.kill(once)
     cluster.wait_until_ok()
-    heir = cluster.primary_of("a")
-    assert heir is not None
+    successor = cluster.primary_of("a")
+    assert successor is not None
     cluster.restart(once)
-    while once not in cluster.replicas_of(heir):
+    while once not in cluster.replicas_of(successor):
         cluster.wait(0.001)
     cluster.wait(moment)
     cluster.failover(once)

@@ -24,9 +24,9 @@ def begin_import(world):
     world.wait(0.05)
 
 
-def replace(world, primary, heir):
+def replace(world, primary, successor):
     world.crash(primary)
-    world.until(lambda: world.view(heir).me.is_primary, 30, "the replica takes over")
+    world.until(lambda: world.view(successor).me.is_primary, 30, "the replica takes over")
     world.wait(1)
 
 

@@ -84,7 +84,7 @@ def test_claiming_one_entry_looks_up_few(kv: EngineClient, monkeypatch: pytest.M
     kv.pipeline(*(["XADD", "s", f"{id}-1", "f", "v"] for id in range(1, 500)), ["XGROUP", "CREATE", "s", "g", 0])
     kv("XREADGROUP", "GROUP", "g", "dead", "STREAMS", "s", ">")
     kv.wait(10)
-    claim = ["XREADGROUP", "GROUP", "g", "heir", "COUNT", 1, "CLAIM", 5, "STREAMS", "s", ">"]
+    claim = ["XREADGROUP", "GROUP", "g", "successor", "COUNT", 1, "CLAIM", 5, "STREAMS", "s", ">"]
     kv(*claim)
     index, looked_up, look_up = kv.db.get(b"s").groups[b"g"].by_time, [], StreamValue.look_up
     monkeypatch.setattr(StreamValue, "look_up", lambda held, ids: looked_up.extend(ids) or look_up(held, ids))

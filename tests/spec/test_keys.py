@@ -92,7 +92,7 @@ class Cluster:
         raise AssertionError(order)
 
     @property
-    def hesitates(self) -> bool:
+    def checks_replicas(self) -> bool:
         """Never."""
         return False
 

@@ -196,7 +196,7 @@ class FakeCluster:
         return "OK"
 
     @property
-    def hesitates(self) -> bool:
+    def checks_replicas(self) -> bool:
         """Never."""
         return False
 

@@ -101,10 +101,10 @@ def test_the_keeper_settles_while_nodes_fail_and_come_back(seed: int) -> None:
         if chosen.gone:
             picture = picture.but(replace(chosen, gone=False, primary=None))
         elif heirs or not chosen.slots:
-            heir = rng.choice(heirs) if heirs else chosen
+            successor = rng.choice(heirs) if heirs else chosen
             picture = picture.but(
-                *(replace(other, primary=heir.id) for other in heirs),
-                replace(heir, primary=None, slots=chosen.slots) if heirs else chosen,
+                *(replace(other, primary=successor.id) for other in heirs),
+                replace(successor, primary=None, slots=chosen.slots) if heirs else chosen,
             )
             picture = picture.but(replace(chosen, slots=frozenset(), gone=True))
         step = next_step(picture, wants)

@@ -141,35 +141,35 @@ def test_writes_that_may_reach_a_slot_wait_for_its_handover(cluster):
 def test_the_replica_of_a_lost_target_drops_the_import(loss):
     with shardkv.Cluster(shards=3, replicas=1, cluster_node_timeout=2000 if loss == "crash" else 30_000) as cluster:
         source, target = cluster.primary_of("b"), cluster.primary_of("a")
-        [heir] = cluster.replicas_of(target)
+        [successor] = cluster.replicas_of(target)
         ask(source, "MSET {b}1 old {b}2 old")
         slot = begin(source, target, "b")
-        wait_for(lambda: ask(heir, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2 and ask(heir, "DBSIZE") == 0)
+        wait_for(lambda: ask(successor, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2 and ask(successor, "DBSIZE") == 0)
         if loss == "crash":
             target.kill()
         else:
-            ask(heir, "CLUSTER FAILOVER" + " TAKEOVER" * (loss == "takeover"))
-        wait_for(lambda: heir.has_taken(key_slot(b"a")) and (target.ended or not target.is_primary), 30)
+            ask(successor, "CLUSTER FAILOVER" + " TAKEOVER" * (loss == "takeover"))
+        wait_for(lambda: successor.has_taken(key_slot(b"a")) and (target.ended or not target.is_primary), 30)
         finish(source, "failed")
-        for node in [heir] if target.ended else [heir, target]:
+        for node in [successor] if target.ended else [successor, target]:
             wait_for(lambda node=node: "db0" not in ask(node, "INFO keyspace"))
             wait_for(lambda node=node: "straySlots" not in (node.folder / "nodes.conf").read_text())
         cluster.wait_until_ok()
         ask(source, "DEL {b}1")
-        cluster.reshard("b", heir)
-        assert ask(heir, "KEYS *") == ["{b}2"]
+        cluster.reshard("b", successor)
+        assert ask(successor, "KEYS *") == ["{b}2"]
 
 
 def test_an_import_ends_when_its_frozen_source_is_replaced():
     with shardkv.Cluster(shards=2, replicas=1, cluster_node_timeout=30_000) as cluster:
         source, target = sides(cluster, "b")
-        [heir] = cluster.replicas_of(source)
+        [successor] = cluster.replicas_of(source)
         ask(source, "SET b 1; WAIT 1 10000")
         slot = begin(source, target, "b")
         source.pause()
-        ask(heir, "CLUSTER FAILOVER TAKEOVER")
-        wait_for(lambda: state(target) == "failed" and heir.has_taken(slot))
-        ask(heir, f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target.id}")
-        finish(heir)
+        ask(successor, "CLUSTER FAILOVER TAKEOVER")
+        wait_for(lambda: state(target) == "failed" and successor.has_taken(slot))
+        ask(successor, f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target.id}")
+        finish(successor)
         assert ask(target, "GET b") == "1"
         source.kill()

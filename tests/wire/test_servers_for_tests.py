@@ -99,9 +99,9 @@ def test_a_cluster_survives_what_is_done_to_it(cluster: shardkv.Cluster) -> None
     assert client.get("key:1") == b"1"
     cluster.restart(killed)
     cluster.wait_until_ok()
-    heir = cluster.failover("key:1")
-    assert cluster.primary_of("key:1") is heir
-    target = next(node for node in cluster.nodes if node.is_primary and node is not heir)
+    successor = cluster.failover("key:1")
+    assert cluster.primary_of("key:1") is successor
+    target = next(node for node in cluster.nodes if node.is_primary and node is not successor)
     cluster.reshard("key:1", target)
     assert cluster.primary_of("key:1") is target
     assert [client.get(f"key:{number}") for number in range(50)] == [b"%d" % number for number in range(50)]

@@ -227,15 +227,15 @@ async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> Nod
     return max(found, key=lambda pair: (pair[0], pair[1].line.id))[1]
 
 
-async def promote_replica(heir: NodeReport, access: Access, *words: str) -> None:
+async def promote_replica(successor: NodeReport, access: Access, *words: str) -> None:
     """Have a replica take its primary's place; ``words`` as for CLUSTER FAILOVER. Raises Failure."""
-    async with connect(heir.address, access) as client:
+    async with connect(successor.address, access) as client:
         await client.ask("CLUSTER", "FAILOVER", *words)
 
         async def is_primary() -> bool:
             return any(line.myself and line.is_primary for line in await read_view(client))
 
-        await until(f"{heir.address} is a primary", is_primary)
+        await until(f"{successor.address} is a primary", is_primary)
 
 
 async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access: Access) -> None:
@@ -268,16 +268,16 @@ def failover(
     with errors_as_json(as_json, command="failover", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
         named = find(seen, node or str(address))
-        heir = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
-        old = next((head for head in seen.nodes if head.line.id == heir.line.primary), None)
-        line = f"{heir.address} takes the place of {old.address if old is not None else 'its primary'}"
+        successor = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
+        old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
+        line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
         if dry_run:
-            finish("failover", "planned", as_json, f"Planned: {line}.", node=heir.line.id)
+            finish("failover", "planned", as_json, f"Planned: {line}.", node=successor.line.id)
             return
         confirmed(f"{line}: continue?", yes=yes)
 
-        run(lambda: promote_replica(heir, access, *(["TAKEOVER"] if takeover else ["FORCE"] if force else [])))
-    finish("failover", "done", as_json, f"Done: {line}.", node=heir.line.id)
+        run(lambda: promote_replica(successor, access, *(["TAKEOVER"] if takeover else ["FORCE"] if force else [])))
+    finish("failover", "done", as_json, f"Done: {line}.", node=successor.line.id)
 
 
 @click.command("replicate")

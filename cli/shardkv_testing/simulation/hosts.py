@@ -80,7 +80,7 @@ class Host:
         assert self.machine is not None
         assert primary.machine is not None
         if self.copy_of != primary.name:
-            if primary.machine.hesitates or not self.machine.primary_found:
+            if primary.machine.checks_replicas or not self.machine.primary_found:
                 return  # it does not serve replicas yet
             self.copy_of, self.byte_at = primary.name, now
             self.data = list(primary.data)

@@ -203,7 +203,7 @@ class ClusterNode:
         self._forget_empty_strays()
         still_idle()
         self._reactor.flush_woken()
-        if self.machine.hurried:
+        if self.machine.failover_pending:
             self._progress_needed.set()
 
     def _forget_empty_strays(self) -> None:
@@ -240,7 +240,7 @@ class ClusterNode:
             self._renew_lease_while_ok()
         if not self.machine.steady:
             still_idle()
-        if self.machine.hurried:
+        if self.machine.failover_pending:
             self._progress_needed.set()
         self._reactor.flush_woken()
 
@@ -499,9 +499,9 @@ class ClusterNode:
         self._jobs.take(job)
 
     @property
-    def hesitates(self) -> bool:
+    def checks_replicas(self) -> bool:
         """See ``ClusterPort``."""
-        return self.machine.hesitates
+        return self.machine.checks_replicas
 
     def part_from(self, nodes: frozenset[NodeId]) -> frozenset[tuple[str, int]]:
         """Drop the bus messages of these nodes (DEBUG PARTITION) and return their addresses."""

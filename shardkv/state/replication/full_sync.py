@@ -69,7 +69,7 @@ class Synchronizing:
         if replica.phase is not None:
             return NO_REPLY  # already a replica
         cluster = self._sharding.cluster
-        if cluster is not None and cluster.hesitates:
+        if cluster is not None and cluster.checks_replicas:
             raise ReplyError("LOADING This node is checking whether its replicas have more data")
         if self._is_stale():
             raise ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")

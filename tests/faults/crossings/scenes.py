@@ -35,11 +35,11 @@ def _is_idle(node):
 def _crash(run, primary):
     """Kill a primary, and have its replica take over without waiting for the node timeout. Returns the replica."""
     run.settle()
-    heir = run.replica_of(primary)
+    successor = run.replica_of(primary)
     primary.kill()
-    heir.request("CLUSTER", "FAILOVER", "FORCE")
+    successor.request("CLUSTER", "FAILOVER", "FORCE")
     run.cluster.wait_until_ok(PATIENCE)
-    return heir
+    return successor
 
 
 def _rejoin(run, node):
@@ -105,9 +105,9 @@ def reload(run):
 @scene
 def planned_failover(run):
     """CLUSTER FAILOVER under writes."""
-    heir = run.replica_of(run.rng.choice(run.primaries))
-    heir.request("CLUSTER", "FAILOVER")
-    wait_for(lambda: run.churn(1) or heir.is_primary, PATIENCE, f"{heir} takes over")
+    successor = run.replica_of(run.rng.choice(run.primaries))
+    successor.request("CLUSTER", "FAILOVER")
+    wait_for(lambda: run.churn(1) or successor.is_primary, PATIENCE, f"{successor} takes over")
 
 
 @scene
@@ -133,11 +133,11 @@ def atomic_migration(run, *, replaces=False):
 def migration_loses_its_target(run):
     """The slot stays on the source, and can be moved to the target's successor."""
     tag, source, target = _begin_migration(run)
-    heir = _crash(run, target)
+    successor = _crash(run, target)
     _end_migration(run, tag, source, "failed")
     _rejoin(run, target)
     run.check()
-    run.cluster.reshard(tag, heir)
+    run.cluster.reshard(tag, successor)
 
 
 @scene
