@@ -35,7 +35,6 @@ class Database(SlotTables):
 
     __slots__ = (
         "accounting",
-        "attended",
         "clock",
         "dirty",
         "expiring",
@@ -45,6 +44,7 @@ class Database(SlotTables):
         "hash_times",
         "index",
         "now",
+        "observed",
         "served",
     )
 
@@ -64,7 +64,7 @@ class Database(SlotTables):
         self.freeing = Freeing()
         self.accounting: MemoryAccounting | None = None  #: only while ``maxmemory`` or its policy needs it
         self.feed = ChangeFeed()  #: an engine replaces it with the one that all its databases share
-        self.attended = False  #: a client watches, waits for, caches or subscribes to keys
+        self.observed = False  #: a client watches, waits for, caches or subscribes to keys
 
     # ---- single keys
 
@@ -97,7 +97,7 @@ class Database(SlotTables):
     def add_strings(self, slot: int, strings: dict[bytes, bytes]) -> bool:
         """Store new keys of one slot in bulk. False, and nothing is stored, if each key needs individual attention."""
         table = self.values[slot]
-        if self.attended or self.accounting is not None or any(map(table.__contains__, strings)):
+        if self.observed or self.accounting is not None or any(map(table.__contains__, strings)):
             return False
         before = len(table)
         if strings:

@@ -110,7 +110,7 @@ class Context(Call):
         stats = self.statistics.stats
         if value is None:
             stats.misses += 1
-            if self.observers.interests.attentive:
+            if self.observers.interests.observed:
                 self.observers.notice(db, key, "keymiss")
             return None
         stats.hits += 1
@@ -235,7 +235,7 @@ class Context(Call):
                 self.keys.expiring.expire(db, key)  # reported as expired, not as overwritten
             if not keep_ttl:
                 db.expire_at(key, None)
-        if self.observers.interests.attentive:
+        if self.observers.interests.observed:
             self.overwritten(key, db.values[slot].view(key), value)
         self._put(slot, key, value)
 
@@ -253,8 +253,8 @@ class Context(Call):
         is_new = self.peek(key) is None
         self.store(key, value)
         self.dirty += changes
-        if self.observers.interests.attentive:
-            self.observers.attend(self.db, key, event, wakes=is_new)
+        if self.observers.interests.observed:
+            self.observers.signal_modified(self.db, key, event, wakes=is_new)
 
     def _put(self, slot: int, key: bytes, value: Value) -> None:
         db = self.db
@@ -264,7 +264,7 @@ class Context(Call):
             db.grown(slot, len(held))
             if type(value) not in STRING_TYPES:
                 db.to_pack.append(key)
-            if self.observers.interests.attentive:
+            if self.observers.interests.observed:
                 self.observers.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:
             db.freeing.give(old)
@@ -317,8 +317,8 @@ class Context(Call):
             self._open(self.opened, key)
             self.opened[key] = False
         self.dirty += changes
-        if self.observers.interests.attentive:
-            self.observers.attend(self.db, key, event)
+        if self.observers.interests.observed:
+            self.observers.signal_modified(self.db, key, event)
 
     def notify(self, key: bytes, event: str) -> None:
         """Publish a keyspace event without marking the key as changed."""

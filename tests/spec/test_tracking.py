@@ -213,7 +213,7 @@ def test_reset_ends_tracking_as_well(kv: EngineClient, cache: EngineClient) -> N
     cache("RESET")
     kv("SET", "name", "ada")
     assert cache.taken() == b""
-    assert not kv.engine.observers.interests.attentive
+    assert not kv.engine.observers.interests.observed
 
 
 def test_the_mode_is_changed_only_by_way_of_off(cache: EngineClient) -> None:

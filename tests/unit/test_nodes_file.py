@@ -18,18 +18,18 @@ from shardkv.cluster.nodes import Node
 from shardkv.cluster.view import ClusterView
 
 
-class Attending:
+class Readers:
     """A minimal reactor that calls back when a descriptor is readable."""
 
     def __init__(self) -> None:
         self.fd = -1
         self.readable: Callable[[], object] = int
 
-    def attend(self, fd: int, readable: Callable[[], None]) -> None:
+    def add_reader(self, fd: int, readable: Callable[[], None]) -> None:
         """See Reactor."""
         self.fd, self.readable = fd, readable
 
-    def dismiss(self, fd: int) -> None:
+    def remove_reader(self, fd: int) -> None:
         """See Reactor."""
         assert fd == self.fd
         self.fd = -1
@@ -60,7 +60,7 @@ def refuse(level: str, text: str) -> None:
 
 def scenario(path: Path, story: Callable[[NodesFile, list[int]], Any]) -> NodesFile:
     """Run a scenario against the file. It receives what was on disk at each write notification."""
-    reactor, told = Attending(), list[int]()
+    reactor, told = Readers(), list[int]()
     file = NodesFile(path, refuse, lambda: told.append(file.written), reactor)  # type: ignore[arg-type]  # enough of one
 
     async def main() -> None:
@@ -146,7 +146,7 @@ def test_a_nodes_conf_that_falls_due_during_a_write_is_written_next(
 def test_a_caller_that_cannot_wait_writes_synchronously(tmp_path: Path) -> None:
     """Before it runs, while the thread has an older view in hand, and after it was cancelled."""
     path = tmp_path / "nodes.conf"
-    early = NodesFile(path, refuse, lambda: None, Attending())  # type: ignore[arg-type]  # enough of one
+    early = NodesFile(path, refuse, lambda: None, Readers())  # type: ignore[arg-type]  # enough of one
     early.write(view_of(7), urgent=False)
     assert (early.written, written(path)) == (1, 7)
 

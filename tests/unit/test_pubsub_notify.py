@@ -8,7 +8,7 @@ from shardkv.pubsub.notify import ALL, CLASS_OF, event_channel, key_channel, wan
 from tests.house.sources import modules
 
 #: The position of the event argument in each call that emits one.
-PLACES = {"touch": 1, "delete": 1, "notice": 2, "attend": 2, "removed": 2}
+PLACES = {"touch": 1, "delete": 1, "notice": 2, "signal_modified": 2, "removed": 2}
 
 
 def _called(call: ast.Call) -> str:

@@ -51,6 +51,6 @@ def test_writes_are_reported_until_the_last_observer_disconnects(request_: str) 
     for client in clients:
         client.send(*request_.split())
     for client in clients:
-        assert (kv.engine.observers.interests.attentive, kv.db.attended) == (True, True)
+        assert (kv.engine.observers.interests.observed, kv.db.observed) == (True, True)
         kv.engine.clients.leave(client.session)
-    assert (kv.engine.observers.interests.attentive, kv.db.attended) == (False, False)
+    assert (kv.engine.observers.interests.observed, kv.db.observed) == (False, False)

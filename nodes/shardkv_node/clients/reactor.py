@@ -320,7 +320,7 @@ class Reactor:
 
     # ---- other descriptors
 
-    def attend(self, fd: int, readable: Callable[[], None], give_up: Callable[[], None] | None = None) -> None:
+    def add_reader(self, fd: int, readable: Callable[[], None], give_up: Callable[[], None] | None = None) -> None:
         """Call ``readable`` during a round whenever the descriptor is readable. If it raises, ``give_up`` closes the
         connection and fails its requests. Without that, the node stops."""
         self._callbacks[fd] = readable if give_up is None else partial(self._call_contained, readable, give_up)
@@ -333,11 +333,11 @@ class Reactor:
             self._faults.report("Reading from another node", error)
             give_up()
 
-    def attend_to_writing(self, fd: int, on: bool) -> None:
+    def poll_writable(self, fd: int, on: bool) -> None:
         """Set whether the callback is also called when the descriptor is writable."""
         self._poller.modify(fd, READ | WRITE if on else READ)
 
-    def dismiss(self, fd: int) -> None:
+    def remove_reader(self, fd: int) -> None:
         """Stop polling a descriptor. Call this before closing it."""
         if self._callbacks.pop(fd, None) is not None:
             self._poller.unregister(fd)

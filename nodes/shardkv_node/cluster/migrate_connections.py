@@ -121,7 +121,7 @@ class ConnectionCache:
     def unwatch(self, route: Route) -> None:
         """Remove a connection from the reactor."""
         if route.fd >= 0:
-            self._reactor.dismiss(route.fd)
+            self._reactor.remove_reader(route.fd)
 
     def keep(self, target: Target, route: Route) -> bool:
         """Cache an idle connection; False if the cache is full."""
@@ -129,7 +129,7 @@ class ConnectionCache:
             return False
         self._free.setdefault(target, []).append(route)
         if route.fd >= 0:
-            self._reactor.attend(route.fd, partial(self._readable, target, route))
+            self._reactor.add_reader(route.fd, partial(self._readable, target, route))
         return True
 
     def wait(self, route: Route, batch: MigrateBatch, done: Done) -> None:

@@ -119,7 +119,7 @@ class NodesFile:
             self.settle()
             task_status.started()
             return
-        self._reactor.attend(read_end, lambda: self._ended(read_end))
+        self._reactor.add_reader(read_end, lambda: self._ended(read_end))
         self._running = True
         if self.written < self._asked:
             self._changed.set()  # earlier writes failed
@@ -132,7 +132,7 @@ class NodesFile:
                 self.write_now()
         finally:
             self._running = False
-            self._reactor.dismiss(read_end)  # the targets of the held effects are shut down
+            self._reactor.remove_reader(read_end)  # the targets of the held effects are shut down
             self._jobs.put(None)
             thread.join()
             if self._journal.exists and self._asked:

@@ -123,7 +123,7 @@ class Link:
         del self._unsent[:sent]
         if bool(self._unsent) != self._blocked:
             self._blocked = bool(self._unsent)
-            self._reactor.attend_to_writing(self._sock.fileno(), self._blocked)
+            self._reactor.poll_writable(self._sock.fileno(), self._blocked)
 
     # ---- receiving
 
@@ -185,7 +185,7 @@ class Link:
             sock.close()
             return
         self._sock = sock
-        self._reactor.attend(sock.fileno(), self._ready, self.close)
+        self._reactor.add_reader(sock.fileno(), self._ready, self.close)
         greetings = self._greeting(config)
         self._greetings = len(greetings)
         try:
@@ -229,7 +229,7 @@ class Link:
             return
         self.closed = True
         if self._sock is not None:
-            self._reactor.dismiss(self._sock.fileno())
+            self._reactor.remove_reader(self._sock.fileno())
             self._sock.close()
         awaited = list(self._awaited)
         self._awaited.clear()

@@ -175,11 +175,11 @@ class ReplicaClient:
         """Let the reactor apply the stream until there is other work. Waking this task for each chunk would cost more
         than applying it."""
         fd = sock.fileno()
-        self._reactor.attend(fd, lambda: self._take_in(link, sock))
+        self._reactor.add_reader(fd, lambda: self._take_in(link, sock))
         try:
             await trio.sleep_forever()
         finally:
-            self._reactor.dismiss(fd)
+            self._reactor.remove_reader(fd)
 
     def _take_in(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
         """Read and apply a chunk of the stream."""
@@ -196,7 +196,7 @@ class ReplicaClient:
             if not (self._todo or feed is None or feed.paused or sock is not self._sock or self._partitioned):
                 self._answer()
                 return
-        self._reactor.dismiss(sock.fileno())
+        self._reactor.remove_reader(sock.fileno())
         self._reactor.yield_soon()
         self._wait.cancel()
 

@@ -103,5 +103,5 @@ def forget_if_empty(ctx: Context, name: bytes, held: HashValue) -> None:
 def touch_fields(ctx: Context, name: bytes, event: str, fields: Sequence[bytes]) -> None:
     """Touch a hash of which these fields have changed."""
     ctx.touch(name, event, len(fields))
-    if ctx.observers.interests.attentive:
+    if ctx.observers.interests.observed:
         ctx.observers.messages.notice_fields(ctx.db.index, name, event, fields)

@@ -94,7 +94,7 @@ def read_stream(ctx: Context, name: bytes) -> StreamValue | None:
 def notice(ctx: Context, name: bytes, event: str, changes: int = 1) -> None:
     """Record a change to groups or counters. As in Redis, it sends a notification but skips WATCH and tracking."""
     ctx.dirty += changes
-    if ctx.observers.interests.attentive:
+    if ctx.observers.interests.observed:
         ctx.observers.notice(ctx.db, name, event)
 
 

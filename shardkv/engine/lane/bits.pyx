@@ -180,7 +180,7 @@ cdef int bitop(Lane lane, Request *request) except -1:
         operation = c"~"
     else:
         return FALLBACK
-    if count > SOURCES + 1 or lane.attended or lane.accounting != NULL:
+    if count > SOURCES + 1 or lane.reports_changes or lane.accounting != NULL:
         return FALLBACK
     for i in range(count):
         keys[i].key = NULL

@@ -188,7 +188,7 @@ cdef class Unblocker:
             known.delegates
             and len(words) <= KEYS_MAX + 2
             and self.readiness.calm
-            and not (lane.applying_stream or lane.attended or lane.timed or lane.propagation_size)
+            and not (lane.applying_stream or lane.reports_changes or lane.timed or lane.propagation_size)
             and not (blocked.elsewhere or session.reply_off or session.no_touch)
             and (accounting is None or accounting.used <= accounting.early_limit)  # otherwise ``open`` would evict
             and self.try_path(session, blocked, known, words)

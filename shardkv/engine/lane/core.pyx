@@ -219,7 +219,7 @@ cdef class Lane(Keyspace):
         self.large_reply = engine.statistics.instruments.large_reply
         self.slot_counts = engine.statistics.slot_counts
         self.timed = self.slow < EXACT or self.slot_counts is not None
-        self.attended = Interest.MESSAGES in engine.observers.interests
+        self.reports_changes = Interest.MESSAGES in engine.observers.interests
         self.inspected = Interest.DETAILS in engine.observers.interests
         self.followed = engine.keys.services.feed.prefixes
         self.long_output = engine.statistics.instruments.long_output

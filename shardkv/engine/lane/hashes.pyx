@@ -270,7 +270,7 @@ cdef int himport_set(Lane lane, Request *request) except -1:
     cdef Word[2 * AT_ONCE + 2] rewritten
     cdef int i, count = request.count - 4
     cdef tuple fields = (<object>lane.session).fieldsets.get(request.word[3].text[: request.word[3].size])
-    if lane.attended or fields is None or len(fields) != count or count > AT_ONCE:
+    if lane.reports_changes or fields is None or len(fields) != count or count > AT_ONCE:
         return FALLBACK
     rewritten[0] = word(b"HSET", 4)
     rewritten[1] = request.word[2]

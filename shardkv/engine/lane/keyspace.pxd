@@ -24,7 +24,7 @@ cdef class Keyspace(Output):
     cdef PyObject *clock
     cdef char *served
     cdef long long now
-    cdef bint attended  #: every change must be reported, for client-side caching or keyspace events
+    cdef bint reports_changes  #: every change must be reported, for client-side caching or keyspace events
     cdef bint inspected  #: and lookups too, in more detail than paths know
     cdef object next_event  #: of a write that has more than its command's own
     cdef tuple followed  #: prefixes of the keys whose changes go to the change feed
@@ -79,7 +79,7 @@ cdef inline PyObject *table_at(PyObject *tables, int slot) except NULL:
 
 cdef inline bint is_reported(Keyspace keys, Request *request) except -1:
     """Whether a change of this key concerns other clients."""
-    return keys.attended or (len(keys.observed) and <object>request.key in keys.observed)
+    return keys.reports_changes or (len(keys.observed) and <object>request.key in keys.observed)
 
 
 cdef inline bint is_locked(Keyspace keys, Request *request) except -1:

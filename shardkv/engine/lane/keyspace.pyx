@@ -215,7 +215,7 @@ cdef class Keyspace(Output):
         be current."""
         cdef Entry *old = request.entry
         cdef int64_t expiry = at
-        if at and self.attended:
+        if at and self.reports_changes:
             self.next_event = "expire"
         if old != NULL and old.kind == kind and old.value_size == size and not at:
             memcpy(value_of(old), value, size)
@@ -306,7 +306,7 @@ cdef class Keyspace(Output):
     cdef int expire_at(self, Request *request, long long at) except -1:
         """Set the expiry of a key that exists. This and ``persist`` invalidate ``request.entry``."""
         cdef int64_t expiry = at
-        if self.attended:
+        if self.reports_changes:
             self.next_event = "expire"
         return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), &expiry))
 

@@ -284,7 +284,7 @@ cdef int msetex(Lane lane, Request *request) except -1:
     cdef Word *expiry = &request.word[request.count - 2]
     cdef long long count, at, unit = 1000 if is_word(expiry, b"EX", 2) else is_word(expiry, b"PX", 2)
     cdef int i
-    if lane.attended or not lane.now or not integer(&request.word[1], &count) or not 0 < count <= KEYS_MAX:
+    if lane.reports_changes or not lane.now or not integer(&request.word[1], &count) or not 0 < count <= KEYS_MAX:
         return FALLBACK
     if request.count != 2 * count + 4 or not unit or not integer(expiry + 1, &at) or not 0 < at < LATEST // unit:
         return FALLBACK

@@ -26,13 +26,13 @@ class Databases(list[Database | None]):
     The first is dense unless ``sparse``. The others begin sparse, and ``adapt_layouts`` follows their use.
     """
 
-    __slots__ = ("_sharding", "_sparse", "_time", "attended", "feed", "on_open", "opened")
+    __slots__ = ("_sharding", "_sparse", "_time", "feed", "observed", "on_open", "opened")
 
     def __init__(self, time: BatchTime, sharding: Sharding, count: int, *, sparse: bool) -> None:
         super().__init__([None] * count)
         self._time = time
         self._sharding = sharding
-        self.attended = False  #: changes of keys must be reported; see ``Interests``
+        self.observed = False  #: changes of keys must be reported; see ``Interests``
         self.opened = time.databases  #: those that have been used
         self.on_open: list[Callable[[Database], None]] = []
         self.feed = ChangeFeed()  #: changed keys, for the services of modules
@@ -46,7 +46,7 @@ class Databases(list[Database | None]):
         if database is None:
             sparse = self._sparse or index > 0
             database = self[index] = Database(index, self._sharding.served, self._sharding.hidden, sparse=sparse)
-            database.attended = self.attended
+            database.observed = self.observed
             database.feed = self.feed
             self.opened.append(database)
             for listener in self.on_open:
@@ -76,12 +76,12 @@ class Databases(list[Database | None]):
                 return True
         return False
 
-    def attend(self, attended: bool) -> None:
+    def observe(self, observed: bool) -> None:
         """Set whether changes of keys must be reported."""
-        if attended != self.attended:
-            self.attended = attended
+        if observed != self.observed:
+            self.observed = observed
             for database in self.opened:
-                database.attended = attended
+                database.observed = observed
 
     def free(self, spent: Callable[[], bool]) -> bool:
         """Free deleted large values until ``spent()``. Returns whether more are left."""

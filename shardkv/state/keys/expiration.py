@@ -127,11 +127,11 @@ class Expiring:
             db.remove(name)
         db.dirty += len(gone)
         self._statistics.stats.expired_fields += len(gone)
-        if self._observers.interests.attentive:
-            self._observers.attend(db, name, "hexpired")
+        if self._observers.interests.observed:
+            self._observers.signal_modified(db, name, "hexpired")
             self._observers.messages.notice_fields(db.index, name, "hexpired", gone)
             if emptied:
-                self._observers.attend(db, name, "del")
+                self._observers.signal_modified(db, name, "del")
         self._propagation.add(db, [b"HDEL", name, *gone])
 
     def expire_fields(self, db: Database, now: int, limit: int) -> bool:

@@ -22,13 +22,13 @@ class Interest(IntEnum):
 class Interests:
     """Each part declares its own interest."""
 
-    __slots__ = ("_databases", "_declared", "_readiness", "attentive")
+    __slots__ = ("_databases", "_declared", "_readiness", "observed")
 
     def __init__(self, readiness: Readiness, databases: Databases) -> None:
         self._readiness = readiness
         self._databases = databases
         self._declared: set[Interest] = set()
-        self.attentive = False  #: there is an interest
+        self.observed = False  #: there is an interest
 
     def __contains__(self, interest: Interest) -> bool:
         return interest in self._declared
@@ -38,7 +38,7 @@ class Interests:
         declared = self._declared
         if applies != (interest in declared):
             declared ^= {interest}
-            self.attentive = bool(declared)
-            self._databases.attend(bool(declared - {Interest.ACCOUNTING}))
+            self.observed = bool(declared)
+            self._databases.observe(bool(declared - {Interest.ACCOUNTING}))
             if interest is not Interest.OBSERVED_KEYS:
                 self._readiness.update_lane()

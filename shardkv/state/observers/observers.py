@@ -16,7 +16,7 @@ from .watch import Watches
 
 
 class Observers:
-    """Callers check ``interests.attentive`` first."""
+    """Callers check ``interests.observed`` first."""
 
     def __init__(
         self,
@@ -42,7 +42,7 @@ class Observers:
         self.migration = record
         self.interests.declare(Interest.MIGRATION, record is not None)
 
-    def attend(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
+    def signal_modified(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
         """Report a changed key. Blocked clients are retried only if ``wakes``."""
         if database.accounting is not None:
             database.accounting.changed(database, key_slot(key), key, sum(map(len, self._call.words)))
@@ -76,7 +76,7 @@ class Observers:
     ) -> None:
         """Report expired or evicted keys. ``watched`` invalidates the watches of one key."""
         database.dirty += len(keys)
-        if database.attended:
+        if database.observed:
             for key in keys:
                 database.feed.changed(database.index, key)
                 watched(database, key)

@@ -47,7 +47,7 @@ cdef bint join_broadcasts(Lane lane, PyObject *table, bytes key) except -1:
 
 
 cdef int run_reported(Lane lane, Known known, Request *request) except -1:
-    """Run a write path, then do what ``Observers.attend`` does for other clients; see ``events.py``."""
+    """Run a write path, then do what ``Observers.signal_modified`` does for other clients; see ``events.py``."""
     cdef long long dirty = field_int(lane.db, DIRTY)
     lane.next_event = None
     if not run_path(lane, known, request):
@@ -59,7 +59,7 @@ cdef int run_reported(Lane lane, Known known, Request *request) except -1:
     if key in lane.observed:
         lane.watches.touched(<object>lane.db, key)
         lane.waiting.touched(<object>lane.db, key)
-    if not lane.attended:
+    if not lane.reports_changes:
         return DONE
     if PyDict_GetItemWithError(field_get(table, READERS), request.key) or not join_broadcasts(lane, table, key):
         field_set(<PyObject *>lane.context, CONTEXT.client, <object>lane.session)

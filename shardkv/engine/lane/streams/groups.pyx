@@ -125,7 +125,7 @@ cdef int xreadgroup(Lane lane, Request *request) except -1:
     cdef Request other = request[0]
     cdef Reading reading
     cdef int done = FALLBACK
-    if lane.attended or not parse_reading(request, &reading) or reading.group == NULL:
+    if lane.reports_changes or not parse_reading(request, &reading) or reading.group == NULL:
         return FALLBACK
     other.key = NULL
     try:
