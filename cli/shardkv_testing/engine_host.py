@@ -185,7 +185,7 @@ class EngineHost:
     def drop(self, client: Client) -> None:
         """End a connection from inside the engine."""
         if self.clients.pop(client.session, None) is not None:
-            self.engine.clients.leave(client.session)
+            self.engine.clients.disconnect(client.session)
             client.ended = True
             client.came()
             client.came = lambda: None  # ends the cycle with its socket

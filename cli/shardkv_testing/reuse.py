@@ -63,7 +63,7 @@ def wipe(engine: ReusableEngine) -> bool:
     if logged or engine.keys.services or not called <= _REUSABLE_AFTER:
         return False
     for session in list(engine.clients.sessions.values()):
-        engine.clients.leave(session)
+        engine.clients.disconnect(session)
     engine.clients.next_session = 1
     _wipe_databases(engine)
     engine.readiness.snapshots = SnapshotState()

@@ -41,7 +41,7 @@ class NoWorld:
 
     def close(self, session: Session) -> None:
         """The session ends."""
-        self.engine.clients.leave(session)
+        self.engine.clients.disconnect(session)
 
     def wake(self, session: Session) -> None:
         """Resume the session after the running request."""

@@ -121,7 +121,7 @@ class InvalidationTable:
             if not state.clients:
                 del self._prefixes[prefix]
 
-    def leave(self, client: int) -> None:
+    def disconnect(self, client: int) -> None:
         """Remove a disconnected client. The table is cleared when the last one leaves."""
         self.turn_off(client)
         if not self.clients:

@@ -103,7 +103,7 @@ class ForwarderPort(Protocol):
     ) -> None:
         """``carry`` for a single request to the owner of its slot."""
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """Drop a disconnected client."""
 
     def remembers(self, session: Session, node: NodeId) -> int:
@@ -125,7 +125,7 @@ class TransactionsPort(Protocol):
     def cancel(self, session: Session, *, error: bool) -> bool:
         """Unblock a client that blocks in a transaction. Returns False if it does not."""
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """Drop a disconnected client or node."""
 
     def statistics(self) -> Iterable[tuple[str, int]]:

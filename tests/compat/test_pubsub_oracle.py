@@ -52,7 +52,7 @@ def _differences(server: Server, theirs: dict[str, Client], script: str, cast: C
         name, words = line[0].decode(), [_numbered(word, ids) for word in line[1:]]
         if words == [b"-"]:
             theirs.pop(name).close()
-            root.engine.clients.leave(ours.pop(name).session)
+            root.engine.clients.disconnect(ours.pop(name).session)
             # The server notices a disconnect asynchronously; a round trip on another connection waits for that.
             first.must("PING")
             continue

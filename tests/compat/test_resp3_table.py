@@ -88,7 +88,7 @@ def _answer(subject: EngineClient, row: dict[str, str], *, resp3: bool) -> bytes
     if not client.session.out:
         client.wait(20)  # the rows that wait do it for 10 ms
     answer = client.taken()
-    client.engine.clients.leave(client.session)
+    client.engine.clients.disconnect(client.session)
     return answer
 
 

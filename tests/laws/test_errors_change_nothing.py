@@ -72,7 +72,7 @@ class Watched:
 
     def renew(self) -> None:
         """The same values again, and a new client."""
-        self.listener.engine.clients.leave(self.client.session)
+        self.listener.engine.clients.disconnect(self.client.session)
         self.client = self.listener.other()
         make = self.maker.raw
         make("DEL", *ALL_KEYS)

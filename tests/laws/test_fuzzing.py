@@ -59,7 +59,7 @@ def test_the_compiled_parser_takes_only_whole_requests(engines):
             data = damaged(b"".join(pack_request(tuple(encode_words(words))) for words in rng.sample(REQUESTS, 2)), rng)
             session = kv.engine.clients.open()
             rest = kv.lane.feed(session, data)
-            kv.engine.clients.leave(session)
+            kv.engine.clients.disconnect(session)
             kv.world.woken.clear()
             assert data.endswith(rest)
             parser = RequestParser()

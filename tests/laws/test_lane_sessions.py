@@ -40,7 +40,7 @@ def test_commands_that_change_a_session_act_alike_on_the_lane(first: str) -> Non
     for second, pipelined in product(SWITCHES, (True, False)):
         script = requests(f"{first};{second};GET a;INCR a;DBSIZE;ECHO end")
         for client in (lane, plain):
-            client.engine.clients.leave(client.session)
+            client.engine.clients.disconnect(client.session)
             client.session = client.engine.clients.open()
         for batch in [script] if pipelined else [[words] for words in script]:
             assert lane.pipeline(*batch) == plain.pipeline(*batch), script

@@ -137,7 +137,7 @@ class Limited:
 
     def reaches(self, requests: list[list[bytes]]) -> frozenset[bytes]:
         """The forbidden keys that these requests access, on a new connection of the restricted user."""
-        self.owner.engine.clients.leave(self.client.session)
+        self.owner.engine.clients.disconnect(self.client.session)
         self.client = self._enter()
         self.seen.clear()
         for words in requests:

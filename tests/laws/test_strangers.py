@@ -61,7 +61,7 @@ def test_an_unauthenticated_client_learns_and_changes_nothing(owner: EngineClien
             assert stranger.session.queue is None
             assert not stranger.session.subscribed
         assert not stranger.session.authenticated
-        owner.engine.clients.leave(stranger.session)
+        owner.engine.clients.disconnect(stranger.session)
     owner.engine.replication.propagation.sinks.pop()
     assert sent == []
     assert owner("GET", "secret") == "treasure"

@@ -233,7 +233,7 @@ class Connection:
 
     def _noticed(self) -> None:
         self.open = False
-        self._carry(0, self.target.handle, self.target.engine.clients.leave, self.session)
+        self._carry(0, self.target.handle, self.target.engine.clients.disconnect, self.session)
         self.ended()
         while self._awaited:
             self._awaited.popleft()[2](None)
@@ -290,7 +290,7 @@ class Forwarder:
     def forget(self, session: Session, node: str) -> None:
         self._process.links[session, node].request([[b"UNWATCH"]], lambda replies: None)
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         self.watching.pop(session, None)
 
     def unblock(self, session: Session, *, error: bool) -> bool:

@@ -154,7 +154,7 @@ def test_fields_expire_in_bounded_steps_without_being_asked_for(kv: EngineClient
     kv.wait(100)
     events, sent = kv.events(), kv.propagated()
     assert kv.engine.keys.expiring.expire_fields(kv.db, kv.now, 10)
-    kv.engine.replication.propagation.leave(together=False)
+    kv.engine.replication.propagation.flush(together=False)
     assert len(sent[0]) == 2 + 10
     while kv.engine.keys.expiring.expire_fields(kv.db, kv.now, 10):
         pass

@@ -167,7 +167,7 @@ def test_one_pattern_at_most_is_taken(kv: EngineClient) -> None:
 def test_a_client_that_goes_leaves_no_subscription_behind(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "SUBSCRIBE", "news")
     listen(other, "PSUBSCRIBE", "n*")
-    kv.engine.clients.leave(other.session)
+    kv.engine.clients.disconnect(other.session)
     assert kv("PUBLISH", "news", "rain") == 0
     assert kv("PUBSUB", "NUMPAT") == 0
 

@@ -152,7 +152,7 @@ def test_a_broadcast_outlives_the_client_that_was_to_be_woken_for_it(kv: EngineC
         client("CLIENT", "TRACKING", "ON", "BCAST")
     kv.engine.run(kv.session, [[b"SET", b"a", b"1"]])
     kv.world.woken.clear()  # the node has not handled it yet
-    kv.engine.clients.leave(first.session)
+    kv.engine.clients.disconnect(first.session)
     kv.settle()
     assert told(second) == [["a"]]
 
@@ -175,7 +175,7 @@ def test_a_client_hears_when_the_connection_it_named_is_gone(kv: EngineClient, c
     ear = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "REDIRECT", ear.session.id)
     read(cache, "name")
-    kv.engine.clients.leave(ear.session)
+    kv.engine.clients.disconnect(ear.session)
     kv("SET", "name", "ada")
     [push] = decode_all(cache.taken())
     assert push == Push((b"tracking-redir-broken", ear.session.id))

@@ -67,7 +67,7 @@ class FakeWorld:
         """Disconnect a client and notify the engine, as a real node does."""
         self.asked.append(("close", session.id))
         if self.engine is not None:
-            self.engine.clients.leave(session)
+            self.engine.clients.disconnect(session)
 
     def wake(self, session: Session) -> None:
         """A session has output, or may go on; see ``EngineClient.settle``."""

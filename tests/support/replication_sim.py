@@ -94,7 +94,7 @@ class SimNode(EngineClient):
         return self.replication.history.offset
 
     def _close(self, session: Session) -> None:
-        self.engine.clients.leave(session)
+        self.engine.clients.disconnect(session)
         for connection in self.sim.connections:
             if connection.session is session and connection.open:
                 self.sim.end(connection)
@@ -280,7 +280,7 @@ class SimWorld:
         connection.open = False
         self.connections.remove(connection)
         if not connection.session.closed:
-            connection.primary.engine.clients.leave(connection.session)
+            connection.primary.engine.clients.disconnect(connection.session)
         replica = connection.replica
         if replica.connection is connection:
             replica.connection = None

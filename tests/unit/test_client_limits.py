@@ -127,7 +127,7 @@ def test_the_names_that_a_client_keeps_count_until_it_gives_them_up(kv: EngineCl
     assert limits.total == 0  # a few small ones are part of the session
     kv.send("SUBSCRIBE", name)
     assert limits.total > 5000
-    kv.engine.clients.leave(kv.session)
+    kv.engine.clients.disconnect(kv.session)
     assert limits.total == 0
 
 
@@ -171,6 +171,6 @@ def test_a_closed_client_counts_for_no_memory(kv: EngineClient) -> None:
     session: Session = kv.session
     session.unsent = 10
     limits.weigh(session)
-    kv.engine.clients.leave(session)
+    kv.engine.clients.disconnect(session)
     limits.weigh(session)
     assert limits.total == 0

@@ -43,8 +43,8 @@ class Table(RuleBasedStateMachine):
         self._forget(client)
 
     @rule(client=CLIENTS)
-    def leave(self, client: int) -> None:
-        self.table.leave(client)
+    def disconnect(self, client: int) -> None:
+        self.table.disconnect(client)
         self._forget(client)
         if not self.modes:
             self.read.clear()

@@ -52,5 +52,5 @@ def test_writes_are_reported_until_the_last_observer_disconnects(request_: str) 
         client.send(*request_.split())
     for client in clients:
         assert (kv.engine.observers.interests.observed, kv.db.observed) == (True, True)
-        kv.engine.clients.leave(client.session)
+        kv.engine.clients.disconnect(client.session)
     assert (kv.engine.observers.interests.observed, kv.db.observed) == (False, False)

@@ -159,7 +159,7 @@ class Acceptor:
             try:
                 taken = secure(sock)
             except OSError:
-                self._engine.clients.leave(session)
+                self._engine.clients.disconnect(session)
                 sock.close()
                 return
         parser = RequestParser(max_bulk=self._config.proto_max_bulk_len, probe=self._probe)

@@ -72,7 +72,7 @@ class Connections:
         del self.by_session[session.id]
         self.woken.pop(session, None)
         self.postponed.pop(session, None)
-        self._engine.clients.leave(session)
+        self._engine.clients.disconnect(session)
 
     def watch(self, connection: Connection) -> None:
         """Enforce a client's output limit, and update the events that it is polled for."""

@@ -26,7 +26,7 @@ class HeldReplies:
         self._quorum_acks = quorum_acks
         self._queue: deque[tuple[int, float, list[tuple[Connection, bytes]]]] = deque()
 
-    def may_leave(self) -> bool:
+    def may_send(self) -> bool:
         """Whether a new reply can be sent at once. All writes must have been passed to the replicas."""
         return not self._queue and self._quorum_acks.release(self._quorum_acks.written, stopwatch())
 

@@ -108,7 +108,7 @@ class Reader:
             return True
         return False
 
-    def leave(self, connection: Connection, data: bytes) -> None:
+    def fall_back(self, connection: Connection, data: bytes) -> None:
         """Run the input that the lane has left."""
         if connection.session.closed:
             return

@@ -64,7 +64,7 @@ class Sender:
             return
         if self._stream:
             self._engine.replication.flush()
-        if held.may_leave():
+        if held.may_send():
             self._send_now(connection)
             return
         held.keep([(connection, b"".join(connection.session.out))])
@@ -145,7 +145,7 @@ class Sender:
 
     def may_answer(self) -> bool:
         """Whether the replies just produced may be sent at once."""
-        return self._held is None or self._held.may_leave()
+        return self._held is None or self._held.may_send()
 
     def hold(self, replies: list[tuple[Connection, bytes]]) -> None:
         """Hold replies of the compiled rounds, after ``may_answer`` returned False."""

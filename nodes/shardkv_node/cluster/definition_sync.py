@@ -193,7 +193,7 @@ class DefinitionSync:
         refusal = None  # of the connection, if a node rejects this one's login
         with trio.move_on_after(_ANSWER_SECONDS):
             refusal = await receive.receive()
-        self._forwarder.leave(session)
+        self._forwarder.disconnect(session)
         return [_decoded(data) for data in received or [refusal or b""] * len(nodes)]
 
 

@@ -131,13 +131,13 @@ class RequestForwarder:
             pending.left, pending.refused_for = sent.left, sent.refused_for
             self._returned(pending, replies)
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """Cancel a disconnected client's waits on other nodes."""
         job = self._jobs.pop(session, None)
         if job is not None:
             job.alone = True
         self.watching.pop(session, None)
-        self.pool.leave(session)
+        self.pool.disconnect(session)
 
     def forget(self, session: Session, node: NodeId) -> None:
         """Clear a client's WATCH state on a node."""

@@ -72,7 +72,7 @@ class Pool:
         link = self._private.get(session, {}).get(node)
         return None if link is None or link.closed else link
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """Close a disconnected client's connections."""
         for link in self._private.pop(session, {}).values():
             link.close()

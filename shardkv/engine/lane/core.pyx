@@ -142,7 +142,7 @@ cdef inline bint has_locks(Lane lane) except -1:
 cdef class Lane(Keyspace):
     """The lane of one engine. It calls these methods of ``host``:
 
-    - ``leave(owner, data)``: run the rest of this client's input;
+    - ``fall_back(owner, data)``: run the rest of this client's input;
     - ``answered(owner)``: there are replies in ``session.out``;
     - ``raised(owner, error)``: a command raised an unexpected exception.
     """
@@ -327,7 +327,7 @@ cdef class Lane(Keyspace):
                     try:
                         entered = self.enter(turn)
                         if not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
-                            leave(self, turn, request.start)
+                            fall_back(self, turn, request.start)
                         elif request.known != NULL:
                             if entered:
                                 self.execute(turn, request)
@@ -337,7 +337,7 @@ cdef class Lane(Keyspace):
                             turn.rest = request.start  # it waits for the rest of the request
                         else:
                             self.partial = turn.cut_short
-                            leave(self, turn, request.start)
+                            fall_back(self, turn, request.start)
                     except Exception as error:
                         self.stale = True
                         self.size = mark  # discard a partial reply
@@ -449,7 +449,7 @@ cdef class Lane(Keyspace):
             return self.record_call(turn, request, before)
         if not known.writes or not known.keyed or known.scripted or not known.fewest <= request.count <= known.most:
             self.refused = request.end
-            return leave(self, turn, request.start)
+            return fall_back(self, turn, request.start)
         words = words_of(self, request)
         invoke(self, turn, known, words)
         if self.failure is not None:

@@ -275,7 +275,7 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
     return DONE
 
 
-cdef void leave(ScriptCall *call) noexcept with gil:
+cdef void fall_back(ScriptCall *call) noexcept with gil:
     """Prepare for the plain function, which may change any state or read the statistics."""
     call.stale = (<Inside>call.inside).lane.called_python = True
     (<Inside>call.inside).flush_count()
@@ -391,7 +391,7 @@ cdef int call(lua_State *L) noexcept nogil:
                     lua_pushvalue(L, UPVALUE_3)
                     lua_call(L, 0, 0)
                 return 1
-    leave(call)
+    fall_back(call)
     lua_pushvalue(L, UPVALUE_2)
     lua_insert(L, 1)
     lua_call(L, count, ALL_RESULTS)

@@ -317,7 +317,7 @@ cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
         lane.flush_propagation()
     for i in range(count):
         lane.propagation.add(<object>lane.db, [b"SET", text_of(&pairs[2 * i]), text_of(&pairs[2 * i + 1]), b"PXAT", at])
-    lane.propagation.leave()
+    lane.propagation.flush()
     lane.propagated = lane.busy = True
     return 0
 

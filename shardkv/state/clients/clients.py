@@ -45,7 +45,7 @@ class Clients:
         self.access = access
         self.transactions = transactions
         self.next_session = 1
-        self.on_leave: Callable[[Session], None] = lambda session: None  #: called before a session is removed
+        self.on_disconnect: Callable[[Session], None] = lambda session: None  #: called before a session is removed
 
     def open(self, **facts: Any) -> Session:
         """Register a new client. ``facts`` are fields of ``Session``, such as addresses."""
@@ -57,11 +57,11 @@ class Clients:
         self._stats.connections += 1
         return session
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """Remove a disconnected client with its watches, blocking state and subscriptions."""
         session.closed = True
         session.refresh()  # requests that were already read must not run
-        self.on_leave(session)
+        self.on_disconnect(session)
         self.sessions.pop(session.id, None)
         self._observers.monitors.remove(session)
         self.transactions.unwatch(session)
@@ -75,5 +75,5 @@ class Clients:
 
     def forget_messages(self, session: Session) -> None:
         """End a session's subscriptions and tracking without notifying it."""
-        self._observers.messages.leave(session)
+        self._observers.messages.disconnect(session)
         self.limits.weigh(session)

@@ -176,7 +176,7 @@ class Expiring:
         until = started + budget_seconds
         more = self._keys_due(now, until)
         more = self._fields_due(now, until) or more
-        self._propagation.leave(together=False)
+        self._propagation.flush(together=False)
         seconds = self._time.stopwatch() - started
         self._statistics.stats.expire_cycle_cpu_ms += seconds * 1000
         self._statistics.instruments.held_up("expire-cycle", seconds)
@@ -235,7 +235,7 @@ class Expiring:
                 self._expire(database, key)
             else:
                 remembered[index, key] = None
-        self._propagation.leave(together=False)
+        self._propagation.flush(together=False)
         return False
 
 

@@ -73,11 +73,11 @@ class Messages:
         self._interests.declare(Interest.MESSAGES, bool(self.tracking) or self.wanted is not None)
         self._interests.declare(Interest.DETAILS, self.wanted is not None and self.wanted.detailed)
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """Remove a client's subscriptions and tracking."""
         self.channels.forget(session)
         session.subscribed_bytes = 0
-        self.tracking.leave(session.id)
+        self.tracking.disconnect(session.id)
         session.tracking = None
         self.configure()
         if self._round_open:

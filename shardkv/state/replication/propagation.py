@@ -99,11 +99,11 @@ class Propagation:
         if ctx.dirty:
             ctx.db.dirty += ctx.dirty
             self.add_effects(ctx, words)
-        self.leave(together=not ctx.command.roams)
+        self.flush(together=not ctx.command.roams)
         if self.sinks:
             ctx.session.written = self._history.offset
 
-    def leave(self, *, together: bool = True) -> None:
+    def flush(self, *, together: bool = True) -> None:
         """Send the pending effects, as one transaction if ``together``."""
         pending = self.pending
         if not pending:

@@ -96,7 +96,7 @@ class Replication:
         self.syncs = Synchronizing(config, world, readiness, time, sessions, sharding, downstream, lambda: self.stale)
         self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover)
         self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream)
-        clients.on_leave = self.gone
+        clients.on_disconnect = self.gone
         readiness.on_unpause = self._unpaused
 
     def configure(self) -> None:
@@ -193,7 +193,7 @@ class Replication:
         self._remember(None)
         self.link = None
         if self.feed_in is not None:
-            self._clients.leave(self.feed_in.session)
+            self._clients.disconnect(self.feed_in.session)
             self.feed_in = None
         self.downstream.disconnect_replicas()
         self.history.branch(self.downstream.new_id())

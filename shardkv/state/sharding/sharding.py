@@ -91,9 +91,9 @@ class Sharding:
         self.migrating_keys.forget(session)
         self.locks.forget(session)
         if self.forwarder is not None:
-            self.forwarder.leave(session)
+            self.forwarder.disconnect(session)
         if self.transactions is not None:
-            self.transactions.leave(session)
+            self.transactions.disconnect(session)
 
     def may_forward(self, session: Session, command: Command) -> bool:
         """Whether ``cluster-proxy`` may forward this client's command."""

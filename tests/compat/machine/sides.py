@@ -74,7 +74,7 @@ class InProcess:
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
         """No keys, new clients, with the ids of the other side's."""
         for client in self.clients[:INSPECTOR]:
-            self.inspector.engine.clients.leave(client.session)
+            self.inspector.engine.clients.disconnect(client.session)
         self.clients = []
         for client_id in ids[:INSPECTOR]:
             self.inspector.engine.clients.next_session = int(client_id)

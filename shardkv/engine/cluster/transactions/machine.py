@@ -143,7 +143,7 @@ class Machine:
             index = propagation.pending[-1][0] if propagation.pending else 0
             propagation.add(self._ctx.keys.databases.open(index), replicated(msgpack.packb(entries)))
         if propagation.pending:
-            propagation.leave()
+            propagation.flush()
             self.host.peers.end_round_soon()
 
     def _notice_changes(self) -> None:
@@ -213,7 +213,7 @@ class Machine:
         data = msgpack.packb(answers)
         return Encoded(b"$%d\r\n%b\r\n" % (len(data), data))
 
-    def leave(self, session: Session) -> None:
+    def disconnect(self, session: Session) -> None:
         """See ``TransactionsPort``."""
         self.cancel(session, error=False)
         if session.knows_cluster and (self._jobs or self._waiters):

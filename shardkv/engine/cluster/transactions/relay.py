@@ -96,7 +96,7 @@ class Relay:
                 prefixes.append(prefix)
         if all(kind != _KEYS for kind, _ in interests):
             messages.end_round()
-            messages.tracking.leave(session.id)
+            messages.tracking.disconnect(session.id)
             tracking = Tracking(broadcast=True)
             session.tracking = messages.tracking.turn_on(session.id, tracking, prefixes) if prefixes else None
         session.refresh()

@@ -39,7 +39,7 @@ cdef int spill(Lane lane, Turn *turn) except -1:
     return 0
 
 
-cdef int leave(Lane lane, Turn *turn, const char *start) except -1:
+cdef int fall_back(Lane lane, Turn *turn, const char *start) except -1:
     """Leave the client's input from ``start`` on to Python."""
     hand_over(lane, turn)
     spill(lane, turn)
@@ -53,7 +53,7 @@ cdef int leave(Lane lane, Turn *turn, const char *start) except -1:
     if turn.owner == Py_None:
         lane.rest = rest
     else:
-        lane.host.leave(<object>turn.owner, rest)
+        lane.host.fall_back(<object>turn.owner, rest)
     return restart_clocks(lane)
 
 
@@ -76,10 +76,10 @@ cdef object give_way(Lane lane):
             lane.host.answered(<object>turn.owner)
         if i < lane.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
             rest, turn.rest = turn.rest[:turn.end - turn.rest], NULL
-            lane.host.leave(<object>turn.owner, rest)
+            lane.host.fall_back(<object>turn.owner, rest)
         elif i > lane.current and not turn.over:
             turn.over = True
-            lane.host.leave(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
+            lane.host.fall_back(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
 
 
 cdef int finish_turn(Lane lane, Turn *turn) except -1:

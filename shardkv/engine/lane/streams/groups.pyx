@@ -277,7 +277,7 @@ cdef int deliver(
             lane.flush_propagation()
         for words in effects:
             lane.propagation.add(<object>lane.db, words)
-        lane.propagation.leave()
+        lane.propagation.flush()
         lane.propagated = lane.busy = True
     return 0
 
