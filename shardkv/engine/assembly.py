@@ -33,7 +33,7 @@ from ..state.keys.maxmemory import MemoryLimit
 from ..state.modules.keyspace import Keyspace
 from ..state.modules.services import Services
 from ..state.modules.stepped_command import SteppedCommand
-from ..state.observers.blocking import Waiting
+from ..state.observers.blocking import BlockedClients
 from ..state.observers.interests import Interests
 from ..state.observers.monitors import Monitors
 from ..state.observers.observed_keys import ObservedKeys
@@ -91,7 +91,9 @@ def assemble(
     monitors = Monitors(call, readiness, time, messages)
     observed = ObservedKeys(interests)
     watches = Watches(observed)
-    waiting = Waiting(world, call, readiness, time, sharding, propagation, observed, messages, statistics, access)
+    waiting = BlockedClients(
+        world, call, readiness, time, sharding, propagation, observed, messages, statistics, access
+    )
     ctx.observers = observers = Observers(call, interests, observed, messages, monitors, watches, waiting)
 
     routes = Routes(call, sharding, store, modules)

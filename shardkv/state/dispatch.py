@@ -16,7 +16,7 @@ from ..scripting.failure import ScriptError
 from .batch_time import BatchTime
 from .call import Call, restore_call, switch_call
 from .command_lookup import Names
-from .observers.blocking import Waiting
+from .observers.blocking import BlockedClients
 from .observers.monitors import Monitors
 from .observers.push_messages import Messages
 from .ports import NestedCalls
@@ -43,7 +43,7 @@ class Commands:
         messages: Messages,
         monitors: Monitors,
         instruments: Instruments,
-        waiting: Waiting,
+        waiting: BlockedClients,
         routes: Routes,
     ) -> None:
         self._config = config

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from ..engine import Engine
     from .core import Lane
-    from .inside import Inside
+    from .inside import LaneNestedCalls
 
 #: The modules that install command paths and prefetching.
 PATHS: Final = (
@@ -64,7 +64,7 @@ def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None =
     return lane
 
 
-def _make_inside(lane: Lane) -> Inside:
-    from .inside import Inside  # only needed by transactions and scripts
+def _make_inside(lane: Lane) -> LaneNestedCalls:
+    from .inside import LaneNestedCalls  # only needed by transactions and scripts
 
-    return Inside(lane)
+    return LaneNestedCalls(lane)

@@ -10,7 +10,7 @@ from ...values.zsets import ZSetValue
 from ...keyspace.table.compact cimport AS_OBJECT, Entry, KeyTable, find_entry, object_of
 from .borrowed cimport field_get, field_offset, type_of
 from .buckets cimport as_text, is_buckets
-from .core cimport Known, Lane
+from .core cimport CommandEntry, Lane
 from .keyspace cimport first_key
 from .requests cimport Request
 
@@ -62,7 +62,7 @@ cdef int fetch_elements(Lane lane, Request *requests, int count) except -1:
         request = &requests[i]
         if request.known == NULL or request.key == NULL:
             continue
-        place = (<Known>request.known).element
+        place = (<CommandEntry>request.known).element
         if place == 0 or place >= request.count:
             continue
         if request.key != key:
@@ -80,5 +80,5 @@ cdef int fetch_elements(Lane lane, Request *requests, int count) except -1:
 def install(Lane lane):
     """Enable element prefetching."""
     for name, place in ELEMENTS.items():
-        lane.known_of(TABLE[name]).element = place
+        lane.entry_of_command(TABLE[name]).element = place
     lane.ahead = fetch_elements

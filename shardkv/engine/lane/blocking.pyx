@@ -17,7 +17,7 @@ from ...state.session import Blocked
 from ...values.lists import ListValue
 from ...values.zsets import ZSetValue
 from .borrowed cimport PyList_GET_ITEM
-from .core cimport Known, Lane, Path
+from .core cimport CommandEntry, Lane, Path
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
 from .requests cimport Request, Word, word
@@ -181,7 +181,7 @@ cdef class Unblocker:
 
     def serve(self, session, blocked):
         cdef Lane lane = self.lane
-        cdef Known known = lane.known_of(blocked.command)
+        cdef CommandEntry known = lane.entry_of_command(blocked.command)
         cdef list words = blocked.words
         accounting = blocked.db.accounting
         cdef bint served = (
@@ -196,7 +196,7 @@ cdef class Unblocker:
         lane.called_python |= not served
         return served
 
-    cdef bint try_path(self, session, blocked, Known known, list words) except -1:
+    cdef bint try_path(self, session, blocked, CommandEntry known, list words) except -1:
         cdef Lane lane = self.lane
         cdef Word[KEYS_MAX + 2] texts
         cdef Request request
@@ -244,7 +244,7 @@ cdef class Unblocker:
 
 
 cdef int register(Lane lane, str name, Path path, kind, bint moves) except -1:
-    cdef Known known = lane.known_of(lane.engine.commands.names.table[name])
+    cdef CommandEntry known = lane.entry_of_command(lane.engine.commands.names.table[name])
     known.path, known.delegates, known.run = path, True, Blocker(lane, known.run, kind, moves).run
     return 0
 

@@ -13,7 +13,7 @@ cdef enum:
     COUNTED = 16  #: commands whose calls are counted here before the engine's statistics are updated
 
 
-cdef class Known:
+cdef class CommandEntry:
     """The lane's record of a command."""
 
     cdef Path path
@@ -63,7 +63,7 @@ cdef class Lane(Keyspace):
     # limits of small collections
     cdef long hash_most, hash_longest, list_fill, intset_most, set_most, set_longest, zset_most, zset_longest
     cdef object host, stopwatch, context, look_up, stats, observer, messages, waiting, watches
-    cdef dict known_by_command
+    cdef dict entries
     cdef Names names
     # ---- the client whose turn it is
     cdef PyObject *session
@@ -83,7 +83,7 @@ cdef class Lane(Keyspace):
     cdef const char *refused  #: the end of its first request
     cdef bint partial  #: that request is incomplete
     # ---- counting
-    cdef Known last  #: the command of the run that is not accounted yet
+    cdef CommandEntry last  #: the command of the run that is not accounted yet
     cdef long calls
     cdef double began
     cdef double stamp
@@ -96,7 +96,7 @@ cdef class Lane(Keyspace):
     cdef int turn_count
     cdef int current  #: the index of the running turn
 
-    cdef Known known_of(self, object command)
+    cdef CommandEntry entry_of_command(self, object command)
     cdef int add_path(self, str name, Path path) except -1
     cdef int add_entry_path(self, str name, Path path) except -1
     cdef int run(self, Turn *turns, int count) except -1
@@ -104,19 +104,19 @@ cdef class Lane(Keyspace):
     cpdef bint accepts(self, object session) noexcept
     cdef bint enter(self, Turn *turn) except -1
     cdef bint queueing(self, PyObject *session) noexcept
-    cdef bint permits(self, PyObject *session, Known known, Request *request) except -1
+    cdef bint permits(self, PyObject *session, CommandEntry known, Request *request) except -1
     cdef long publish(self, bytes channel, Word payload) except -1
     cdef int execute(self, Turn *turn, Request *request) except -1
     cdef int follow(self, Turn *turn, Request *request) except -1
     cdef int take(self, Request *request) except -1
     cdef int record_call(self, Turn *turn, Request *request, size_t before) except -1
     cdef list words_of(self, Request *request)
-    cdef bint served_here(self, Request *request, Known known, list words) except -1
+    cdef bint served_here(self, Request *request, CommandEntry known, list words) except -1
     cdef int perform(self, Turn *turn, list words) except -1
-    cdef int invoke(self, Turn *turn, Known known, list words) except -1
+    cdef int invoke(self, Turn *turn, CommandEntry known, list words) except -1
     cdef int respond(self, object reply) except -1
     cdef int sync(self, Turn *turn) except -1
     cdef double time(self) except -1
-    cdef int count_calls(self, Known known, long calls, double microseconds) except -1
+    cdef int count_calls(self, CommandEntry known, long calls, double microseconds) except -1
     cdef int close_run(self) except -1
     cdef int book_calls(self) except -1

@@ -44,7 +44,7 @@ from ...resp.encoder import encode, respond
 from ...resp.replies import NO_REPLY, OK, Encoded
 from ...scripting.failure import ScriptError
 from ...values.corruption import DamagedValue
-from ...state.observers.blocking import Waiting
+from ...state.observers.blocking import BlockedClients
 from ...state.observers.interests import Interest
 from ...state.observers.push_messages import Messages
 from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
@@ -90,7 +90,7 @@ cdef inline bint has_much_output(Lane lane, Turn *turn) noexcept:
     return lane.size - turn.first > OUTPUT_MOST
 
 
-cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
+cdef inline int run_path(Lane lane, CommandEntry known, Request *request) except -1:
     """Call a command's path. Under the LRM policies a read must not count as a use of its keys."""
     cdef PyObject *usage = lane.usage
     cdef size_t before = lane.size
@@ -110,7 +110,7 @@ cdef inline int run_path(Lane lane, Known known, Request *request) except -1:
     return outcome
 
 
-cdef inline bint creates_for_outdated_replica(Lane lane, Known known, Request *request) except -1:
+cdef inline bint creates_for_outdated_replica(Lane lane, CommandEntry known, Request *request) except -1:
     """Whether the plain command has to refuse a module's new key. While one exists, no such replica can synchronise."""
     if request.value != NULL or not known.writes or not lane.sinks or not known.command.module:
         return False
@@ -129,7 +129,7 @@ include "core_parts/messages.pxi"
 include "core_parts/observers.pxi"
 
 
-cdef bint is_imported(Lane lane, Known known, Request *request) except -1:
+cdef bint is_imported(Lane lane, CommandEntry known, Request *request) except -1:
     """Whether a command that implies ASKING may use a slot because that is being imported."""
     sharding = lane.engine.sharding
     return known.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
@@ -168,7 +168,7 @@ cdef class Lane(Keyspace):
         self.watches = engine.observers.watches
         self.observed = engine.observers.observed.counts
         self.locked = engine.sharding.locks.keys
-        self.known_by_command = {}
+        self.entries = {}
         self.learn_commands()
         self.configure()
 
@@ -179,34 +179,34 @@ cdef class Lane(Keyspace):
 
     def learn_commands(self):
         """Serve the commands that the engine has now."""
-        cdef Known known
-        for command, known in self.known_by_command.items():
+        cdef CommandEntry known
+        for command, known in self.entries.items():
             # Requests that are already cut may refer to an unloaded command: NEVER has them looked up again.
             known.fewest = min(command.fewest, NEVER) if self.engine.commands.names.table.get(known.name) is command else NEVER
         self.names = Names()
         for spelling, command in self.engine.commands.names.commands.items():
             if spelling.islower():
-                self.names.add(spelling, self.known_of(command))  # known_by_command keeps it
+                self.names.add(spelling, self.entry_of_command(command))  # entries keeps it
 
-    cdef Known known_of(self, command):
-        known = self.known_by_command.get(command)
+    cdef CommandEntry entry_of_command(self, command):
+        known = self.entries.get(command)
         if known is None:
-            known = self.known_by_command[command] = Known(command, self.stats.by_command[command.name])
+            known = self.entries[command] = CommandEntry(command, self.stats.by_command[command.name])
         return known
 
     cdef int add_path(self, str name, Path path) except -1:
         """Register a command's path."""
-        self.known_of(self.engine.commands.names.table[name]).path = path
+        self.entry_of_command(self.engine.commands.names.table[name]).path = path
         return 0
 
     cdef int add_entry_path(self, str name, Path path) except -1:
         """Like ``add_path``, for a path that reads ``request.entry``: no object is made of an embedded value."""
-        self.known_of(self.engine.commands.names.table[name]).reads_entries = True
+        self.entry_of_command(self.engine.commands.names.table[name]).reads_entries = True
         return self.add_path(name, path)
 
     def paths(self):
         """The names of the commands that have a path."""
-        return {command.name for command, known in self.known_by_command.items() if (<Known>known).path != NULL}
+        return {command.name for command, known in self.entries.items() if (<CommandEntry>known).path != NULL}
 
     def configure(self):
         """Copy the engine's current state and options."""
@@ -284,7 +284,7 @@ cdef class Lane(Keyspace):
                     continue
                 words += request.count
                 n += 1
-                if request.known != NULL and (<Known>request.known).keyed and request.count > 1:
+                if request.known != NULL and (<CommandEntry>request.known).keyed and request.count > 1:
                     if (
                         before != NULL
                         and PyBytes_GET_SIZE(before) == request.word[1].size
@@ -366,7 +366,7 @@ cdef class Lane(Keyspace):
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept:
         """Parse the next request and find its command; False if it is incomplete or not canonical. Inline writes are
         refused too, because they must be propagated as arrays."""
-        cdef Known known
+        cdef CommandEntry known
         cdef bint line = turn.at[0] != c"*"
         if not cut(turn, request, room):
             return False
@@ -374,7 +374,7 @@ cdef class Lane(Keyspace):
         if request.known == NULL:
             request.known = <PyObject *>UNKNOWN
         if line:
-            known = <Known>request.known
+            known = <CommandEntry>request.known
             if known.path == NULL or known.writes:
                 turn.at = request.start
                 return False
@@ -427,7 +427,7 @@ cdef class Lane(Keyspace):
     cdef int execute(self, Turn *turn, Request *request) except -1:
         """One request: by its path, or by the plain command."""
         cdef size_t before = self.size
-        cdef Known known = <Known>request.known
+        cdef CommandEntry known = <CommandEntry>request.known
         if self.applying_stream:
             return self.follow(turn, request)
         if (self.reads_only and not known.reads) or (
@@ -442,7 +442,7 @@ cdef class Lane(Keyspace):
 
     cdef int follow(self, Turn *turn, Request *request) except -1:
         """Apply a request of a primary. The reply is discarded, but an error is reported."""
-        cdef Known known = <Known>request.known
+        cdef CommandEntry known = <CommandEntry>request.known
         cdef size_t before = self.size
         if known.writes and self.take(request):
             self.size = before
@@ -459,7 +459,7 @@ cdef class Lane(Keyspace):
 
     cdef int take(self, Request *request) except -1:
         """Try a request's path, without counting the call."""
-        cdef Known known = <Known>request.known
+        cdef CommandEntry known = <CommandEntry>request.known
         if known.path == NULL or not known.fewest <= request.count <= known.most:
             return FALLBACK
         if request.key == NULL or known.delegates:
@@ -483,7 +483,7 @@ cdef class Lane(Keyspace):
 
     cdef int record_call(self, Turn *turn, Request *request, size_t before) except -1:
         """Count a request that its path has answered."""
-        cdef Known known = <Known>request.known
+        cdef CommandEntry known = <CommandEntry>request.known
         self.stamped = False
         turn.answered += 1
         if self.propagated:
@@ -500,7 +500,7 @@ cdef class Lane(Keyspace):
 
     # ---- functions of ``core_parts`` that other modules call
 
-    cdef bint permits(self, PyObject *session, Known known, Request *request) except -1:
+    cdef bint permits(self, PyObject *session, CommandEntry known, Request *request) except -1:
         return is_permitted(self, session, known, request)
 
     cdef long publish(self, bytes channel, Word payload) except -1:
@@ -509,7 +509,7 @@ cdef class Lane(Keyspace):
     cdef inline double time(self) except -1:
         return read_clock(self)
 
-    cdef int count_calls(self, Known known, long calls, double microseconds) except -1:
+    cdef int count_calls(self, CommandEntry known, long calls, double microseconds) except -1:
         return count_calls(self, known, calls, microseconds)
 
     cdef int close_run(self) except -1:
@@ -530,10 +530,10 @@ cdef class Lane(Keyspace):
     cdef int perform(self, Turn *turn, list words) except -1:
         return perform(self, turn, words)
 
-    cdef bint served_here(self, Request *request, Known known, list words) except -1:
+    cdef bint served_here(self, Request *request, CommandEntry known, list words) except -1:
         return served_here(self, request, known, words)
 
-    cdef int invoke(self, Turn *turn, Known known, list words) except -1:
+    cdef int invoke(self, Turn *turn, CommandEntry known, list words) except -1:
         return invoke(self, turn, known, words)
 
     cdef int respond(self, object reply) except -1:

@@ -2,7 +2,7 @@
 
 from cpython.object cimport PyObject
 
-from .core cimport Known, Lane
+from .core cimport CommandEntry, Lane
 from .lua cimport lua_State
 from .requests cimport Word
 
@@ -21,12 +21,12 @@ cdef struct ScriptCall:
     size_t size
 
 
-cdef class Inside:
+cdef class LaneNestedCalls:
     cdef Lane lane
     cdef object engine, run, codecs
     cdef ScriptCall call
     cdef bint reads_only, wrote
-    cdef Known last
+    cdef CommandEntry last
     cdef long count, samples
     cdef double seconds
     cdef size_t work

@@ -5,7 +5,7 @@ from ...declaration.spec import Command
 from ...state.session import Session
 from .core import Lane
 
-class Inside:
+class LaneNestedCalls:
     def __init__(self, lane: Lane) -> None: ...
     def execute(
         self,

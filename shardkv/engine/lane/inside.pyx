@@ -12,7 +12,7 @@ from libc.string cimport memchr
 from .borrowed cimport (
     Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_offset,
 )
-from .core cimport Known, Lane
+from .core cimport CommandEntry, Lane
 from .lua cimport *
 from .output cimport DONE, FALLBACK, digits
 from .requests cimport Request, Turn, Word
@@ -37,7 +37,7 @@ cdef double EXACT = EXACT_SECONDS
 cdef Py_ssize_t ASKED = field_offset(Session, b"commands")
 
 
-cdef class Inside:
+cdef class LaneNestedCalls:
     """The lane's entry point for one interpreter, or for EXEC."""
 
     def __init__(self, Lane lane):
@@ -75,14 +75,14 @@ cdef class Inside:
         cdef Lane lane = self.lane
         cdef PyObject *found = lane.names.find(&words[0])
         cdef Request request
-        cdef Known known
+        cdef CommandEntry known
         cdef size_t before = lane.size
         cdef bint propagated, timed
         cdef double started = 0
         cdef int done
         if found == NULL or count < 2:
             return FALLBACK
-        known = <Known>found
+        known = <CommandEntry>found
         if not known.nests or known.path == NULL or (self.reads_only and not known.reads):
             return FALLBACK
         if (self.call.stale or lane.stale) and not self.enter():
@@ -262,7 +262,7 @@ cdef ScriptCall *next_call = NULL
 
 cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
     """Try to serve a script's call in the lane."""
-    cdef Inside inside = <Inside>call.inside
+    cdef LaneNestedCalls inside = <LaneNestedCalls>call.inside
     try:
         if not inside.answer(words, count, False):
             return FALLBACK
@@ -277,9 +277,9 @@ cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
 
 cdef void fall_back(ScriptCall *call) noexcept with gil:
     """Prepare for the plain function, which may change any state or read the statistics."""
-    call.stale = (<Inside>call.inside).lane.called_python = True
-    (<Inside>call.inside).flush_count()
-    (<Inside>call.inside).lane.close_run()
+    call.stale = (<LaneNestedCalls>call.inside).lane.called_python = True
+    (<LaneNestedCalls>call.inside).flush_count()
+    (<LaneNestedCalls>call.inside).lane.close_run()
 
 
 cdef const char *number_at(const char *at, long long *number) noexcept nogil:

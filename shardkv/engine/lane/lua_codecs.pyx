@@ -12,7 +12,7 @@ from libc.stdlib cimport free, malloc, strtod
 from libc.string cimport memcmp, memcpy
 from posix.time cimport CLOCK_MONOTONIC, clock_gettime, timespec
 
-from .inside cimport Inside
+from .inside cimport LaneNestedCalls
 from .lua cimport *
 from .output cimport digits
 
@@ -190,9 +190,9 @@ cdef class Codecs:
     """The memory of one interpreter's compiled functions."""
 
     cdef Shared shared
-    cdef Inside inside
+    cdef LaneNestedCalls inside
 
-    def __cinit__(self, Inside inside):
+    def __cinit__(self, LaneNestedCalls inside):
         self.inside = inside
         self.shared = Shared(<char *>malloc(BUFFER), &inside.call.ceiling, 0)
         if self.shared.buffer == NULL:

@@ -69,6 +69,6 @@ cdef int confirm(Lane lane, Request *request, const char *verb, size_t size) exc
 def install(Lane lane):
     """Register the paths."""
     lane.add_path("publish", publish)
-    lane.known_of(lane.engine.commands.names.table["publish"]).nests = True
+    lane.entry_of_command(lane.engine.commands.names.table["publish"]).nests = True
     lane.add_path("subscribe", subscribe)
     lane.add_path("unsubscribe", unsubscribe)

@@ -17,7 +17,7 @@ cdef struct Word:
 
 
 cdef struct Request:
-    PyObject *known  #: the Known of its command; NULL: Python continues from here
+    PyObject *known  #: the CommandEntry of its command; NULL: Python continues from here
     Word *word  #: the command name and arguments
     int count  #: of words
     int turn  #: the index of its client's Turn

@@ -23,8 +23,8 @@ from ...state.replication.propagation import EVERYBODY
 from ...state.scripting.running import Running, RunningFunction
 from ...state.session import Session
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, field_get, field_offset, field_set
-from .core cimport Known, Lane
-from .inside cimport ANY_SLOT, Inside
+from .core cimport CommandEntry, Lane
+from .inside cimport ANY_SLOT, LaneNestedCalls
 from .lua cimport *
 from .requests cimport Word, integer, word
 
@@ -169,7 +169,7 @@ cdef class Launcher:
     cdef Py_ssize_t name_at, flags_at, handle_at  #: fields of a Script or Function
     cdef object store, mark_used
     cdef dict cached
-    cdef Inside inside
+    cdef LaneNestedCalls inside
 
     def __init__(self, Lane lane, plain, Source source, bint read_only):
         self.lane, self.plain, self.source, self.read_only = lane, plain, source, read_only
@@ -238,7 +238,7 @@ cdef class Launcher:
         """Attach to the interpreter, which exists once a script does. False if its C API is not available."""
         self.sandbox = self.scripts._for_functions if self.source == BY_NAME else self.scripts._for_eval
         self.api = self.sandbox.api
-        cdef Inside inside = self.sandbox.fast_path
+        cdef LaneNestedCalls inside = self.sandbox.fast_path
         if inside is None or inside.lane is not self.lane or inside.call.state == NULL:
             return False
         if not lua_symbols(inside.library):
@@ -321,8 +321,8 @@ cdef class Launcher:
 
 def install(Lane lane):
     """Put launchers in front of the script commands."""
-    cdef Known known
+    cdef CommandEntry known
     for name, source in (("eval", BY_BODY), ("evalsha", BY_SHA), ("fcall", BY_NAME)):
         for suffix in ("", "_ro"):
-            known = lane.known_of(lane.engine.commands.names.table[name + suffix])
+            known = lane.entry_of_command(lane.engine.commands.names.table[name + suffix])
             known.run = Launcher(lane, known.run, source, bool(suffix)).run

@@ -8,8 +8,8 @@ from ...resp.replies import Encoded
 from ...commands import TABLE
 from ...keyspace.database import Database
 from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, field_get, field_int, field_offset, field_set
-from .core cimport Known, Lane
-from .inside cimport Inside
+from .core cimport CommandEntry, Lane
+from .inside cimport LaneNestedCalls
 from .output cimport FALLBACK, add_reply
 from .requests cimport Request, Turn
 from .sessions cimport add_names_bytes
@@ -72,7 +72,7 @@ cdef int multi(Lane lane, Request *request) except -1:
 
 cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     """Queue a request of a client in MULTI, if no gate could reject it. Other requests go through the gates."""
-    cdef Known known = <Known>request.known
+    cdef CommandEntry known = <CommandEntry>request.known
     cdef list words = lane.words_of(request)
     cdef int i
     if turn.answered:
@@ -107,11 +107,11 @@ cdef class Executor:
     """The function of EXEC: ``Transactions.execute`` for a transaction that ``queue_up`` has found intact."""
 
     cdef Lane lane
-    cdef Inside inside
+    cdef LaneNestedCalls inside
     cdef object plain, transactions
 
     def __init__(self, Lane lane, plain):
-        self.lane, self.inside, self.plain = lane, Inside(lane), plain
+        self.lane, self.inside, self.plain = lane, LaneNestedCalls(lane), plain
         self.transactions = lane.engine.clients.transactions
 
     def run(self, ctx, words):
@@ -146,7 +146,7 @@ cdef class Executor:
 
 def install(Lane lane):
     """Register the transaction paths."""
-    cdef Known known = lane.known_of(EXEC)
+    cdef CommandEntry known = lane.entry_of_command(EXEC)
     known.run = Executor(lane, known.run).run
     lane.add_entry_path("watch", watch)
     lane.add_path("multi", multi)

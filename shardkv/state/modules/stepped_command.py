@@ -17,7 +17,7 @@ from ..batch_time import BatchTime
 from ..call import Call
 from ..client_pause import POSTPONED
 from ..dispatch import Commands
-from ..observers.blocking import Waiting
+from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
 from ..replication.downstream import Downstream
 from ..replication.propagation import Propagation
@@ -63,7 +63,7 @@ class SteppedCommand:
         time: BatchTime,
         sharding: Sharding,
         propagation: Propagation,
-        waiting: Waiting,
+        waiting: BlockedClients,
         commands: Commands,
         services: Services,
         downstream: Downstream,

@@ -39,7 +39,7 @@ _ENDED_KEPT: Final = 64
 _RETRY_MS: Final = 10
 
 
-class Waiting:
+class BlockedClients:
     """The blocked clients of one engine."""
 
     __slots__ = (

@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 from ...keyspace.database import Database
 from ...keyspace.slots import key_slot
 from ..call import Call
-from .blocking import Waiting
+from .blocking import BlockedClients
 from .interests import Interest, Interests
 from .monitors import Monitors
 from .observed_keys import ObservedKeys
@@ -26,7 +26,7 @@ class Observers:
         messages: Messages,
         monitors: Monitors,
         watches: Watches,
-        waiting: Waiting,
+        waiting: BlockedClients,
     ) -> None:
         self._call = call
         self.interests = interests

@@ -12,7 +12,7 @@ from .failover import Failover
 from .full_sync import Synchronizing
 
 if TYPE_CHECKING:
-    from ..observers.blocking import Waiting
+    from ..observers.blocking import BlockedClients
     from ..session import Session
 
 
@@ -25,7 +25,7 @@ class Acknowledgements:
         self,
         time: BatchTime,
         stats: Stats,
-        waiting: Waiting,
+        waiting: BlockedClients,
         downstream: Downstream,
         syncs: Synchronizing,
         failover: Failover,

@@ -25,7 +25,7 @@ from ..batch_time import BatchTime
 from ..clients.clients import Clients
 from ..clients.sessions import Sessions
 from ..keys.keys import Keys
-from ..observers.blocking import Waiting
+from ..observers.blocking import BlockedClients
 from ..readiness import Objection, Readiness
 from ..session import Session
 from ..sharding.sharding import Sharding
@@ -63,7 +63,7 @@ class Replication:
         sessions: Sessions,
         sharding: Sharding,
         propagation: Propagation,
-        waiting: Waiting,
+        waiting: BlockedClients,
         clients: Clients,
         keys: Keys,
         downstream: Downstream,

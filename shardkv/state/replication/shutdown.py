@@ -13,7 +13,7 @@ from ...replication.primary import Phase, Replica
 from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
 from ..clients.sessions import Sessions
-from ..observers.blocking import Waiting
+from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
 from ..world import World
 from .downstream import Downstream
@@ -42,7 +42,7 @@ class Stopping:
         readiness: Readiness,
         time: BatchTime,
         sessions: Sessions,
-        waiting: Waiting,
+        waiting: BlockedClients,
         downstream: Downstream,
     ) -> None:
         self._config = config

@@ -21,7 +21,7 @@ from .running import Running
 class Interpreter(Protocol):
     """A Lua interpreter that can be made to check its time limit."""
 
-    fast_path: Any  #: its ``Inside``, None where no data plane is compiled
+    fast_path: Any  #: its ``LaneNestedCalls``, None where no data plane is compiled
 
     def urge(self) -> None:
         """Check the time limit as soon as possible."""

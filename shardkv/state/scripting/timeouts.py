@@ -12,7 +12,7 @@ from ...config import Config
 from ...errors import ReplyError
 from ..batch_time import BatchTime
 from ..call import Call, restore_call, save_call
-from ..observers.blocking import Waiting
+from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..world import World
@@ -49,7 +49,7 @@ class Overtime:
         readiness: Readiness,
         time: BatchTime,
         propagation: Propagation,
-        waiting: Waiting,
+        waiting: BlockedClients,
         calls: ScriptCalls,
     ) -> None:
         self._config = config

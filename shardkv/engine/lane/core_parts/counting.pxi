@@ -18,7 +18,7 @@ cdef int end_run(Lane lane) except -1:
     return 0
 
 
-cdef int count_calls(Lane lane, Known known, long calls, double microseconds) except -1:
+cdef int count_calls(Lane lane, CommandEntry known, long calls, double microseconds) except -1:
     """Record a number of calls and their total duration."""
     cdef double each
     cdef long place
@@ -62,11 +62,11 @@ cdef int close_run(Lane lane) except -1:
 
 cdef int book_calls(Lane lane) except -1:
     """Add the recorded calls to the engine's statistics."""
-    cdef Known known
+    cdef CommandEntry known
     cdef PyObject *stats
     cdef int i
     for i in range(lane.counted):
-        known = <Known>lane.unbooked[i]
+        known = <CommandEntry>lane.unbooked[i]
         stats = <PyObject *>known.stats
         field_add(stats, CALLS.calls, known.calls)
         field_set(stats, CALLS.microseconds, <double>(<object>field_get(stats, CALLS.microseconds)) + known.microseconds)
@@ -93,7 +93,7 @@ cdef inline int restart_clocks(Lane lane) except -1:
 
 cdef int take_timed(Lane lane, Turn *turn, Request *request) except -1:
     """``Lane.take`` for a slow log with a low threshold, and for the statistics by slot."""
-    cdef Known known = <Known>request.known
+    cdef CommandEntry known = <CommandEntry>request.known
     cdef size_t before = lane.size
     if lane.slot_counts is not None and request.key == NULL and not known.keyless:
         return FALLBACK  # its slot is not known here

@@ -63,4 +63,4 @@ CALLS.microseconds = field_offset(CommandStats, b"microseconds")
 CALLS.failed = field_offset(CommandStats, b"failed")
 
 cdef Py_ssize_t IN_SCRIPT = field_offset(Context, b"in_script")
-cdef Py_ssize_t READY = field_offset(Waiting, b"ready")
+cdef Py_ssize_t READY = field_offset(BlockedClients, b"ready")

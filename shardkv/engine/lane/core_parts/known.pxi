@@ -1,6 +1,6 @@
 # The lane's description of a command; part of core.pyx.
 
-cdef class Known:
+cdef class CommandEntry:
     """The lane's record of a command."""
 
     def __init__(self, command, stats):
@@ -38,10 +38,10 @@ class Nothing:
     is_write = runs_script = simple_range = queueable = False
 
 
-cdef Known UNKNOWN = Known(Nothing, CommandStats())
+cdef CommandEntry UNKNOWN = CommandEntry(Nothing, CommandStats())
 
 
-cdef inline object subcommand_of(Known known, list words):
+cdef inline object subcommand_of(CommandEntry known, list words):
     """The subcommand that a request names, if its container cannot have been unloaded; else None."""
     if known is UNKNOWN or len(words) < 2 or known.command.module:
         return None

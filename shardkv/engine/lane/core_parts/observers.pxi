@@ -5,7 +5,7 @@ cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes")
 cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast"), OPTIN = field_offset(Tracking, b"optin")
 
 
-cdef int remember_read(Lane lane, Known known, Request *request) except -1:
+cdef int remember_read(Lane lane, CommandEntry known, Request *request) except -1:
     """``Messages.remember_read``. A client of the lane has no CLIENT CACHING in effect."""
     cdef PyObject *tracking = field_get(lane.session, SESSION.tracking)
     cdef PyObject *table = field_get(<PyObject *>lane.messages, MESSAGES.tracking)
@@ -46,7 +46,7 @@ cdef bint join_broadcasts(Lane lane, PyObject *table, bytes key) except -1:
     return True
 
 
-cdef int run_reported(Lane lane, Known known, Request *request) except -1:
+cdef int run_reported(Lane lane, CommandEntry known, Request *request) except -1:
     """Run a write path, then do what ``Observers.signal_modified`` does for other clients; see ``events.py``."""
     cdef long long dirty = field_int(lane.db, DIRTY)
     lane.next_event = None

@@ -4,7 +4,7 @@
 cdef Py_ssize_t UNRESTRICTED = field_offset(User, b"unrestricted"), GRANTS = field_offset(User, b"grants")
 
 
-cdef inline bint is_permitted(Lane lane, PyObject *session, Known known, Request *request) except -1:
+cdef inline bint is_permitted(Lane lane, PyObject *session, CommandEntry known, Request *request) except -1:
     """Whether no ACL rule or subscription forbids a request that has the right number of words."""
     if field_get(session, SESSION.restricted) != Py_True:
         return True
@@ -19,7 +19,7 @@ cdef inline bint in_subscriber_mode(PyObject *session) noexcept:
     )
 
 
-cdef bint is_granted(Lane lane, PyObject *session, Known known, Request *request) except -1:
+cdef bint is_granted(Lane lane, PyObject *session, CommandEntry known, Request *request) except -1:
     cdef PyObject *user = field_get(session, SESSION.user)
     if user == Py_None or field_get(user, UNRESTRICTED) == Py_True:
         return True
@@ -36,7 +36,7 @@ cdef bint is_granted(Lane lane, PyObject *session, Known known, Request *request
     return lane.engine.clients.access.refusal(<object>user, known.command, words_of(lane, request), link=link) is None
 
 
-cdef bint keys_match(Known known, Request *request, tuple patterns) except -1:
+cdef bint keys_match(CommandEntry known, Request *request, tuple patterns) except -1:
     """Whether each key matches a pattern. False if only Python can find the keys."""
     cdef long long count
     cdef int at = known.first, step = known.step, last = known.last if known.last >= 0 else request.count + known.last

@@ -13,13 +13,13 @@ cdef list words_of(Lane lane, Request *request):
 
 cdef int call_plain(Lane lane, Turn *turn, Request *request) except -1:
     """Run the plain command."""
-    cdef Known known
+    cdef CommandEntry known
     cdef list words = words_of(lane, request)
     cdef size_t before = lane.size
-    known = <Known>request.known
+    known = <CommandEntry>request.known
     if known.fewest == NEVER or request.count > known.most:  # COMMAND is a container, too
         command = subcommand_of(known, words) or lane.look_up(words)
-        known = None if command is None else lane.known_of(command)
+        known = None if command is None else lane.entry_of_command(command)
         if known is not None and known.fewest <= request.count <= known.most:
             if not is_permitted(lane, turn.session, known, request):
                 return perform(lane, turn, words)
@@ -46,7 +46,7 @@ cdef int perform(Lane lane, Turn *turn, list words) except -1:
     return restart_clocks(lane)
 
 
-cdef bint served_here(Lane lane, Request *request, Known known, list words) except -1:
+cdef bint served_here(Lane lane, Request *request, CommandEntry known, list words) except -1:
     if not lane.routing or (known.keyless and known.name not in OF_ALL_SHARDS):
         return True
     if known.scripted and request.count > 3 and words[2] == b"1" and not lane.engine.sharding.spanning:
@@ -56,7 +56,7 @@ cdef bint served_here(Lane lane, Request *request, Known known, list words) exce
     return lane.engine.commands.routes.refusal(<object>lane.session, known.command, words) is None
 
 
-cdef int invoke(Lane lane, Turn *turn, Known known, list words) except -1:
+cdef int invoke(Lane lane, Turn *turn, CommandEntry known, list words) except -1:
     """Call the plain command, with timing, propagation and reply. This mirrors ``Commands.call``."""
     cdef PyObject *session = turn.session
     cdef PyObject *context = <PyObject *>lane.context
