@@ -33,8 +33,8 @@ class Connection:
         "follow",
         "held",
         "interest",
-        "kept",
         "parser",
+        "partial_request",
         "prefetched",
         "recall",
         "receive",
@@ -56,8 +56,8 @@ class Connection:
         self.held = 0  #: bytes of replies that wait until they are safe
         self.interest = READ
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
-        self.kept = b""  #: an incomplete request that the lane has left
-        self.prefetched = b""  #: input that an I/O thread has read; it follows ``kept``
+        self.partial_request = b""  #: an incomplete request that the lane has left
+        self.prefetched = b""  #: input that an I/O thread has read; it follows ``partial_request``
         self.recall: Callable[[], None] | None = None  #: while an I/O thread has the socket: takes it back
 
     def rearm(self) -> None:

@@ -53,15 +53,15 @@ class Reader:
         data = self._read(connection)
         if not data:
             return
-        if connection.kept:
-            data = connection.kept + data
-            connection.kept = b""
+        if connection.partial_request:
+            data = connection.partial_request + data
+            connection.partial_request = b""
         session, lane = connection.session, self._engine.lane
         # The lane is not reentrant, and a busy script serves other clients from inside it.
         if lane and lane.accepts(session) and connection.parser.settled and self._engine.scripts.running is None:
             session.query_pending = 0
-            connection.kept = lane.feed(session, data, connection)
-            session.query_pending += len(connection.kept)
+            connection.partial_request = lane.feed(session, data, connection)
+            session.query_pending += len(connection.partial_request)
             self.answered(connection)
         else:
             self._parse_and_run(connection, data)

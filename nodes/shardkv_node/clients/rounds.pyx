@@ -51,7 +51,7 @@ cdef Py_ssize_t QUERY_PENDING = field_offset(Session, b"query_pending")
 cdef Py_ssize_t FD = field_offset(Session, b"fd")
 cdef Py_ssize_t UNSENT = field_offset(Connection, b"unsent")
 cdef Py_ssize_t SESSION = field_offset(Connection, b"session")
-cdef Py_ssize_t KEPT = field_offset(Connection, b"kept")
+cdef Py_ssize_t PARTIAL_REQUEST = field_offset(Connection, b"partial_request")
 cdef Py_ssize_t PREFETCHED = field_offset(Connection, b"prefetched")
 cdef Py_ssize_t SETTLED = field_offset(RequestParser, b"settled")
 cdef Py_ssize_t BYTES_IN = field_offset(Stats, b"bytes_in")
@@ -290,12 +290,12 @@ cdef class Rounds(ClientTable):
             and not PyBytes_GET_SIZE(field_get(client.connection, PREFETCHED))
         )
 
-    cdef inline size_t copy_kept(self, int fd, char *room) noexcept:
+    cdef inline size_t copy_partial(self, int fd, char *room) noexcept:
         """Copy a client's incomplete request to ``room``; returns its size."""
-        cdef PyObject *kept = field_get(self.clients[fd].connection, KEPT)
-        if PyBytes_GET_SIZE(kept):
-            memcpy(room, PyBytes_AS_STRING(kept), PyBytes_GET_SIZE(kept))
-        return PyBytes_GET_SIZE(kept)
+        cdef PyObject *partial = field_get(self.clients[fd].connection, PARTIAL_REQUEST)
+        if PyBytes_GET_SIZE(partial):
+            memcpy(room, PyBytes_AS_STRING(partial), PyBytes_GET_SIZE(partial))
+        return PyBytes_GET_SIZE(partial)
 
     cdef inline ssize_t receive(self, int fd, char *room, ssize_t most) noexcept:
         cdef ssize_t got = recv(fd, room, most, MSG_DONTWAIT)
@@ -309,7 +309,7 @@ cdef class Rounds(ClientTable):
     cdef int read(self, int fd) except -1:
         """Read from a client and add it to the batch."""
         cdef char *room = self.input + self.count * ROOM
-        cdef size_t size = self.copy_kept(fd, room)
+        cdef size_t size = self.copy_partial(fd, room)
         cdef ssize_t got
         if self.clients[fd].secure:
             return self.read_secure(fd, room, size)
@@ -372,7 +372,7 @@ cdef class Rounds(ClientTable):
                 self.recall(channel.fd)
                 continue
             room = self.input + self.count * ROOM
-            size = self.copy_kept(channel.fd, room)
+            size = self.copy_partial(channel.fd, room)
             memcpy(room + size, channel.data, channel.size)
             channel.content = NOTHING
             self.clients[channel.fd].place = RUNNING
@@ -391,8 +391,8 @@ cdef class Rounds(ClientTable):
     cdef inline int add_turn(self, int fd, const char *start, size_t size) except -1:
         cdef Client *client = &self.clients[fd]
         cdef Turn *turn = &self.turns[self.count]
-        if PyBytes_GET_SIZE(field_get(client.connection, KEPT)):
-            field_set(client.connection, KEPT, EMPTY)
+        if PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST)):
+            field_set(client.connection, PARTIAL_REQUEST, EMPTY)
             field_set(client.session, QUERY_PENDING, 0)
         Py_INCREF(<object>client.session)  # another client's command may close this one
         Py_INCREF(<object>client.connection)
@@ -422,7 +422,7 @@ cdef class Rounds(ClientTable):
             for i in range(self.count):
                 turn = &self.turns[i]
                 if turn.rest != NULL:
-                    field_set(turn.owner, KEPT, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
+                    field_set(turn.owner, PARTIAL_REQUEST, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
                     field_set(turn.session, QUERY_PENDING, turn.end - turn.rest)
             if PyDict_GET_SIZE(<PyObject *>self.woken):
                 self.queue_replies()
