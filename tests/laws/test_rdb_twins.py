@@ -125,7 +125,7 @@ def test_a_file_is_loaded_the_same(
         config.set([(name.encode(), b"6") for name in LIMITS])
     config.rdbchecksum = checked
     found = loaded(bytes(file), config, step)
-    with patch.object(loading, "take_keys", None):
+    with patch.object(loading, "load_keys", None):
         assert loaded(bytes(file), config, step) == found
 
 

@@ -13,8 +13,8 @@ from .payload import sealed, unsealed
 from .reader import RdbReader
 from .writer import write_slot
 
-if is_compiled(".key_taker", __package__):
-    from .key_taker import take_strings
+if is_compiled(".key_loader", __package__):
+    from .key_loader import take_strings
 else:
     take_strings = None  # type: ignore[assignment]  # then the reader reads every key
 

@@ -17,10 +17,10 @@ from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Sel
 from .faults import RdbFault
 from .reader import RdbReader
 
-if is_compiled(".key_taker", __package__):
-    from .key_taker import take_keys
+if is_compiled(".key_loader", __package__):
+    from .key_loader import load_keys
 else:
-    take_keys = None  # type: ignore[assignment]  # then the reader reads every key
+    load_keys = None  # type: ignore[assignment]  # then the reader reads every key
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -55,7 +55,7 @@ class RdbLoader:
         remembered_max: int = 0,
     ) -> None:
         self._config = config
-        take = None if take_keys is None else self._take
+        take = None if load_keys is None else self._take
         self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take, keep_importing=keep_expired)
         self._database = database
         self._current: Database | None = None
@@ -97,7 +97,7 @@ class RdbLoader:
         if self._current is None:
             return at
         before = -_FOREVER if self._keep_expired else self._now
-        at, keys = take_keys(data, at, self._current, self._config, before, self._mark, self.reader.keeps)
+        at, keys = load_keys(data, at, self._current, self._config, before, self._mark, self.reader.keeps)
         self.keys += keys
         return at
 

@@ -1,6 +1,6 @@
 """Compiled loading of keys from RDB bytes directly into a database.
 
-``take_keys`` loads complete, valid keys of common types and stops before any other. ``reader``, which reads all keys in
+``load_keys`` loads complete, valid keys of common types and stops before any other. ``reader``, which reads all keys in
 a pure Python build, handles that one and makes all decisions about errors. No length is trusted.
 """
 
@@ -606,7 +606,7 @@ cdef object read_value(int kind, Source *source, Limits *limits, bint kept):
 
 # ---- keys
 
-def take_keys(bytes data not None, Py_ssize_t start, database, config, int64_t expired_before, mark, bint kept):
+def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t expired_before, mark, bint kept):
     """Load keys from a position in ``data``. Returns the position after the last, and their number.
 
     Keys that expire before ``expired_before`` are not loaded here. ``mark(database, key, idle, frequency)`` receives
