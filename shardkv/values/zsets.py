@@ -28,7 +28,7 @@ from .random_picks import FEW, walk
 if is_compiled(".order", __package__):
     from .order import Order
 else:
-    from .plain_order import PlainOrder as Order
+    from .order_pure import PlainOrder as Order
 
 if TYPE_CHECKING:
     from random import Random

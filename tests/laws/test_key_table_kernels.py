@@ -12,12 +12,12 @@ from typing import Any
 import pytest
 
 from shardkv.config import Config
-from shardkv.keyspace.table import LARGE_SLOT, plain
+from shardkv.keyspace.table import LARGE_SLOT, compact_pure
 from shardkv.values.hashes import HashValue
 
 compact = import_module("shardkv.keyspace.table.compact")
 
-either_table = pytest.mark.parametrize("make", [plain.KeyTable, compact.KeyTable], ids=["plain", "compact"])
+either_table = pytest.mark.parametrize("make", [compact_pure.KeyTable, compact.KeyTable], ids=["plain", "compact"])
 SIZES = (0, 1, 7, 8, 15, 16, 17, 240, 253, 254, 255, 256, 1023, 1024, 1025)
 NUMBERS = (0, 1, -1, 500, 2**63 - 1, -(2**63))
 
@@ -47,7 +47,7 @@ def contents(table: Any) -> Any:
 @pytest.mark.parametrize(("seed", "keys"), [(0, 3), (1, 20), (2, 300), (3, 4000)])
 def test_random_calls_give_equal_tables(seed: int, keys: int) -> None:
     rng = Random(seed)
-    tables = model, table = plain.KeyTable(deque()), compact.KeyTable(deque())
+    tables = model, table = compact_pure.KeyTable(deque()), compact.KeyTable(deque())
     for deleting in (0.02, 0.95, 0.3):
         for _ in range(3 * keys + 300):
             name, *arguments = a_call(rng, keys, deleting)
@@ -67,7 +67,7 @@ def test_random_calls_give_equal_tables(seed: int, keys: int) -> None:
 @pytest.mark.parametrize("seed", range(3))
 def test_a_scan_misses_no_key_across_resizes_and_implementations(seed: int) -> None:
     rng = Random(seed)
-    tables = plain.KeyTable(deque()), compact.KeyTable(deque())
+    tables = compact_pure.KeyTable(deque()), compact.KeyTable(deque())
     staying = {b"stays:%d" % number for number in range(LARGE_SLOT + 1)}
     for table in tables:
         for key in staying:

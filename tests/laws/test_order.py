@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.values.order import Order
-from shardkv.values.plain_order import PlainOrder
+from shardkv.values.order_pure import PlainOrder
 
 ENTRY = st.tuples(st.sampled_from([float("-inf"), -1.5, -0.0, 0.0, 1.0, 2.0**60, float("inf")]), st.binary(max_size=3))
 #: Many at once, so that blocks split and merge.

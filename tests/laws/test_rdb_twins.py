@@ -17,7 +17,7 @@ from shardkv.persist.rdb import loader as loading
 from shardkv.persist.rdb import writer as writing
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
-from shardkv.persist.rdb.plain_slot_writer import write_slot
+from shardkv.persist.rdb.slot_writer_pure import write_slot
 from shardkv.persist.rdb.writer import Snapshot
 from shardkv.values.buckets import Elements
 from shardkv.values.hashes import HashValue

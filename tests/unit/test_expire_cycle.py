@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.expiry import SLOTS_PER_CHECK, ExpireCycle
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
-from shardkv.keyspace.table.plain import DUE_MAX
+from shardkv.keyspace.table.compact_pure import DUE_MAX
 
 NOW = 10_000
 

@@ -21,7 +21,7 @@ from ...keyspace.lazy_free import SMALL
 from ...keyspace.memory_accounting import MemoryAccounting
 from ...keyspace.size_estimate import ENTRY, EXPIRY, TEXT
 from ...keyspace.slot_tables import NO_SLOTS
-from ...keyspace.table.plain import STAMP_MAX
+from ...keyspace.table.compact_pure import STAMP_MAX
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...extensions import is_compiled
-from .plain import COSTS, LARGE_SLOT, KeyTable, Value, embedded_size, seed_hash, slots_with_objects
+from .compact_pure import COSTS, LARGE_SLOT, KeyTable, Value, embedded_size, seed_hash, slots_with_objects
 
 if not TYPE_CHECKING and is_compiled(".compact", __package__):
     from .compact import COSTS, KeyTable, embedded_size, seed_hash, slots_with_objects

@@ -16,7 +16,7 @@ from ...values.listpack import Listpack
 from ...values.memory_account import Account
 from ...values.packing import WIDE_MAP
 from ..hash_slots cimport crc32
-from .plain import DUE_MAX, LARGE_SLOT, STAMP_MAX, Costs
+from .compact_pure import DUE_MAX, LARGE_SLOT, STAMP_MAX, Costs
 
 cdef extern from *:
     """

@@ -1,4 +1,4 @@
-"""Compiled encoding of a slot's keys, byte for byte the same as ``plain_slot_writer``.
+"""Compiled encoding of a slot's keys, byte for byte the same as ``slot_writer_pure``.
 
 Strings and small collections are written directly from their in-memory form. The Python codecs write the rest: field
 expiry, consumer groups, long lists and large listpacks.
@@ -781,7 +781,7 @@ cdef int put_key(Sheet *out, Sheet *pack, Entry *entry, object packing, bint com
 
 
 def write_slot(KeyTable table not None, packing, mark, list keys=None):
-    """See ``plain_slot_writer``."""
+    """See ``slot_writer_pure``."""
     cdef Sheet out = Sheet(NULL, 0, 0)
     cdef Sheet pack = Sheet(NULL, 0, 0)
     cdef bint compressed = packing.compressed

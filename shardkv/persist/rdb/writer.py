@@ -22,7 +22,7 @@ from .versions import version_of
 if is_compiled(".slot_writer", __package__):
     from .slot_writer import write_slot as write_slot
 else:
-    from .plain_slot_writer import write_slot as write_slot
+    from .slot_writer_pure import write_slot as write_slot
 
 if TYPE_CHECKING:
     from ...config import Config

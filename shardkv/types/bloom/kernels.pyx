@@ -1,4 +1,4 @@
-"""Compiled versions of each type's ``loops.py``, which documents them, built as a single extension.
+"""Compiled versions of each type's ``loops_pure.py``, which documents them, built as a single extension.
 
 Loaders validate every value. The kernels still derive their bounds from the sizes of the buffers that they are given.
 """

@@ -29,7 +29,7 @@ def test_kernels_equal_the_plain_loops(seed: int, monkeypatch: pytest.MonkeyPatc
     compiled = history(Player(), requests)
     for folder in ("bf", "cuckoo", "cms", "topk", "tdigest"):
         package = f"shardkv.types.bloom.{folder}"
-        monkeypatch.setattr(f"{package}.value.loops", import_module(f"{package}.loops"))
+        monkeypatch.setattr(f"{package}.value.loops", import_module(f"{package}.loops_pure"))
     assert history(Player(), requests) == compiled
 
 

@@ -17,7 +17,7 @@ from redis import ResponseError
 
 import shardkv
 from shardkv.module import Keyspace
-from shardkv.types.search.aggregate import grouping, loops, plain_kernels
+from shardkv.types.search.aggregate import grouping, kernels_pure, loops
 from tests.types.search.shop import CREATE, NEAR, ORDERED_REQUESTS, ask, fill, items, paged, pairs, rows
 
 ITEMS = items(2300)
@@ -95,7 +95,7 @@ def test_groups_of_two_properties_come_in_order_of_appearance(large: Any, few_gr
 def test_compiled_and_plain_loops_give_the_same_replies(large: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     requests = [line for line in ORDERED_REQUESTS if line.startswith("FT.AGGREGATE")]
     compiled = [ask(large, line) for line in requests]
-    for name, function in inspect.getmembers(plain_kernels, inspect.isfunction):
+    for name, function in inspect.getmembers(kernels_pure, inspect.isfunction):
         monkeypatch.setattr(loops, name, function)
     assert [ask(large, line) for line in requests] == compiled
 

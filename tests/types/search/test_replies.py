@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from shardkv.types.search.options import SearchOptions
-from shardkv.types.search.results import loops, plain_kernels, rows
+from shardkv.types.search.results import kernels_pure, loops, rows
 from shardkv.types.search.results.nearest import NearestPlan
 from shardkv.types.search.results.prepared import PARSING_SETTINGS
 from shardkv.types.search.results.request import SearchRequest
@@ -49,10 +49,10 @@ def test_the_chosen_loops_of_replies_equal_the_plain_ones() -> None:
     hashes = [{rng.choice([b"a", b"b"]): rng.choice([b"", b"1.50", b"x" * 200])} for _ in numbers]
     picks: list[tuple[bytes, Any, bool]] = [(b"d", dict(enumerate(numbers, 1)), True)]
     picks += [(b"a", b"a", True), (b"c", b"b", False)]
-    assert loops.number_texts(numbers) == plain_kernels.number_texts(numbers)
+    assert loops.number_texts(numbers) == kernels_pure.number_texts(numbers)
     for flag in (False, True):
         replies = []
-        for kernels in (loops, plain_kernels):
+        for kernels in (loops, kernels_pure):
             fields = kernels.pick_fields(range(len(numbers)), hashes, picks, flag)
             replies.append(kernels.encode_rows([b"", b"+x"], [[{b"a": None}, {}, *fields[2:]], numbers], b"|", flag))
             assert kernels.encode_rows([b""], [[]], b"|", flag) == b""

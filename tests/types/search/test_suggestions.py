@@ -6,7 +6,7 @@ from random import Random
 
 from shardkv.types.search.slicing import finished
 from shardkv.types.search.suggestions import Suggestions
-from shardkv.types.search.text.plain_kernels import within_distance
+from shardkv.types.search.text.kernels_pure import within_distance
 
 
 def test_completions_are_the_strings_that_begin_within_one_edit() -> None:

@@ -9,14 +9,14 @@ from typing import Any
 
 import pytest
 
-from shardkv.types.search.tables import loops, plain_kernels
+from shardkv.types.search.tables import kernels_pure, loops
 from shardkv.types.search.tables.column import Column
 from shardkv.types.search.text import vocabulary
 from shardkv.values.hashes import HashValue
 from shardkv.values.packing import pack_map
 
 
-@pytest.mark.parametrize("gather", [loops.gather, plain_kernels.gather], ids=["chosen", "plain"])
+@pytest.mark.parametrize("gather", [loops.gather, kernels_pure.gather], ids=["chosen", "plain"])
 @pytest.mark.parametrize("kind", [float, int, bytes])
 def test_a_column_equals_a_dict_while_it_fills_and_empties(
     kind: Callable[[int], Any], gather: Any, monkeypatch: pytest.MonkeyPatch
@@ -67,6 +67,6 @@ def test_fields_are_read_from_hashes_of_every_form():
         value._data, value.times = data, None
     names = [b"f0", b"f15", b"f199", b"f", b""]
     expected = [[each.get(name) for each in fields * 2] for name in names]
-    for hash_columns in (loops.hash_columns, plain_kernels.hash_columns):
+    for hash_columns in (loops.hash_columns, kernels_pure.hash_columns):
         assert hash_columns(values, names) == expected
         assert hash_columns([*values, b"text"], names) is None

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from shardkv.types.search.text import loops, plain_kernels
+from shardkv.types.search.text import kernels_pure, loops
 from shardkv.types.search.text.phonetics import metaphone
 from shardkv.types.search.text.words import spans, split
 
@@ -31,14 +31,14 @@ def _results(kernels: Any, rng: Random) -> Iterator[Any]:
         for term in posted[3]:
             tails = tables[hash(term) % len(tables)]
             sealed.setdefault(term, []).append(tails[term])
-            tails[term] = bytearray(plain_kernels.HEADER)
+            tails[term] = bytearray(kernels_pure.HEADER)
     some = array("I", sorted(rng.sample(docs, rng.choice([0, 3, 20, 20, 30]))))
-    pages = {doc >> plain_kernels.PAGE_BITS: array(rng.choice("Hd"), range(2048)) for doc in docs[::2]}
+    pages = {doc >> kernels_pure.PAGE_BITS: array(rng.choice("Hd"), range(2048)) for doc in docs[::2]}
     damping, scores = kernels.norms(pages, some, rng.randrange(2), 0.3, 0.07), array("d", [0.0] * len(some))
     parts = [array("Q")] * 3
     for term, tail in sorted(pair for tails in tables for pair in tails.items()):
-        blocks, target = [*sealed.get(term, []), tail], bytearray(plain_kernels.HEADER)
-        fields = rng.choice([b"", b"", b"", *map(plain_kernels.varint, (0, 65, 128, 1 << 127))])
+        blocks, target = [*sealed.get(term, []), tail], bytearray(kernels_pure.HEADER)
+        fields = rng.choice([b"", b"", b"", *map(kernels_pure.varint, (0, 65, 128, 1 << 127))])
         ids = kernels.read(blocks, fields)
         parts.append(kernels.merge_positions(parts.pop(rng.randrange(3)), kernels.read_positions(blocks, fields, some)))
         values = rng.choice([array("d", range(len(ids))), None])
@@ -60,7 +60,7 @@ def _results(kernels: Any, rng: Random) -> Iterator[Any]:
 
 def test_the_chosen_loops_equal_the_plain_ones() -> None:
     for seed in range(40):
-        assert list(_results(loops, Random(seed))) == list(_results(plain_kernels, Random(seed))), seed
+        assert list(_results(loops, Random(seed))) == list(_results(kernels_pure, Random(seed))), seed
 
 
 def test_splitting_gives_the_words_of_the_spans() -> None:

@@ -1,4 +1,4 @@
-# Compiled versions of loops.py; part of kernels.pyx.
+# Compiled versions of loops_pure.py; part of kernels.pyx.
 
 cdef uint64_t BLOOM_SEED = 0xC6A4A7935BD1E995ULL
 

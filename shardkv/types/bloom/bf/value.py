@@ -15,7 +15,7 @@ from ..sketch import Sketch
 from .layer import Layer
 
 if TYPE_CHECKING:
-    from . import loops
+    from . import loops_pure as loops
 else:
     loops = loops_of(__package__)
 

@@ -1,4 +1,4 @@
-# Compiled versions of loops.py; part of kernels.pyx.
+# Compiled versions of loops_pure.py; part of kernels.pyx.
 
 cdef extern from *:
     bint product_overflows "__builtin_mul_overflow"(int64_t, int64_t, int64_t *) noexcept

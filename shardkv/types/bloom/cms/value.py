@@ -12,7 +12,7 @@ from ..limits import MAX_COUNT
 from ..sketch import Sketch
 
 if TYPE_CHECKING:
-    from . import loops
+    from . import loops_pure as loops
 else:
     loops = loops_of(__package__)
 

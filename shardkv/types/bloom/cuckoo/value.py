@@ -14,7 +14,7 @@ from ..limits import MAX_BUCKET_SIZE, MAX_COUNT, MAX_EXPANSION, MAX_ITERATIONS, 
 from ..sketch import Sketch
 
 if TYPE_CHECKING:
-    from . import loops
+    from . import loops_pure as loops
 else:
     loops = loops_of(__package__)
 

@@ -1,4 +1,4 @@
-# Compiled versions of loops.py; part of kernels.pyx.
+# Compiled versions of loops_pure.py; part of kernels.pyx.
 
 cdef enum:
     TOPK_SEED = 1919

@@ -15,7 +15,7 @@ from ..compiled import loops_of
 from ..sketch import Sketch
 
 if TYPE_CHECKING:
-    from . import loops
+    from . import loops_pure as loops
 else:
     loops = loops_of(__package__)
 

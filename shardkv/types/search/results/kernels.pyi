@@ -1,2 +1,2 @@
-from .plain_kernels import encode_rows as encode_rows
-from .plain_kernels import pick_fields as pick_fields
+from .kernels_pure import encode_rows as encode_rows
+from .kernels_pure import pick_fields as pick_fields

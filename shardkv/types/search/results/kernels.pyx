@@ -1,5 +1,5 @@
 # cython: boundscheck=True
-"""plain_kernels.py, compiled."""
+"""kernels_pure.py, compiled."""
 
 cimport cython
 from cpython.dict cimport PyDict_Next

@@ -3,7 +3,7 @@
 from typing import TYPE_CHECKING
 
 from ....extensions import is_compiled
-from . import plain_kernels as _chosen
+from . import kernels_pure as _chosen
 
 if not TYPE_CHECKING and is_compiled(".kernels", __package__):
     from . import kernels as _chosen

@@ -8,7 +8,7 @@ from math import nan
 from typing import Any, Final, Generic, TypeVar
 
 from . import loops
-from .plain_kernels import PAGE_BITS, PLACE_MASK, value_at
+from .kernels_pure import PAGE_BITS, PLACE_MASK, value_at
 
 V = TypeVar("V")
 

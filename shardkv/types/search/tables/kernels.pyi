@@ -1,3 +1,3 @@
-from .plain_kernels import gather as gather
-from .plain_kernels import hash_columns as hash_columns
-from .plain_kernels import untracked as untracked
+from .kernels_pure import gather as gather
+from .kernels_pure import hash_columns as hash_columns
+from .kernels_pure import untracked as untracked

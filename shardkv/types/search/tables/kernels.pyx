@@ -1,5 +1,5 @@
 # cython: boundscheck=True, cdivision=False
-"""plain_kernels.py, compiled."""
+"""kernels_pure.py, compiled."""
 
 from cpython cimport array
 from cpython.list cimport PyList_New, PyList_SET_ITEM

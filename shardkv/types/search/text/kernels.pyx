@@ -1,4 +1,4 @@
-"""The inner loops of search, compiled. ``plain_kernels.py`` describes each function and the format of blocks."""
+"""The inner loops of search, compiled. ``kernels_pure.py`` describes each function and the format of blocks."""
 
 from cpython cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize

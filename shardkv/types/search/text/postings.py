@@ -12,7 +12,7 @@ from pyroaring import BitMap
 from ..tables.split_dict import SplitDict
 from . import loops
 from .analysis import Analyzer, is_derived
-from .plain_kernels import HEADER, PAGE_BITS, last_id, varint
+from .kernels_pure import HEADER, PAGE_BITS, last_id, varint
 from .vocabulary import Vocabulary
 from .words import split
 
