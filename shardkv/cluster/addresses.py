@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from .bus.messages import Header
+from .bus.validation import valid_address
 from .core import Core
 from .effects import Follow
 from .events import Received
-from .messages import Header
 from .nodes import NOADDR
 from .peers import Peer
-from .validation import valid_address
 
 
 def learn_own_address(core: Core, local_ip: str) -> None:

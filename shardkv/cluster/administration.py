@@ -15,8 +15,8 @@ from shardkv.resp.replies import OK, Reply, Simple
 
 from .core import Core
 from .effects import CountKeys, Persist
+from .failover.manual_failover import fail_over
 from .losses import hand_over, keep
-from .manual_failover import fail_over
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from .orders import (
     AddSlots,

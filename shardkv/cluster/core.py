@@ -13,19 +13,19 @@ from heapq import heappush
 from operator import or_
 from typing import TYPE_CHECKING
 
+from .bus.messages import COUNTER_NAMES, Header, Message, Pong
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
-from .leadership import Leadership
-from .messages import COUNTER_NAMES, Header, Message, Pong
+from .failover.replica_staleness import ReplicaStaleness
 from .nodes import HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Peer, Search
+from .quorum.leadership import Leadership
 from .replica_lag import ReplicaLag
-from .replica_staleness import ReplicaStaleness
 from .view import ClusterView
 
 if TYPE_CHECKING:
     from random import Random
 
-    from .candidacy import Candidacy
+    from .failover.candidacy import Candidacy
     from .settings import Settings
 
 _LONGEST_REDIAL = 1.0

@@ -55,12 +55,12 @@ from typing import TYPE_CHECKING, Literal, TypeAlias
 from shardkv.resp.replies import Reply
 
 from .events import LinkId
-from .in_sync import AwaitCopies as AwaitCopies
 from .nodes import NodeId
+from .quorum.in_sync import AwaitCopies as AwaitCopies
 from .view import ClusterView
 
 if TYPE_CHECKING:
-    from .messages import Message
+    from .bus.messages import Message
 
 Level: TypeAlias = Literal["debug", "verbose", "notice", "warning"]
 

@@ -6,12 +6,12 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeAlias
 
-from .in_sync import CopyState as CopyState
 from .orders import AdminCommand
+from .quorum.in_sync import CopyState as CopyState
 from .settings import Settings
 
 if TYPE_CHECKING:
-    from .messages import Message
+    from .bus.messages import Message
 
 LinkId: TypeAlias = int
 """A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus

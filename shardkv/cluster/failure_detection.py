@@ -8,8 +8,8 @@ have a majority.
 
 from __future__ import annotations
 
+from .bus.messages import Fail
 from .core import Core
-from .messages import Fail
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .write_lease import leased_until

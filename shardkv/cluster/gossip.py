@@ -7,12 +7,12 @@ majority within a node timeout at any cluster size.
 from __future__ import annotations
 
 from .addresses import relocate
+from .bus.messages import GossipEntry, Meet, Ping, Pong
+from .bus.validation import valid_entry, valid_id
 from .core import Core
 from .failure_detection import receive_fail_report
-from .messages import GossipEntry, Meet, Ping, Pong
 from .nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from .peers import Peer
-from .validation import valid_entry, valid_id
 
 _SKEW = 0.5
 """Timestamps more than this many seconds in the future are ignored."""

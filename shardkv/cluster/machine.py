@@ -25,7 +25,7 @@ These modules share one ``Core`` and do not import this one:
 
 - ``links``: when to connect and ping
 - ``admission``: who may join a cluster that has a password
-- ``addresses``, ``search``: address changes, and rediscovery after all addresses have changed
+- ``addresses``, ``discovery``: address changes, and rediscovery after all addresses have changed
 - ``gossip``: building and processing gossip sections
 - ``failure_detection``: PFAIL, FAIL and the cluster state
 - ``write_lease``: until when a primary may accept writes
@@ -53,9 +53,10 @@ from shardkv.resp.replies import Reply
 
 from .administration import known, perform
 from .admission import admit_link, admit_message
+from .bus.messages import COUNTER_NAMES, PAUSED, Header
 from .core import Core
+from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
-from .election import campaign
 from .events import (
     Emptied,
     Event,
@@ -70,19 +71,18 @@ from .events import (
     Strayed,
     Tick,
 )
+from .failover.election import campaign
+from .failover.manual_failover import compare_with_replicas, send_paused_offset, tend_manual, time_out
+from .failover.primary_watch import watch
 from .failure_detection import assess, reports
-from .leading import lead_shard, leads, progressed
 from .links import deadline, link_lost, link_up, tend
 from .losses import follow_successor, keep, prepare_to_serve
-from .manual_failover import compare_with_replicas, send_paused_offset, tend_manual, time_out
 from .message_handling import handle_message
-from .messages import COUNTER_NAMES, PAUSED, Header
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
-from .primary_watch import watch
+from .quorum.leading import lead_shard, leads, progressed
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
-from .search import ask, greet, lose, search
 from .settings import Settings
 from .slot_claims import announce
 from .strays import tend_strays

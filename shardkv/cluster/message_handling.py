@@ -10,16 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from .addresses import learn_own_address, relocate, update_address
-from .core import Core
-from .durability import receive_sync_request
-from .effects import Follow
-from .election import receive_vote, receive_vote_request
-from .events import Received
-from .failure_detection import receive_fail, trust
-from .gossip import absorb, apply_forgotten, compose, forgotten, ping
-from .leading import receive_sync_ack
-from .manual_failover import receive_mfstart, receive_paused, receive_step_aside
-from .messages import (
+from .bus.messages import (
     FORCEACK,
     Alert,
     AuthAck,
@@ -40,15 +31,24 @@ from .messages import (
     SyncRequest,
     Update,
 )
+from .bus.validation import valid_address, valid_header
+from .core import Core
+from .discovery import found
+from .effects import Follow
+from .events import Received
+from .failover.election import receive_vote, receive_vote_request
+from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
+from .failover.primary_watch import primary_answered, receive_alert
+from .failure_detection import receive_fail, trust
+from .gossip import absorb, apply_forgotten, compose, forgotten, ping
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
-from .primary_watch import primary_answered, receive_alert
 from .publishing import receive_publish, receive_publish_part
+from .quorum.durability import receive_sync_request
+from .quorum.leading import receive_sync_ack
 from .replica_reads import receive_offset_reply, receive_offset_request
-from .search import found
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .strays import receive_strays
-from .validation import valid_address, valid_header
 
 _NUDGE_EVERY = 1.0
 """A failing node is pinged as soon as it is heard from, at most once in this many seconds."""

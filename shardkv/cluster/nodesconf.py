@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from .in_sync import Copy, InSync
+from .bus.validation import valid_address, valid_id, valid_name
 from .nodes import (
     FLAG_NAMES,
     HANDSHAKE,
@@ -30,7 +30,7 @@ from .nodes import (
     ranges_of,
 )
 from .peers import Liveness
-from .validation import valid_address, valid_id, valid_name
+from .quorum.in_sync import Copy, InSync
 from .view import ClusterView
 
 _FLAGS = {name: flag for flag, name in FLAG_NAMES.items()} | {"noflags": 0}

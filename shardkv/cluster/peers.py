@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from .nodes import Node, NodeId
 
 if TYPE_CHECKING:
-    from .messages import GossipEntry, Header
+    from .bus.messages import GossipEntry, Header
 
 
 @dataclass(slots=True)
@@ -75,7 +75,7 @@ class Peer:
 
 @dataclass(slots=True)
 class Search:
-    """The state of the search for nodes whose addresses have changed (``search.py``)."""
+    """The state of the search for nodes whose addresses have changed (``discovery.py``)."""
 
     due: float
     missing: int = 0

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from .bus.messages import Publish, PublishPart, PublishShard
 from .core import Core
 from .effects import Deliver
-from .messages import Publish, PublishPart, PublishShard
 from .orders import SendPublish
 from .peers import Peer
 

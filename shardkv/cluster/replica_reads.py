@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from .messages import OffsetReply, OffsetRequest
+from .bus.messages import OffsetReply, OffsetRequest
 from .write_lease import leased_until
 
 if TYPE_CHECKING:

@@ -13,11 +13,11 @@ disk, and the owner reported to the operator stays the owner.
 
 from __future__ import annotations
 
+from .bus.messages import Header, Pong, Update
 from .core import Core
 from .effects import CountKeys
 from .failure_detection import trust_elected
 from .losses import settle_losses
-from .messages import Header, Pong, Update
 from .nodes import MASTER, Node, NodeId, pack_bitmap, unpack_bitmap
 from .view import ClusterView
 

@@ -10,11 +10,11 @@ Until then they may be the only copy: the former primary may have taken the slot
 
 from __future__ import annotations
 
+from .bus.messages import Header, Pong
 from .core import Core
 from .effects import DropSlots
 from .gossip import ping_without_gossip
 from .losses import keep
-from .messages import Header, Pong
 from .nodes import Node, bitmap_of, slots_of, unpack_bitmap
 from .view import ClusterView
 

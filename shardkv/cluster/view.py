@@ -13,7 +13,6 @@ from itertools import compress, islice
 from operator import is_not
 from typing import Any, Literal, TypeAlias
 
-from .in_sync import InSync
 from .nodes import (
     ALL_SLOTS,
     HANDSHAKE,
@@ -28,6 +27,7 @@ from .nodes import (
     ranges_of,
     slots_of,
 )
+from .quorum.in_sync import InSync
 
 State: TypeAlias = Literal["ok", "fail"]
 

@@ -50,7 +50,7 @@ class Replica:
     phase: Phase | None = None  #: None: not attached
     acked: int = 0
     aof_acked: int = 0
-    copy: tuple[str, str] | None = None  #: node id and copy id, with quorum durability (``cluster.in_sync``)
+    copy: tuple[str, str] | None = None  #: node id and copy id, with quorum durability (``cluster.quorum.in_sync``)
     heard: int = 0  #: when it last acknowledged
     since: int = 0  #: when it began to wait
     keepalive_at: int = 0  #: when it was last sent a keepalive while waiting

@@ -7,10 +7,10 @@ from typing import Any, get_args, get_origin, get_type_hints
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.cluster.codec import INT_MAX, INT_MIN, Compiler
-from shardkv.cluster.handshake import SEAL_OVERHEAD, SETUP, Handshake, Hello, Proof, Refusal, Role, Sealer, Unsealer
-from shardkv.cluster.messages import MESSAGES, GossipEntry, Header
-from shardkv.cluster.wire import BUS, FrameReader, encode, frame
+from shardkv.cluster.bus.codec import INT_MAX, INT_MIN, Compiler
+from shardkv.cluster.bus.handshake import SEAL_OVERHEAD, SETUP, Handshake, Hello, Proof, Refusal, Role, Sealer, Unsealer
+from shardkv.cluster.bus.messages import MESSAGES, GossipEntry, Header
+from shardkv.cluster.bus.wire import BUS, FrameReader, encode, frame
 
 # What the bus may carry of each type: msgpack has no lone surrogates, and times are finite.
 SCALARS: dict[Any, st.SearchStrategy[Any]] = {

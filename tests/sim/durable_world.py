@@ -16,7 +16,7 @@ from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow
 from shardkv.cluster.events import Event, Progress
-from shardkv.cluster.in_sync import Copy, InSync
+from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.state.replication.quorum_acks import QuorumAcks
 from tests.sim.linearizability import Operation
 

@@ -7,9 +7,10 @@ from typing import TypeAlias
 
 import pytest
 
-from shardkv.cluster import durability, election, leading
 from shardkv.cluster.core import Core
-from shardkv.cluster.in_sync import Copy, InSync
+from shardkv.cluster.failover import election
+from shardkv.cluster.quorum import durability, leading
+from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.state.replication.quorum_acks import QuorumAcks
 
 

@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
+from shardkv.cluster.bus.messages import PublishPart
+from shardkv.cluster.bus.wire import encode
 from shardkv.cluster.effects import Deliver
-from shardkv.cluster.messages import PublishPart
 from shardkv.cluster.orders import SendPublish
 from shardkv.cluster.publishing import PART
-from shardkv.cluster.wire import encode
 from shardkv.resp.replies import OK
 
 LARGE = bytes(range(256)) * (5 * PART // 512) + b"end"

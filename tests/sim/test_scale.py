@@ -14,8 +14,8 @@ from collections.abc import Iterator
 import pytest
 from shardkv_testing.simulation.network import START, Cluster
 
-from shardkv.cluster.messages import Message
-from shardkv.cluster.wire import BUS
+from shardkv.cluster.bus.messages import Message
+from shardkv.cluster.bus.wire import BUS
 
 TIMEOUT = 15.0
 HEADER_BYTES = 2600

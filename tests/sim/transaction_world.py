@@ -20,10 +20,10 @@ from typing import Any
 
 from shardkv_node.process.fibers import ThreadFiber
 
-from shardkv.cluster.in_sync import AwaitCopies, Copy
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.proxy.plans import only
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge
+from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
 from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView

@@ -7,11 +7,11 @@ from random import Random
 
 import pytest
 
+from shardkv.cluster.bus.handshake import PASSWORD_VERSION, Handshake, Role
+from shardkv.cluster.bus.messages import Meet, Ping
 from shardkv.cluster.effects import Connect, Disconnect, Send
 from shardkv.cluster.events import Credential, LinkLost, LinkUp, Ordered, Received, Tick
-from shardkv.cluster.handshake import PASSWORD_VERSION, Handshake, Role
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import Meet, Ping
 from shardkv.cluster.nodes import Node
 from shardkv.cluster.orders import MeetNode
 from shardkv.cluster.settings import Settings

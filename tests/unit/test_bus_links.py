@@ -15,16 +15,16 @@ from shardkv_node.cluster.bus import Bus
 from shardkv_node.cluster.bus_links import BusLimits
 from shardkv_node.cluster.driver import ClusterDriver
 
+from shardkv.cluster.bus.handshake import Handshake, Role
+from shardkv.cluster.bus.messages import AuthAck, Fail, Header, Message, Ping, Publish
+from shardkv.cluster.bus.wire import FRAME_LIMIT, FrameReader, encode
 from shardkv.cluster.effects import Answer, Connect, Disconnect, Effect, Follow, Log, Persist, Route, Send
 from shardkv.cluster.events import Event, LinkLost, LinkUp, Ordered, Received, Tick
-from shardkv.cluster.handshake import Handshake, Role
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import AuthAck, Fail, Header, Message, Ping, Publish
 from shardkv.cluster.nodes import ALL_SLOTS, SLOTS, Node
 from shardkv.cluster.orders import AddSlots, BumpEpoch, MeetNode, SaveConfig, SetConfigEpoch
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
-from shardkv.cluster.wire import FRAME_LIMIT, FrameReader, encode
 
 HOST = "127.0.0.1"
 SECRET = b"a long and random secret"

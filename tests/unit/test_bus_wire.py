@@ -10,9 +10,19 @@ from typing import Any
 import msgpack
 import pytest
 
-from shardkv.cluster.handshake import SEAL_OVERHEAD, Agreed, Handshake, Role, Sealer, Unsealer
-from shardkv.cluster.messages import Fail, GossipEntry, Header, Ping
-from shardkv.cluster.wire import BUS, FRAME_LIMIT, VERSION, Codec, FrameCutter, FrameReader, Malformed, encode, frame
+from shardkv.cluster.bus.handshake import SEAL_OVERHEAD, Agreed, Handshake, Role, Sealer, Unsealer
+from shardkv.cluster.bus.messages import Fail, GossipEntry, Header, Ping
+from shardkv.cluster.bus.wire import (
+    BUS,
+    FRAME_LIMIT,
+    VERSION,
+    Codec,
+    FrameCutter,
+    FrameReader,
+    Malformed,
+    encode,
+    frame,
+)
 
 HEADER = Header("a" * 40, 5, 4, bytes(2048), None, 7, "10.0.0.1", 7000, 0, 17000, 1, 0, True, "b" * 40, "", "")
 

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from shardkv.cluster.bus.messages import AuthAck, AuthRequest, Header
 from shardkv.cluster.effects import Answer, Connect, Follow, Persist, Route, Send
 from shardkv.cluster.events import LinkUp, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import AuthAck, AuthRequest, Header
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, pack_bitmap, slots_of
 from shardkv.cluster.orders import (
     AddSlots,

@@ -6,10 +6,10 @@ from random import Random
 
 import pytest
 
+from shardkv.cluster.bus.messages import Header, Ping, Pong
 from shardkv.cluster.effects import Connect, Disconnect, Log, Resolve, Send
 from shardkv.cluster.events import LinkLost, LinkUp, Received, Resolved, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import Header, Ping, Pong
 from shardkv.cluster.nodes import BITMAP_BYTES, MASTER, Node
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView

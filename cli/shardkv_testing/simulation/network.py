@@ -18,6 +18,7 @@ from random import Random
 from typing import Any
 
 from shardkv.cluster import nodesconf
+from shardkv.cluster.bus.messages import AuthAck, Message, OffsetReply, OffsetRequest
 from shardkv.cluster.effects import (
     Answer,
     Connect,
@@ -46,7 +47,6 @@ from shardkv.cluster.events import (
     Tick,
 )
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import AuthAck, Message, OffsetReply, OffsetRequest
 from shardkv.cluster.nodes import FAIL, Node, bitmap_of
 from shardkv.cluster.orders import AddSlots, AdminCommand, MeetNode, Replicate, SetConfigEpoch
 from shardkv.cluster.settings import Settings

@@ -17,11 +17,11 @@ from socket import SO_KEEPALIVE, SOL_SOCKET, socket
 import trio
 from trio.socket import from_stdlib_socket
 
+from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
+from shardkv.cluster.bus.messages import COUNTER_NAMES, Message
+from shardkv.cluster.bus.wire import BUS, HEADER, FrameReader, frame, length
 from shardkv.cluster.effects import Connect, Level
 from shardkv.cluster.events import Event, LinkId, LinkLost, LinkUp, Received
-from shardkv.cluster.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
-from shardkv.cluster.messages import COUNTER_NAMES, Message
-from shardkv.cluster.wire import BUS, HEADER, FrameReader, frame, length
 from shardkv_node.clients.tls import Stream, Tls, plain
 from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 

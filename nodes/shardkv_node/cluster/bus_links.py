@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 
 import trio
 
+from shardkv.cluster.bus.handshake import Sealer
+from shardkv.cluster.bus.wire import FrameReader
 from shardkv.cluster.events import Credential, LinkId
-from shardkv.cluster.handshake import Sealer
-from shardkv.cluster.wire import FrameReader
 
 # The limit in bytes when cluster-link-sendbuf-limit is 0, so that one peer cannot exhaust memory. The largest
 # publishable message fits.

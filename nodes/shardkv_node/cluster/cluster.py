@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Any
 import trio
 
 from shardkv.acl.user import hashed
+from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.migration_tasks import MigrationTask
 from shardkv.cluster.nodes import NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode

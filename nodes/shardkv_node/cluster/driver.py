@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
+from shardkv.cluster.bus.messages import Message
 from shardkv.cluster.effects import (
     Answer,
     AwaitCopies,
@@ -33,7 +34,6 @@ from shardkv.cluster.effects import (
     Send,
 )
 from shardkv.cluster.events import Event, LinkId, Ordered, Tick
-from shardkv.cluster.messages import Message
 from shardkv.cluster.nodes import NodeId
 from shardkv.cluster.orders import AdminCommand
 from shardkv.cluster.view import ClusterView

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from shardkv.cluster.bus.validation import valid_name
 from shardkv.cluster.settings import Endpoint, Settings
-from shardkv.cluster.validation import valid_name
 
 if TYPE_CHECKING:
     from shardkv.config import Config

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ...cluster.in_sync import Copy
+from ...cluster.quorum.in_sync import Copy
 from ..batch_time import BatchTime
 from ..statistics.stats import Stats
 from .downstream import Downstream

@@ -5,8 +5,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...cluster.in_sync import AwaitCopies, Copy, CopyState
 from ...cluster.nodes import FAIL
+from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
 from ...config import Config
 from ...errors import ReplyError
 from ...keyspace.database import Database

@@ -2,7 +2,7 @@
 
 A reply waits until all in-sync replicas have acknowledged the writes before it, since a read may expose them. It also
 waits until this node is known to have been the only primary at that time. Both bounds only grow, so replies keep their
-order. The cluster (``shardkv.cluster.leading``) names the in-sync replicas in ``AwaitCopies``.
+order. The cluster (``shardkv.cluster.quorum.leading``) names the in-sync replicas in ``AwaitCopies``.
 
 Times are monotonic seconds.
 """
@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
-from ...cluster.in_sync import AwaitCopies, Copy, CopyState
+from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
 
 _OPEN = AwaitCopies((), 0, float("inf"))
 

@@ -89,7 +89,7 @@ class Replication:
         self.link: ReplicaLink | None = None
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
-        self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.in_sync``)
+        self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
         self.failover = Failover(
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from .nodes import NodeId
+from ..nodes import NodeId
 
 
 @dataclass(slots=True)

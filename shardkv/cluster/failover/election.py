@@ -17,15 +17,15 @@ failed ones included; the election's epoch becomes the winner's config epoch. Th
 
 from __future__ import annotations
 
+from ..bus.messages import AuthAck, AuthRequest, Fail, Header
+from ..core import Core
+from ..effects import Follow
+from ..nodes import FAIL, NOFAILOVER, Node, NodeId, unpack_bitmap
+from ..peers import Peer
+from ..quorum.durability import evidence, objection
+from ..quorum.leading import may_stand
+from ..slot_claims import announce
 from .candidacy import Candidacy
-from .core import Core
-from .durability import evidence, objection
-from .effects import Follow
-from .leading import may_stand
-from .messages import AuthAck, AuthRequest, Fail, Header
-from .nodes import FAIL, NOFAILOVER, Node, NodeId, unpack_bitmap
-from .peers import Peer
-from .slot_claims import announce
 
 RANK_STEP = 0.5
 """Seconds that a candidate waits for every sibling with more data than itself."""

@@ -14,15 +14,15 @@ from __future__ import annotations
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from .core import Core
-from .effects import PauseWrites
+from ..bus.messages import FORCEACK, PAUSED, Header, MfStart, Ping, StepAside
+from ..core import Core
+from ..effects import PauseWrites
+from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
+from ..orders import Failover
+from ..peers import Peer
+from ..quorum.leading import take_over
+from ..slot_claims import bump_without_consensus
 from .election import replace_primary
-from .leading import take_over
-from .messages import FORCEACK, PAUSED, Header, MfStart, Ping, StepAside
-from .nodes import FAIL, FAILING, NOFAILOVER, NodeId
-from .orders import Failover
-from .peers import Peer
-from .slot_claims import bump_without_consensus
 
 _PAUSE_LIFE = 2
 """The write pause outlasts the failover timeout, so no write slips in at the last moment."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from .nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS
+from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS
 
 if TYPE_CHECKING:
     from .messages import GossipEntry, Header

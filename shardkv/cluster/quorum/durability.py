@@ -15,14 +15,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..bus.messages import SyncAck, SyncRequest
+from ..bus.validation import valid_id
 from .in_sync import InSync
-from .messages import SyncAck, SyncRequest
-from .validation import valid_id
 
 if TYPE_CHECKING:
-    from .core import Core
-    from .nodes import Node, NodeId
-    from .peers import Peer
+    from ..core import Core
+    from ..nodes import Node, NodeId
+    from ..peers import Peer
 
 _LEASE_MAX = 3600.0
 """In seconds; an upper bound for any sensible node timeout."""

@@ -31,8 +31,8 @@ import hmac
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
+from ..events import Credential
 from .codec import Malformed
-from .events import Credential
 from .wire import VERSION, Codec, FrameCutter, frame
 
 OLDEST = 1  # the oldest version of a peer that this build still understands

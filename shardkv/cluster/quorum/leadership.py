@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from .effects import AwaitCopies
-from .events import CopyState
+from ..effects import AwaitCopies
+from ..events import CopyState
+from ..nodes import NodeId
 from .in_sync import Copy
-from .nodes import NodeId
 
 
 @dataclass(slots=True)

@@ -9,17 +9,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ..bus.messages import StepAside, SyncAck, SyncRequest
+from ..effects import AwaitCopies
+from ..events import Progress
+from ..nodes import HANDSHAKE, NodeId
+from ..write_lease import RENEWAL
 from .durability import evidence, learn
-from .effects import AwaitCopies
-from .events import Progress
 from .in_sync import Copy, InSync
-from .messages import StepAside, SyncAck, SyncRequest
-from .nodes import HANDSHAKE, NodeId
-from .write_lease import RENEWAL
 
 if TYPE_CHECKING:
-    from .core import Core
-    from .peers import Peer
+    from ..core import Core
+    from ..peers import Peer
 
 DRIFT = 0.05
 """The allowance for clock drift, as a fraction of the lease."""

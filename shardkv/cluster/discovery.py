@@ -14,13 +14,13 @@ from __future__ import annotations
 from ipaddress import ip_address
 
 from .addresses import update_address
+from .bus.messages import Ping
+from .bus.validation import valid_header
 from .core import Core
 from .effects import Resolve
 from .events import Received
 from .gossip import may_gossip, ping
-from .messages import Ping
 from .nodes import HANDSHAKE, Node
-from .validation import valid_header
 
 _FIRST_PAUSE = 0.1
 """Seconds from startup or a lost link to the first search; a live node answers sooner. The interval then doubles."""

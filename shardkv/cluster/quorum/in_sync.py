@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from .nodes import NodeId
+from ..nodes import NodeId
 
 
 class Copy(NamedTuple):

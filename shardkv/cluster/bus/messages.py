@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from .in_sync import Copy, InSync
+from ..quorum.in_sync import Copy, InSync
 
 PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""

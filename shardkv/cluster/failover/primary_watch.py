@@ -7,11 +7,11 @@ them then detect a hung primary together, one node timeout later.
 
 from __future__ import annotations
 
-from .core import Core
-from .gossip import ping, ping_without_gossip
-from .messages import Alert, Pong
-from .nodes import FAIL
-from .peers import Peer
+from ..bus.messages import Alert, Pong
+from ..core import Core
+from ..gossip import ping, ping_without_gossip
+from ..nodes import FAIL
+from ..peers import Peer
 
 _PATIENCE_MAX = 0.15
 

@@ -1,0 +1,1 @@
+"""The messages between nodes: their types, encoding, authentication and validation."""

@@ -1,0 +1,1 @@
+"""How a replica notices that its primary has failed, and takes its place."""

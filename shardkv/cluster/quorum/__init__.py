@@ -1,0 +1,1 @@
+"""``durability quorum``: the in-sync set of each shard, and its leader."""
