@@ -76,6 +76,12 @@ def _parse(text):
 
 
 REQUESTS = _parse(_REQUESTS)
+#: Those that get their reply at once, and after which the client may send any other.
+INDEPENDENT = [
+    words
+    for words in REQUESTS
+    if words[0] not in ("MULTI", "SUBSCRIBE", "BLPOP", "BRPOP", "BZPOPMIN", "BLMOVE", "BRPOPLPUSH")
+]
 
 
 def fill(kv, large=True):

@@ -13,7 +13,7 @@ from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
 from tests.support.engine_client import LaneClient, decode_all, encode_words
 
-from .path_requests import REQUESTS, fill
+from .path_requests import INDEPENDENT, REQUESTS, fill
 
 NUMBERS = (b"-1", b"0", b"255", b"4096", b"2147483648", b"9223372036854775807", b"18446744073709551616")
 #: Length prefixes and terminators of RESP, RDB and listpacks.
@@ -48,7 +48,7 @@ def damaged(data, rng):
 
 def use(kv, key, rng):
     """Read and change a key by some paths of its type; an error is as good as a result, but there is one reply."""
-    requests = [words for words in REQUESTS if key.decode() in words[1:3]]
+    requests = [words for words in INDEPENDENT if key.decode() in words[1:3]]
     for words in (*rng.sample(requests, min(4, len(requests))), ("DUMP", key)):
         assert len(decode_all(kv.raw(*words))) == 1
 

@@ -27,6 +27,7 @@ WHEEL_IN_CI: Final = "3.12"
 LAWS: Final = (
     "laws/test_lane*.py",
     "laws/test_inside.py",
+    "laws/test_lua_codecs.py",
     "laws/test_order.py",
     "laws/test_rdb_twins.py",
     "**/test_*kernels.py",

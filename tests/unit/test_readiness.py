@@ -53,4 +53,5 @@ def test_writes_are_reported_until_the_last_observer_disconnects(request_: str) 
     for client in clients:
         assert (kv.engine.observers.interests.observed, kv.db.observed) == (True, True)
         kv.engine.clients.disconnect(client.session)
+    kv.engine.tick(kv.engine.time.now)
     assert (kv.engine.observers.interests.observed, kv.db.observed) == (False, False)

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from tests.laws.path_requests import REQUESTS, fill
+from tests.laws.path_requests import INDEPENDENT, fill
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
@@ -34,11 +34,10 @@ def test_a_node_under_mixed_load_keeps_its_replica_equal(rounds, seed):
         primary.client(timeout=120) as client,
         replica.client(timeout=120) as copy,
     ):
-        requests = [words for words in REQUESTS if words != ["MULTI"]]
         with Writers([primary] * 3, seed) as writers:
             for number in range(rounds):
                 fill(client)
-                client.pipeline(rng.sample(requests, len(requests)))
+                client.pipeline(rng.sample(INDEPENDENT, len(INDEPENDENT)))
                 client(*EVENTS[number % len(EVENTS)])
             wait_for(lambda: writers.written)
             fill(client)
