@@ -193,10 +193,8 @@ def test_a_hot_shard_gives_slots_away_and_of_two_keepers_one_acts(up: Up) -> Non
             with cluster.client() as client:
                 client.mset_nonatomic(dict.fromkeys(keys, "x" * 20_000))
                 while not over.is_set():
-                    pipeline = client.pipeline()
-                    for key in keys:
-                        pipeline.bitcount(key)
-                    pipeline.execute()
+                    for key in keys:  # far more work for the node than for this thread, so that its load counts
+                        client.eval("for _ = 1, 500000 do end", 1, key)
 
         heater = threading.Thread(target=heat)
         heater.start()
