@@ -88,6 +88,20 @@ def test_a_deposed_coordinator_cannot_use_a_new_grant(
         assert world.ask(world.connect(world.owner(15495)), "GET a") == [b"$1\r\n%b\r\n" % count], f"seed {seed}"
 
 
+def test_without_quorum_a_deposed_coordinator_cannot_repeat_a_step_on_a_shard_that_it_had_locked(seed: int) -> None:
+    """The undeclared key is on the shard of the scripts' token, so its lock extends an earlier one."""
+    with TransactionWorld(seed, quorum=False) as world:
+        script = b"redis.call('incr', KEYS[2]) return redis.call('incr', 'b')"
+        world.connect(world.owner(7365)).request([[b"EVAL", script, b"2", b"c", b"a"]], lambda replies: None)
+        old = world.owner(7365)
+        world.run(5000, lambda: world.owner(15495).engine.keys.databases.open(0).size)
+        old.acknowledged = len(old.stream)
+        world.isolate(1, 5000)
+        world.fail_over(1, kill=False)
+        world.run(10_000)
+        assert world.ask(world.connect(world.owner(3300)), "GET b") == [b"$1\r\n1\r\n"], f"seed {seed}"
+
+
 @pytest.mark.parametrize("shards", [3, 6, 12])
 def test_messages_do_not_grow_with_the_shards_that_are_not_touched(seed: int, shards: int) -> None:
     with TransactionWorld(seed, shards) as world:

@@ -145,7 +145,9 @@ class Ledger:
         hold = self._locks.holds.get(id)
         if kind == _HOLD:
             home, anchor, grant, on_demand, keys, whole = arguments
-            self.hold(hold or Hold(id, home, anchor, grant, self._time.now, True, on_demand=on_demand), keys, whole)
+            hold = hold or Hold(id, home, anchor, grant, self._time.now, True)
+            hold.on_demand = on_demand
+            self.hold(hold, keys, whole)
         elif kind == _STEP and hold is not None:
             self.step(hold, *arguments)
         elif kind == _FREE and hold is not None:

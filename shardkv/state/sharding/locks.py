@@ -36,7 +36,7 @@ class Hold:
     keys: list[bytes] = field(default_factory=list)
     #: by step number: a checksum of the step, and its reply
     replies: dict[int, tuple[int, bytes]] = field(default_factory=dict)
-    on_demand: bool = False  #: it was created while its transaction was already running
+    on_demand: bool = False  #: it was created or extended while its transaction was already running
 
 
 @dataclass(slots=True, eq=False)

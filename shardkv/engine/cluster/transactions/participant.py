@@ -114,7 +114,8 @@ class Participant:
             if anchor < 0:
                 return _LATER
             grant = ctx.rng.getrandbits(62)
-            hold = Hold(wish.id, wish.home, anchor, grant, ctx.time.now, wish.logged, on_demand=wish.on_demand)
+            hold = Hold(wish.id, wish.home, anchor, grant, ctx.time.now, wish.logged)
+        hold.on_demand |= wish.on_demand
         self._ledger.hold(hold, wish.keys, wish.whole)
         refusal = ctx.readiness.write_refusal() if wish.logged and not ctx.readiness.calm else None
         absent: list[bytes] = []
