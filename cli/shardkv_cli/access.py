@@ -102,6 +102,12 @@ def tls_context(cacert: str | None, cert: str | None, key: str | None) -> ssl.SS
     return context
 
 
+def wait_option(default: float, meaning: str) -> Callable[[Callable[..., R]], Callable[..., R]]:
+    """Adds --wait, a positive number of seconds."""
+    seconds = FloatRange(min=0, min_open=True)
+    return click.option("--wait", type=seconds, default=default, show_default=True, metavar="SECONDS", help=meaning)
+
+
 def json_option(command: Callable[..., R]) -> Callable[..., R]:
     """Adds --json, given to the command as ``as_json``."""
     return click.option("--json", "as_json", is_flag=True, help="Print one JSON document on stdout.")(command)

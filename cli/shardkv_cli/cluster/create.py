@@ -14,11 +14,10 @@ from typing import TypeVar
 import click
 import trio
 
-from ..access import Access, access_options, json_option
+from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_words
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
-from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
 from .plan import Member, Plan, PlanError, Step, plan
 from .single_endpoint import make_single_endpoint, single_endpoint_option
@@ -266,14 +265,7 @@ def document(design: Plan, result: str) -> dict[str, object]:
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--dry-run", is_flag=True, help="Verify the nodes and show the plan, change nothing.")
 @access_options
-@click.option(
-    "--wait",
-    type=FloatRange(min=0, min_open=True),
-    default=60.0,
-    show_default=True,
-    metavar="SECONDS",
-    help="Timeout for the nodes to meet, to agree, and to sync.",
-)
+@wait_option(60.0, "Timeout for the nodes to meet, to agree, and to sync.")
 @json_option
 def create_cluster(
     addresses: tuple[Address, ...],

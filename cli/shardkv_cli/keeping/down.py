@@ -7,10 +7,9 @@ from pathlib import Path
 
 import click
 
-from ..access import json_option
+from ..access import json_option, wait_option
 from ..exits import Failure
 from ..launcher.processes import read_record, remove_record
-from ..numbers import FloatRange
 from ..render import emit, errors_as_json, show
 
 
@@ -23,14 +22,7 @@ from ..render import emit, errors_as_json, show
     show_default=True,
     help="The folder that up was given.",
 )
-@click.option(
-    "--wait",
-    type=FloatRange(min=0, min_open=True),
-    default=60.0,
-    show_default=True,
-    metavar="SECONDS",
-    help="How long the nodes may take to save their data and exit.",
-)
+@wait_option(60.0, "How long the nodes may take to save their data and exit.")
 @click.option("--force", is_flag=True, help="Kill the nodes that still run after that; unsaved writes are lost.")
 @json_option
 def down(folder: Path, wait: float, force: bool, as_json: bool) -> None:

@@ -11,14 +11,13 @@ from pathlib import Path
 
 import click
 
-from ..access import Access, access_options, json_option
+from ..access import Access, access_options, json_option, wait_option
 from ..address import HIGHEST_PORT, Address, address_word
 from ..cluster.plan import FEWEST_PRIMARIES
 from ..cluster.single_endpoint import single_endpoint_option, with_single_endpoint
 from ..exits import run
 from ..launcher import background
 from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
-from ..numbers import FloatRange
 from ..render import errors_as_json
 from . import detached, kept_options
 from .companion import Companion, require_cluster, run_keeper_only
@@ -66,14 +65,7 @@ from .keeping_options import Keeping, keeping_options
     show_default=True,
     help="Create the cluster once this many hosts have joined; this host runs its share of the nodes.",
 )
-@click.option(
-    "--wait",
-    type=FloatRange(min=0, min_open=True),
-    default=600.0,
-    show_default=True,
-    metavar="SECONDS",
-    help="How long to wait for the other hosts.",
-)
+@wait_option(600.0, "How long to wait for the other hosts.")
 @click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
 @click.option(
     "--dir",
