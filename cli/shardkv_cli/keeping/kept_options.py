@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from shardkv_node.platforms import sync
+from shardkv_node.disk.durable_files import TempFile
 
 from shardkv.config import Config
 
@@ -82,10 +82,11 @@ def begin_aofs(homes: Sequence[Path], options: Sequence[str]) -> None:
     for home in homes:
         if (home / snapshot).exists() and not (home / aof).exists() and not any((home / folder).glob("*.manifest")):
             try:
-                shutil.copy(home / snapshot, home / f"{aof}.new")
-                with (home / f"{aof}.new").open("rb") as copy:
-                    sync(copy.fileno())
-                (home / f"{aof}.new").replace(home / aof)
+                mode = (home / snapshot).stat().st_mode & 0o777
+                with (home / snapshot).open("rb") as source, TempFile(home / f"{aof}.new", mode) as copy:
+                    shutil.copyfileobj(source, copy)
+                    copy.sync()
+                    copy.replace(home / aof)
             except OSError as error:
                 raise Failure(f"{home / aof}: {error.strerror}") from None
 
