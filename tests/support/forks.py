@@ -5,10 +5,12 @@ from __future__ import annotations
 import multiprocessing
 import os
 import resource
+import signal
 import subprocess
 import sys
 import threading
 import warnings
+from contextlib import suppress
 from importlib import import_module
 from multiprocessing.connection import wait
 from pathlib import Path
@@ -76,11 +78,17 @@ class ForkedProgram:
             raise subprocess.TimeoutExpired(str(self.pid), timeout)
         return self.returncode
 
+    def send_signal(self, number: int) -> None:
+        # The fork server reaps the process, so it can be gone before its exit code arrives here.
+        if self.returncode is None:
+            with suppress(ProcessLookupError):
+                os.kill(self.pid, number)
+
     def terminate(self) -> None:
-        self._process.terminate()
+        self.send_signal(signal.SIGTERM)
 
     def kill(self) -> None:
-        self._process.kill()
+        self.send_signal(signal.SIGKILL)
 
 
 def run_admin(

@@ -151,10 +151,10 @@ class Server:
 
     def signal(self, number: signal.Signals) -> None:
         """Sends a signal; SIGSTOP freezes the node and SIGCONT resumes it."""
-        if not self.process_ended():
-            os.kill(self.pid, number)
-            if number == signal.SIGSTOP:  # it runs on until one of its threads handles the signal
-                wait_for(lambda: self.process_ended() or _is_stopped(self.pid))
+        if self.process is not None:
+            self.process.send_signal(number)
+        if number == signal.SIGSTOP:  # it runs on until one of its threads handles the signal
+            wait_for(lambda: self.process_ended() or _is_stopped(self.pid))
 
     def kill(self) -> None:
         """Kills it with SIGKILL, like a crash."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import signal
 import time
 
 import pytest
@@ -70,6 +71,16 @@ def test_a_server_is_gone_with_its_folder_when_its_block_ends() -> None:
     assert not server.directory.exists()
     assert kv.hung_up()
     kv.close()
+
+
+def test_a_node_that_is_gone_before_its_exit_code_arrives_can_be_signalled(start_node, monkeypatch) -> None:
+    node = start_node()
+    node.kill()
+    with monkeypatch.context() as patch:
+        patch.setattr(type(node.process), "returncode", None, raising=False)
+        assert not node.process_ended()
+        node.signal(signal.SIGCONT)
+    assert node.process_ended()
 
 
 def test_a_server_that_refuses_to_start_shows_its_log() -> None:
