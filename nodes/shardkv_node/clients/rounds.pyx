@@ -213,12 +213,17 @@ cdef class Rounds(ClientTable):
                     continue
                 self.clients[fd].streak = 0
             self.run_batch()
-            self.lane.called_python = True
-            self.reactor.handle(fd, events[i].events)
+            self.handle(fd, events[i].events)
         self.run_batch()
         if from_threads:
             self.serve_threaded()
         return self.end_round()
+
+    cdef int handle(self, int fd, int bits) except -1:
+        """Leave a descriptor to the reactor. What it runs may have to reach the AOF before any reply is sent."""
+        self.lane.called_python = self.lane.busy = True
+        self.reactor.handle(fd, bits)
+        return 0
 
     cdef inline int end_round(self) except -1:
         """Let the reactor write to the AOF and the replicas, and send the replies that wait in sessions."""
@@ -385,7 +390,7 @@ cdef class Rounds(ClientTable):
         while self.recalled:
             connection = self.recalled.pop(0)
             if bits := connection.buffered_events():
-                self.reactor.handle(connection.session.fd, bits)
+                self.handle(connection.session.fd, bits)
         return 0
 
     cdef inline int add_turn(self, int fd, const char *start, size_t size) except -1:
