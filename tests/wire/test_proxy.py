@@ -342,7 +342,7 @@ def test_a_client_that_waits_elsewhere_can_be_unblocked_and_killed(cluster: Clus
     node = cluster.nodes[0]
     elsewhere = next(key for key in (A, B, C) if cluster.primary_of(key) is not node)
     with closing(redis.Redis(port=cluster.primary_of(elsewhere).port)) as there:
-        for how, expected in ((b"TIMEOUT", None), (b"ERROR", "UNBLOCKED")):
+        for how, expected in ((b"TIMEOUT", NULL_ARRAY), (b"ERROR", "UNBLOCKED")):
             with Client(node.host, node.port) as waiting:
                 number = waiting.must("CLIENT", "ID")
                 waiting.send("BLPOP", elsewhere, 0)
@@ -350,11 +350,13 @@ def test_a_client_that_waits_elsewhere_can_be_unblocked_and_killed(cluster: Clus
                 assert client("CLIENT", "UNBLOCK", str(number), how) == 1
                 reply = waiting.reply()
                 assert (reply.code if isinstance(reply, Refusal) else reply) == expected
+                there.rpush(elsewhere, "not for the unblocked client")
+                assert client("LPOP", elsewhere) == b"not for the unblocked client"
                 waiting.send("BLPOP", elsewhere, 0)
                 wait_for(lambda: there.info("clients")["blocked_clients"] == 1)
                 assert client("CLIENT", "KILL", "ID", str(number)) == 1
                 wait_for(lambda: there.info("clients")["blocked_clients"] == 0)
-        for how, expected in ((b"TIMEOUT", None), (b"ERROR", "UNBLOCKED")):
+        for how, expected in ((b"TIMEOUT", NULL_ARRAY), (b"ERROR", "UNBLOCKED")):
             with Client(node.host, node.port) as waiting:
                 number = waiting.must("CLIENT", "ID")
                 waiting.send("BLPOP", A, B, C, 0)  # it waits at its node

@@ -172,8 +172,9 @@ def test_a_blocked_client_times_out_is_unblocked_or_leaves(cluster: Cluster, con
     wait_for(lambda: fact(cluster, 1, WAITERS) == 1)
     assert other("CLIENT", "UNBLOCK", number, "ERROR") == 1
     assert text_of(client.reply()).startswith("UNBLOCKED")
-    other.must("XADD", A, "1-1", "old", 1)
     wait_for(lambda: fact(cluster, 1, WAITERS) == 0)
+    assert other.pipeline([("RPUSH", C, "kept"), ("LPOP", C)]) == [1, b"kept"]
+    other.must("XADD", A, "1-1", "old", 1)
     client.send("XREAD", "BLOCK", 0, "STREAMS", C, A, "$", "$")
     wait_for(lambda: fact(cluster, 1, WAITERS) == 1)
     other.must("XADD", A, "2-1", "new", 2)

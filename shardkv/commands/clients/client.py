@@ -174,8 +174,4 @@ def client_unblock(ctx: Context, words: list[bytes]) -> int:
     if way not in (b"TIMEOUT", b"ERROR"):
         raise ReplyError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
     session = ctx.clients.sessions.get(parse_int(words[2]))
-    if session is None or session.blocked is None:
-        return 0
-    error = ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-    ctx.observers.waiting.end(session, error if way == b"ERROR" else session.blocked.on_timeout)
-    return 1
+    return int(session is not None and ctx.observers.waiting.cancel(session, error=way == b"ERROR"))
