@@ -205,6 +205,10 @@ def build(modules: list[Module]) -> None:
             pool.shutdown(cancel_futures=True)
     for module in modules:
         install(module)
+    for folder in SOURCES:  # those whose source has moved would not fit the others
+        for installed in Path(folder).rglob(f"*{EXTENSION_SUFFIXES[0]}"):
+            if not installed.with_name(installed.name.partition(".")[0] + ".pyx").exists():
+                installed.unlink()
 
 
 class CompiledDataPlane(BuildHookInterface[Any]):
