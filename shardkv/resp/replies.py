@@ -118,3 +118,7 @@ Reply: TypeAlias = Any
 OK: Final = Simple("OK")
 QUEUED: Final = Simple("QUEUED")
 PONG: Final = Simple("PONG")
+
+
+class NotAReply(Exception):
+    """Another server's output is not valid RESP and cannot be resynchronized."""

@@ -5,17 +5,16 @@ A proxy only needs to know where each reply ends, and relays its bytes unchanged
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
+
+from ..extensions import is_compiled
+from .replies import NotAReply as NotAReply
 
 _TEXTS: Final = frozenset(b"$=!")  #: length-prefixed strings
 _ONE_EACH: Final = frozenset(b"*~>")  #: followed by N values
 _PAIRS: Final = frozenset(b"%|")  #: followed by 2 * N values
 _ATTRIBUTE: Final = ord("|")
 _LINES: Final = frozenset(b"+-:_#,(")
-
-
-class NotAReply(Exception):
-    """The stream is not valid RESP and cannot be resynchronized."""
 
 
 class ReplyCutter:
@@ -34,39 +33,46 @@ class ReplyCutter:
         if self._held:
             self._held += data
             text = self._held
-        replies: list[bytes] = []
-        start, at, left, end = 0, self._at, self._left, len(text)
-        while True:
-            line = text.find(b"\r\n", at)
-            if line < 0:
-                break
-            after = line + 2
-            kind = text[at]
-            if kind in _TEXTS:
-                size = _number(text, at + 1, line)
-                if size >= 0:
-                    after += size + 2
-                    if after > end:
-                        break
-            elif kind in _ONE_EACH:
-                left += max(_number(text, at + 1, line), 0)
-            elif kind in _PAIRS:
-                left += 2 * max(_number(text, at + 1, line), 0)
-                if kind == _ATTRIBUTE:
-                    left += 1  # an attribute precedes its value
-            elif kind not in _LINES:
-                raise NotAReply(f"a reply can't begin with {bytes(text[at : at + 16])!r}")
-            at = after
-            left -= 1
-            if not left:
-                replies.append(bytes(text[start:at]))
-                start, left = at, 1
+        replies, start, at, left = scan(text, self._at, self._left)
         self._at, self._left = at - start, left
         if text is self._held:
             del self._held[:start]
-        elif start < end:
+        elif start < len(text):
             self._held = bytearray(text[start:])
         return replies
+
+
+def scan(text: bytes | bytearray, at: int, left: int) -> tuple[list[bytes], int, int, int]:
+    """Scan from ``at``, where ``left`` values of the first reply are missing. Returns the complete replies, their end,
+    and the two arguments with which to go on. Raises NotAReply."""
+    replies: list[bytes] = []
+    start, end = 0, len(text)
+    while True:
+        line = text.find(b"\r\n", at)
+        if line < 0:
+            break
+        after = line + 2
+        kind = text[at]
+        if kind in _TEXTS:
+            size = _number(text, at + 1, line)
+            if size >= 0:
+                after += size + 2
+                if after > end:
+                    break
+        elif kind in _ONE_EACH:
+            left += max(_number(text, at + 1, line), 0)
+        elif kind in _PAIRS:
+            left += 2 * max(_number(text, at + 1, line), 0)
+            if kind == _ATTRIBUTE:
+                left += 1  # an attribute precedes its value
+        elif kind not in _LINES:
+            raise NotAReply(f"a reply can't begin with {bytes(text[at : at + 16])!r}")
+        at = after
+        left -= 1
+        if not left:
+            replies.append(bytes(text[start:at]))
+            start, left = at, 1
+    return replies, start, at, left
 
 
 def _number(text: bytes | bytearray, start: int, end: int) -> int:
@@ -90,3 +96,7 @@ def text_of(reply: bytes) -> bytes | None:
     if reply == b"_\r\n":
         return None
     raise NotAReply(f"{reply[:32]!r} is not a string")
+
+
+if not TYPE_CHECKING and is_compiled(".reply_kernels", __package__):
+    from .reply_kernels import scan as scan

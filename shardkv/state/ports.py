@@ -7,7 +7,7 @@ from typing import Any, Protocol
 
 from ..cluster.migration_tasks import MigrationTask
 from ..cluster.nodes import Node, NodeId
-from ..cluster.proxy.remote_requests import Plan, RemoteRequest
+from ..cluster.proxy.remote_requests import Plan
 from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..scripting.port import FastPath
@@ -98,10 +98,20 @@ class ForwarderPort(Protocol):
     def carry(self, session: Session, plan: Plan, done: Callable[[bytes | None], None]) -> None:
         """Run a plan for a client. ``done`` gets the reply, or None if the outcome is unknown."""
 
-    def carry_one(
-        self, session: Session, remote: RemoteRequest, owner: Node, done: Callable[[bytes | None], None]
+    def has_room(self, node: Node, resp3: bool, database: int) -> bool:
+        """Whether ``carry_encoded`` takes requests for a node now."""
+
+    def carry_encoded(
+        self,
+        node: Node,
+        resp3: bool,
+        database: int,
+        requests: list[bytes],
+        repeatable: bool,
+        returned: Callable[[list[bytes], bool], list[Session]],
     ) -> None:
-        """``carry`` for a single request to the owner of its slot."""
+        """Send the requests of many clients to a node, once. ``returned`` gets the replies that have arrived, and
+        whether the other requests may have reached the node. It returns sessions whose output can be sent at once."""
 
     def disconnect(self, session: Session) -> None:
         """Drop a disconnected client."""

@@ -1,4 +1,4 @@
-"""Compiled patterns, filters and INFO text give what their Python versions give."""
+"""Compiled patterns, filters, INFO text and the cutting of replies give what their Python versions give."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import Any
 from unittest.mock import patch
 
 from shardkv.errors import ReplyError
-from shardkv.resp import info_text
+from shardkv.resp import info_text, reply_cutter
 from shardkv.types.vectors import filters, json_fields
 from shardkv.values import bits, globs, hyperloglog, regex_search
 
@@ -19,6 +19,7 @@ from shardkv.values import bits, globs, hyperloglog, regex_search
 def in_python(module: ModuleType) -> Any:
     """A second copy of a module, imported without compiled code."""
     compiled = ("shardkv.values.kernels", "shardkv.types.vectors.kernels", "shardkv.resp.info_kernels")
+    compiled += ("shardkv.resp.reply_kernels",)
     spec = find_spec(module.__name__)
     made = module_from_spec(spec)
     with patch.dict(sys.modules, {**dict.fromkeys(compiled), module.__name__: made}):
@@ -112,3 +113,24 @@ def test_bits_and_registers_are_combined_alike(seed: int) -> None:
                 module.unite(registers, sketch)
                 found.append(registers)
         assert not found or found[0] == found[1]
+
+
+def test_replies_are_cut_at_the_same_places(seed: int) -> None:
+    rng, plain = Random(seed), in_python(reply_cutter)
+    assert plain.scan.__module__ != reply_cutter.scan.__module__
+    heads = [b"%c%d\r\n" % (kind, number) for kind in b"$=!*~>%|:" for number in (-1, 0, 1, 2, 3, 10**14)]
+    parts = [*heads, b"+OK\r\n", b"-a\rb\r\n", b"_\r\n", b"\r\n", b"\r", b"x", b"$\r\n", b"*x\r\n", b"$-\r\n"]
+
+    def outcome(module, chunks):
+        cutter, replies = module.ReplyCutter(), []
+        try:
+            for chunk in chunks:
+                replies += cutter.feed(chunk)
+        except reply_cutter.NotAReply:
+            replies.append(None)
+        return replies
+
+    for _ in range(5000):
+        text = joined(rng, parts, 8)
+        at = rng.randrange(len(text) + 1)
+        assert outcome(reply_cutter, (text[:at], text[at:])) == outcome(plain, (text[:at], text[at:])), text

@@ -24,14 +24,15 @@ def seeds(seed: int, count: int) -> range:
     return range(seed * 10_000, seed * 10_000 + count)
 
 
-def live_through(numbers: range, *, quorum: bool) -> Counter[str]:
+def live_through(numbers: range, *, quorum: bool, lanes: bool = False) -> Counter[str]:
     """Check histories. Returns what has happened in them."""
     seen: Counter[str] = Counter()
     for number in numbers:
-        with TransactionWorld(number, quorum=quorum) as world:
+        with TransactionWorld(number, quorum=quorum, lanes=lanes) as world:
             history = History(world, FAULTS)
             assert not (history.violation() if quorum else history.leftovers()), f"seed {number}"
             seen.update(operations=len(history.operations), failovers=len(world.processes) - 3, moves=world.moves)
+            seen.update(bundles=world.bundles)
             for process in world.processes.values():
                 facts = dict(process.transactions.statistics())
                 seen.update(recoveries=facts["cross_shard_recoveries"], losses=facts["cross_shard_losses"])
@@ -41,6 +42,10 @@ def live_through(numbers: range, *, quorum: bool) -> Counter[str]:
 def test_histories_are_strictly_serializable_under_quorum(seed: int) -> None:
     seen = live_through(seeds(seed, 12), quorum=True)
     assert seen["failovers"] or "HISTORIES" in os.environ
+
+
+def test_histories_are_strictly_serializable_on_the_fast_path(seed: int) -> None:
+    assert live_through(seeds(seed + 2, 6), quorum=True, lanes=True)["bundles"]
 
 
 def test_without_quorum_every_transaction_still_ends(seed: int) -> None:
@@ -100,6 +105,12 @@ def test_without_quorum_a_deposed_coordinator_cannot_repeat_a_step_on_a_shard_th
         world.fail_over(1, kill=False)
         world.run(10_000)
         assert world.ask(world.connect(world.owner(3300)), "GET b") == [b"$1\r\n1\r\n"], f"seed {seed}"
+
+
+def test_a_pipeline_of_local_keys_that_begins_with_a_subcommand_is_answered(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        replies = world.ask(world.connect(world.owner(15495)), "OBJECT ENCODING a", "INCR a", "PING")
+        assert replies == [b"$-1\r\n", b":1\r\n", b"+PONG\r\n"]
 
 
 @pytest.mark.parametrize("shards", [3, 6, 12])

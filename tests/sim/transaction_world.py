@@ -21,7 +21,6 @@ from typing import Any
 from shardkv_node.process.fibers import ThreadFiber
 
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, bitmap_of_range
-from shardkv.cluster.proxy.plans import only
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge
 from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
 from shardkv.cluster.routing import served_bitmap
@@ -30,10 +29,13 @@ from shardkv.cluster.view import ClusterView
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.engine import Engine
+from shardkv.engine.lane import make_lane
 from shardkv.engine.modules.tables import load_config
 from shardkv.engine.replication.aof_replay import Replay
 from shardkv.persist.rdb.payload import dump
+from shardkv.resp.parser import RequestParser
 from shardkv.resp.reply_cutter import ReplyCutter
+from shardkv.resp.request_bytes import pack_request
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Claim
 
@@ -72,6 +74,7 @@ class Process(NoWorld):
         self.engine = engine = SmallEngine(config, self, Random(f"{world.seed}/{self.id}"), lambda: world.now / 1000)
         engine.time.begin(world.now, applying_stream=True)
         Replay(engine).feed(list(log))
+        self.lane = make_lane(engine, None, engine.time.stopwatch) if world.lanes else None
         self.forwarder = Forwarder(self)
         engine.join_cluster(self, self.forwarder, self)
         engine.proxy.configure()
@@ -128,6 +131,12 @@ class Process(NoWorld):
         if (deadline := engine.deadline) is not None and (deadline := max(deadline, world.now + 1)) < self.tick_at:
             self.tick_at = deadline
             world.later(deadline - world.now, self._tick, deadline)
+
+    def receive(self, session: Session, requests: list[Words]) -> None:
+        """Run a client's requests, on the lane if there is one."""
+        if self.lane is not None and self.lane.accepts(session):
+            requests = RequestParser().feed(self.lane.feed(session, b"".join(map(pack_request, map(tuple, requests)))))
+        self.engine.run(session, requests)
 
     def _tick(self, planned: int) -> None:
         if planned == self.tick_at:
@@ -207,7 +216,7 @@ class Connection:
             self.world.later(1, self._at_source, returned, None)
             return
         self._awaited.append((len(requests), [], returned))
-        self._carry(0, self.target.handle, self.target.engine.run, self.session, [list(words) for words in requests])
+        self._carry(0, self.target.handle, self.target.receive, self.session, [list(words) for words in requests])
 
     def answer(self, data: bytes) -> None:
         """Send the node's output."""
@@ -280,8 +289,16 @@ class Forwarder:
 
         advance(None)
 
-    def carry_one(self, session: Session, remote: RemoteRequest, owner: Node, done: Callable[..., None]) -> None:
-        self.carry(session, only(remote), done)
+    def has_room(self, node: Node, resp3: bool, database: int) -> bool:
+        return not (resp3 or database)
+
+    def carry_encoded(self, node: Node, resp3: bool, database: int, requests: list[bytes], repeatable: bool, returned):
+        process = self._process
+        process.world.bundles += 1
+        process.link(node.id, node.id, shared=True).request(
+            RequestParser().feed(b"".join(requests)),
+            lambda replies: process.woken.extend(returned(replies or [], True)),
+        )
 
     def remembers(self, session: Session, node: str) -> int:
         link = self._process.links.get((session, node))
@@ -304,6 +321,7 @@ class TransactionWorld:
     seed: int
     shards: int = 3
     quorum: bool = True
+    lanes: bool = False  #: the nodes use the compiled fast path
     now: int = START
     lines: list[str] = field(default_factory=list)  #: of all logs
     after_event: Callable[[], None] = lambda: None
@@ -313,6 +331,7 @@ class TransactionWorld:
         self.serial = count()
         self.isolated: dict[Process | None, int] = {}  #: until when each cannot reach other nodes
         self.moves = 0
+        self.bundles = 0  #: of requests that lanes have forwarded
         self._events: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
         ends = [16384 * number // self.shards for number in range(self.shards + 1)]
         self.slots = [bitmap_of_range(ends[shard], ends[shard + 1] - 1) for shard in range(self.shards)]

@@ -19,7 +19,7 @@ from tests.support.differential import requests_of
 from tests.support.oracle import SETTINGS, Redis, RedisOfWheel
 from tests.support.processes import wait_for
 from tests.support.wire import Client
-from tests.support.wire_replies import NULL_ARRAY, Refusal, Reply
+from tests.support.wire_replies import NULL_ARRAY, Map, Refusal, Reply
 
 pytestmark = pytest.mark.wire
 
@@ -548,3 +548,17 @@ def test_a_slot_that_moves_key_by_key_is_served_all_the_while(cluster: Cluster, 
             node.request("CLUSTER", "SETSLOT", slot, "NODE", target.id)
     assert walk(client) == everything
     cluster.reshard(tag, source)
+
+
+def test_clients_of_both_protocols_are_served_side_by_side_however_their_bytes_are_cut(cluster, client) -> None:
+    names = [f"key:{number}" for number in range(600)]
+    client.pipeline([("HSET", name, "f", name) for name in names])
+    data = b"".join(pack_request((b"HGETALL", name.encode())) for name in names)
+    node = cluster.nodes[0]
+    with Client(node.host, node.port) as old, Client(node.host, node.port, resp3=True) as new:
+        for start in range(0, len(data), 1000):
+            old.socket.sendall(data[start : start + 1000])
+            new.socket.sendall(data[start : start + 1000])
+        for name in names:
+            assert old.reply() == [b"f", name.encode()]
+            assert new.reply() == Map(((b"f", name.encode()),))

@@ -348,6 +348,11 @@ class Reactor:
         """A session has output or can continue. It is served at the end of the round, or by ``flush_woken``."""
         self._woken[session] = None
 
+    def send_at_once(self, sessions: list[Session]) -> None:
+        """``wake`` for output that depends on no write of this round, so that it need not wait for its end."""
+        for session in sessions if self._rounds is None else self._rounds.send_at_once(sessions):
+            self._woken[session] = None
+
     def note_forwarded(self, session: Session) -> None:
         """A client's request is forwarded to another node. All such requests are sent at the end of the round."""
         self.has_forwarded = True

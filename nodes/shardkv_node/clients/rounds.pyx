@@ -257,6 +257,16 @@ cdef class Rounds(ClientTable):
             self.send_session(<PyObject *>session)
         return 0
 
+    def send_at_once(self, list sessions):
+        """Send the output of these sessions. Returns those that need more than that."""
+        cdef list others = []
+        for session in sessions:
+            if self.holds or not self.only_has_output(<PyObject *>session):
+                others.append(session)
+            else:
+                self.send_session(<PyObject *>session)
+        return others
+
     cdef bint only_has_output(self, PyObject *session) noexcept:
         """Whether a client has no request to continue with, and its socket is the main thread's."""
         cdef int fd = field_int(session, FD)

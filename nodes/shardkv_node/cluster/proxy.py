@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster.proxy.plans import only
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, is_refusal, judge, node_named
 
 from .proxy_links import Delivery, Link, LinkProtocol
@@ -39,8 +38,9 @@ ELECTIONS_SECONDS: Final = 10.0
 AT_ONCE: Final = 3
 _NOT_UNDERSTOOD: Final = b"-ERR cluster-proxy: unexpected reply from another node\r\n"
 _UNBLOCKED: Final = b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
-_ERROR: Final = ord("-")
 _DOWN: Final = b"-CLUSTERDOWN The cluster is down\r\n"
+#: What stands for requests that are encoded already, by whether they are repeatable.
+_ENCODED: Final = (RemoteRequest(()), RemoteRequest((), repeatable=True))
 
 
 @dataclass(slots=True, eq=False)
@@ -104,32 +104,29 @@ class RequestForwarder:
         self._advance(job, None)
         self._reactor.note_forwarded(session)
 
-    def carry_one(
-        self, session: Session, remote: RemoteRequest, owner: Node, done: Callable[[bytes | None], None]
-    ) -> None:
-        """``carry`` for a single request. It becomes a job only if it does not simply get its reply."""
-        link = None if owner.failing else self.pool.shared(owner, LinkProtocol(session.resp3, session.db.index))
-        if link is None or link.backlog > BACKLOG_MAX:
-            self.carry(session, only(remote), done)
-            return
-        if not remote.repeatable:
-            session.written_to[owner.id] = remote.slot
-        link.give(Delivery(remote, partial(self._returned_one, session, done), to=owner.id))
-        self._given[link] = None
-        self._reactor.note_forwarded(session)
+    def has_room(self, node: Node, resp3: bool, database: int) -> bool:
+        """See ``ForwarderPort``."""
+        return not node.failing and self.pool.shared(node, LinkProtocol(resp3, database)).backlog <= BACKLOG_MAX
 
-    def _returned_one(
-        self, session: Session, done: Callable[[bytes | None], None], sent: Delivery, replies: list[bytes] | None
+    def carry_encoded(
+        self,
+        node: Node,
+        resp3: bool,
+        database: int,
+        requests: list[bytes],
+        repeatable: bool,
+        returned: Callable[[list[bytes], bool], list[Session]],
     ) -> None:
-        if replies is not None and replies[0][0] != _ERROR:
-            done(replies[0])
-        elif not session.closed:
-            protocol = LinkProtocol(session.resp3, session.db.index)
-            job = self._jobs[session] = _Job(only(sent.remote), session, protocol, done, [b""], open=1)
-            next(job.plan)
-            pending = _PendingRequest(sent.remote, self._returned, job=job, place=0, to=sent.to)
-            pending.left, pending.refused_for = sent.left, sent.refused_for
-            self._returned(pending, replies)
+        """See ``ForwarderPort``."""
+        link = self.pool.shared(node, LinkProtocol(resp3, database))
+        link.give_encoded(Delivery(_ENCODED[repeatable], partial(self._returned_encoded, returned)), requests)
+        link.used = trio.current_time()
+        link.flush()
+
+    def _returned_encoded(
+        self, returned: Callable[[list[bytes], bool], list[Session]], sent: Delivery, replies: list[bytes] | None
+    ) -> None:
+        self._reactor.send_at_once(returned(sent.replies, sent.left))
 
     def disconnect(self, session: Session) -> None:
         """Cancel a disconnected client's waits on other nodes."""

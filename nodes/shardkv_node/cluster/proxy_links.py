@@ -44,6 +44,7 @@ class Delivery:
     asking: bool = False
     replies: list[bytes] = field(default_factory=list)
     start: int = 0  #: its offset in the connection's output
+    expected: int = 0  #: the number of its replies
     left: bool = False
     refused_for: bytes = b""  #: why the peer refused the connection
     to: NodeId = ""
@@ -100,10 +101,13 @@ class Link:
 
     def give(self, delivery: Delivery) -> None:
         """Queue a request for ``flush``."""
-        delivery.start = self._given
-        packed = b"".join(map(pack_command, map(tuple, delivery.remote.requests)))  # type: ignore[arg-type]  # stub: a tuple of one
-        if delivery.asking:
-            packed = b"*1\r\n$6\r\nASKING\r\n" + packed
+        requests = [*map(pack_command, map(tuple, delivery.remote.requests))]  # type: ignore[arg-type]  # stub: a tuple of one
+        self.give_encoded(delivery, [b"*1\r\n$6\r\nASKING\r\n", *requests] if delivery.asking else requests)
+
+    def give_encoded(self, delivery: Delivery, requests: list[bytes]) -> None:
+        """``give`` with the bytes of its requests."""
+        packed = b"".join(requests)
+        delivery.start, delivery.expected = self._given, len(requests)
         self._given += len(packed)
         self._unsent += packed
         self._awaited.append(delivery)
@@ -146,30 +150,29 @@ class Link:
         if replies is None:
             self.close()
             return
+        awaited = self._awaited
         for reply in replies:
             if reply[0] == _PUSH:
                 self.pushed(reply)
+            elif self._greetings:
+                self._greeted(reply)
+            elif not awaited:
+                self.close()
             else:
-                self._take(reply)
+                delivery = awaited[0]
+                delivery.replies.append(reply)
+                if len(delivery.replies) == delivery.expected:
+                    awaited.popleft()
+                    delivery.returned(delivery, delivery.replies[delivery.asking :])
 
-    def _take(self, reply: bytes) -> None:
-        if self._greetings:
-            self._greetings -= 1
-            if reply[0] == _ERROR and not self.refusal and not reply.startswith(b"-ERR unknown subcommand"):
-                self.refusal = reply
-            if reply[0] == ord(":"):
-                self.client_id = reply[1:-2]
-            if not self._greetings:
-                self.close() if self.refusal else self.flush()
-            return
-        if not self._awaited:
-            self.close()
-            return
-        delivery = self._awaited[0]
-        delivery.replies.append(reply)
-        if len(delivery.replies) == len(delivery.remote.requests) + delivery.asking:
-            self._awaited.popleft()
-            delivery.returned(delivery, delivery.replies[delivery.asking :])
+    def _greeted(self, reply: bytes) -> None:
+        self._greetings -= 1
+        if reply[0] == _ERROR and not self.refusal and not reply.startswith(b"-ERR unknown subcommand"):
+            self.refusal = reply
+        if reply[0] == ord(":"):
+            self.client_id = reply[1:-2]
+        if not self._greetings:
+            self.close() if self.refusal else self.flush()
 
     # ---- opening and closing
 

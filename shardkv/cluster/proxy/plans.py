@@ -53,12 +53,7 @@ _BY_BODY: Final = {b"EVALSHA": b"EVAL", b"EVALSHA_RO": b"EVAL_RO"}
 
 def one_slot(words: Words, slot: int, *, repeatable: bool = False, private: bool = False) -> Plan:
     """Forward the request to the slot's owner."""
-    return only(RemoteRequest((words,), slot, repeatable=repeatable, private=private))
-
-
-def only(remote: RemoteRequest) -> Plan:
-    """One remote request, whose reply is the client's."""
-    (reply,) = yield (remote,)
+    (reply,) = yield (RemoteRequest((words,), slot, repeatable=repeatable, private=private),)
     return reply
 
 

@@ -15,6 +15,10 @@ from typing import Final, NamedTuple, TypeAlias
 from ..nodes import Node, NodeId
 from ..view import ClusterView
 
+#: The most requests, and bytes, of one pipeline that are forwarded together.
+RUN_MAX: Final = 256
+RUN_BYTES: Final = 1024 * 1024
+
 
 class RemoteRequest(NamedTuple):
     """Commands that are pipelined to one node on one connection. The result is the last one's reply.

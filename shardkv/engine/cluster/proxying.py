@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.proxy.pipelines import Piped, pipeline, reads
 from ...cluster.proxy.plans import ONLY_CROSS_SLOT
-from ...cluster.proxy.remote_requests import Plan, RemoteRequest
+from ...cluster.proxy.remote_requests import RUN_BYTES, RUN_MAX, Plan
 from ...cluster.proxy.scan import own_keys, page
 from ...commands.keys.scan import options_of, parse_cursor
 from ...declaration.flags import Flags
@@ -21,6 +21,7 @@ from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
+from ...resp.parser import RequestParser
 from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
 from ...state.ports import ForwarderPort, Peers
@@ -40,9 +41,6 @@ if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...state.context import Context
 
-#: The most requests, and bytes, of one pipeline that are forwarded together.
-RUN_MAX: Final = 256
-RUN_BYTES: Final = 1024 * 1024
 _WAITS: Final = frozenset({"wait", "waitaof"})
 _UNTRACKED_WRITES: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
@@ -79,31 +77,11 @@ class Proxying:
     def admit(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """``Routes.admit``, forwarding the requests that would be redirected."""
         on = self._ctx.sharding.proxying
-        if on and session.plain and self.take_plain(session, command, words):
-            return NO_REPLY
         refusal = self._ctx.commands.routes.admit(session, command, words)
         wanted = (on and refusal is not None) or (command.name == "exec" and session in self.forwarder.watching)
         if refusal is POSTPONED or not wanted:
             return refusal
         return self.take(session, command, words, None if refusal is Elsewhere.TOO else refusal)
-
-    def take_plain(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        """Forward the common case: a plain client's request for one key in a stable slot of another node. Returns False
-        for any other request."""
-        if not command.simple_range or command.first != 1 or command.last != 1 or follows_redirects(session):
-            return False
-        ctx = self._ctx
-        slot = key_slot(words[1])
-        repeatable = _repeatable(command)
-        if repeatable is None or ctx.sharding.served[slot] or not ctx.readiness.opens_lane:
-            return False
-        view = self._planner.view()
-        owner = view.owners[slot]
-        if view.state != "ok" or owner is None or owner == view.myself or ctx.sharding.migrating_keys:
-            return False
-        remote = RemoteRequest((words,), slot, None, repeatable)
-        self.forwarder.carry_one(session, remote, view.nodes[owner], self._block(session, command, words))
-        return True
 
     def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
         """Forward a request that routing refused, or that concerns all shards. Returns NO_REPLY if it was forwarded,
@@ -265,10 +243,37 @@ class Proxying:
                 at += 1
             else:
                 waiting.popleft()
-        if last is not None:
+        if last is None:  # all keys were here
+            session.out += replies
+        else:
             plan = pipeline(groups, replies) if writes else reads(groups, replies, self._planner.view().owners)
             self._forward(session, *last, plan)
         return at
+
+    def finish_run(
+        self, session: Session, requests: list[bytes | None], replies: list[bytes | None], *, in_doubt: bool
+    ) -> None:
+        """Go on with requests that the lane has forwarded. Those without a reply are sent again, with the reads of
+        their slots. ``in_doubt``: one of them is a write that may have been executed."""
+        assert session.blocked is not None
+        done = partial(self._done, session, session.blocked, False)
+        if in_doubt:
+            done(None)
+            return
+        groups: dict[int, list[Piped]] = {}
+        for place, request in enumerate(requests):
+            if request is not None:
+                (words,) = RequestParser().feed(request)
+                command = self._ctx.commands.look_up(words)
+                piped = Piped(place, words, command is not None and bool(_repeatable(command)))
+                groups.setdefault(key_slot(words[1]), []).append(piped)
+        groups = {slot: group for slot, group in groups.items() if any(replies[each.place] is None for each in group)}
+        self.forwarder.carry(session, pipeline(groups, [reply or b"" for reply in replies]), done)
+
+    @staticmethod
+    def repeatable(command: Command) -> bool | None:
+        """Whether a command can be sent twice. None unless it is answered at once, for any client."""
+        return _repeatable(command)
 
     def _count(self, command: Command) -> None:
         """Count a forwarded request. The one that the client blocks on is counted when its reply arrives."""
@@ -384,7 +389,6 @@ class Proxying:
 
 @cache
 def _repeatable(command: Command) -> bool | None:
-    """Whether a command can be sent twice. None unless it is answered at once, for any client."""
     special = command.flags & (Flags.BLOCKING | Flags.NO_MULTI | Flags.PROTECTED) or command.runs_script
     if special or not command.keys or command.name in EXCLUDED | {"watch", "himport|set"}:
         return None

@@ -40,6 +40,7 @@ PATHS: Final = (
     "pubsub",
     "scripts",
     "transactions",
+    "forwarding",
     "ahead",
     "built_in.bloom",
     "built_in.json",

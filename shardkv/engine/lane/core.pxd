@@ -45,6 +45,9 @@ ctypedef int (*Ahead)(Lane lane, Request *requests, int count) except -1
 #: Handles a request of a client in MULTI.
 ctypedef int (*QueueUp)(Lane lane, Turn *turn, Request *request) except -1
 
+#: Forwards a request for one key of another node, or returns False with nothing changed.
+ctypedef int (*Forward)(Lane lane, Turn *turn, Request *request) except -1
+
 
 cdef class Lane(Keyspace):
     # ---- the engine
@@ -75,6 +78,10 @@ cdef class Lane(Keyspace):
     cdef QueueUp queue_up
     cdef Py_ssize_t queued  #: bytes not yet added to the session's count
     cdef object ended  #: the queue that EXEC is running
+    # ---- ``forwarding.pyx``
+    cdef Forward forward
+    cdef object forwarding
+    cdef bint has_forwarded  #: it has requests to send
     # ---- a primary's stream
     cdef bint applying_stream  #: gates are skipped and replies discarded
     cdef public bint replaying  #: the stream is an AOF, whose calls are not counted
@@ -114,6 +121,7 @@ cdef class Lane(Keyspace):
     cdef bint served_here(self, Request *request, CommandEntry known, list words) except -1
     cdef int perform(self, Turn *turn, list words) except -1
     cdef int invoke(self, Turn *turn, CommandEntry known, list words) except -1
+    cdef int fall_back(self, Turn *turn, const char *start) except -1
     cdef int respond(self, object reply) except -1
     cdef int sync(self, Turn *turn) except -1
     cdef double time(self) except -1

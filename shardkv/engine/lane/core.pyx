@@ -135,6 +135,11 @@ cdef bint is_imported(Lane lane, CommandEntry known, Request *request) except -1
     return known.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
 
 
+cdef inline bint is_elsewhere(Lane lane, CommandEntry known, Request *request) noexcept:
+    """Whether this is a request for one key that is not served here."""
+    return known.single and request.key != NULL and not lane.served[request.slot] and known.fewest <= request.count <= known.most
+
+
 cdef inline bint has_locks(Lane lane) except -1:
     return len(lane.locked) or len(<dict>lane.engine.sharding.locks.holds)
 
@@ -361,6 +366,9 @@ cdef class Lane(Keyspace):
             for i in range(count):
                 if turns[i].wrote:
                     field_set(turns[i].session, SESSION.written, written)
+        if self.has_forwarded:
+            self.has_forwarded = False
+            self.forwarding.send()
         return 0
 
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept:
@@ -436,6 +444,8 @@ cdef class Lane(Keyspace):
             return perform(self, turn, words_of(self, request))
         if take_timed(self, turn, request) if self.timed else self.take(request):
             return self.record_call(turn, request, before)
+        if is_elsewhere(self, known, request) and self.forward(self, turn, request):
+            return 0
         if self.reads_only or self.slot_counts is not None or (self.routing and has_locks(self)):
             return perform(self, turn, words_of(self, request))
         return call_plain(self, turn, request)
@@ -535,6 +545,9 @@ cdef class Lane(Keyspace):
 
     cdef int invoke(self, Turn *turn, CommandEntry known, list words) except -1:
         return invoke(self, turn, known, words)
+
+    cdef int fall_back(self, Turn *turn, const char *start) except -1:
+        return fall_back(self, turn, start)
 
     cdef int respond(self, object reply) except -1:
         return write_reply(self, reply)

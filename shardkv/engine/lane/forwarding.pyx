@@ -1,0 +1,337 @@
+"""Forwards requests for one key of another node as their bytes (``cluster-proxy``); ``Proxying.take_run`` in Python.
+
+A client's consecutive requests of that kind are a *run*. Those for this node's keys are answered at once, and the
+client is blocked until the others are. What all clients have for one node is a *bundle*, which is sent when the lane
+has served them. A request that comes back unexecuted is left to ``Proxying``, which knows redirections and retries.
+"""
+
+cimport cython
+from cpython.object cimport PyObject
+from libc.stdint cimport uint64_t
+
+from ...cluster.proxy.remote_requests import RUN_BYTES, RUN_MAX, is_refusal
+from ...keyspace.database import Database
+from ...keyspace.hash_slots cimport slot_of
+from ...state.session import Blocked, Session
+from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
+from .core cimport CommandEntry, Lane
+from .requests cimport KEPT_MOST, Request, Turn, Word
+
+cdef enum:
+    SLOTS = 16384
+    WORDS = 256  #: of a request after the first of a run
+    SPARE_MOST = 1024
+
+cdef Py_ssize_t REQUESTS_MOST = RUN_MAX, BYTES_MOST = RUN_BYTES
+cdef Py_ssize_t INDEX = field_offset(Database, b"index")
+cdef Py_ssize_t DB = field_offset(Session, b"db"), OUT = field_offset(Session, b"out")
+cdef Py_ssize_t REDIRECTS = field_offset(Session, b"redirects"), KNOWS_CLUSTER = field_offset(Session, b"knows_cluster")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking"), FORWARDED = field_offset(Session, b"forwarded")
+cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands"), LAST_COMMAND = field_offset(Session, b"last_command")
+cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked"), PLAIN = field_offset(Session, b"plain")
+cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane"), QUEUES_ON_LANE = field_offset(Session, b"queues_on_lane")
+cdef Py_ssize_t BLOCKED_DB = field_offset(Blocked, b"db"), BLOCKED_COMMAND = field_offset(Blocked, b"command")
+cdef Py_ssize_t BLOCKED_WORDS = field_offset(Blocked, b"words"), BLOCKED_SINCE = field_offset(Blocked, b"since")
+
+#: ``Session.plain`` of a blocked client, until ``Session.refresh`` makes it False because something else has changed.
+cdef object UNREFRESHED = 0
+
+
+cdef inline void set_blocked(PyObject *session, object blocked, object plain) noexcept:
+    """Block or unblock a client of the lane, with what ``Session.refresh`` concludes from that alone."""
+    field_set(session, BLOCKED, blocked)
+    field_set(session, PLAIN, plain)
+    field_set(session, ON_LANE, blocked is None)
+    field_set(session, QUEUES_ON_LANE, blocked is None)
+
+
+@cython.final
+cdef class Run:
+    """The requests of one client that it is blocked for."""
+
+    cdef object session, blocked
+    cdef object plain  #: what the session was before
+    cdef list parts
+    cdef uint64_t number
+    cdef Py_ssize_t size  #: bytes of the forwarded requests and of the other replies
+    cdef int open  #: requests in flight
+    cdef CommandEntry known  #: the command that the client is blocked on, preferably a write
+    cdef list words
+    cdef bint refused  #: a request was not executed
+    cdef bint in_doubt  #: a write may or may not have been executed
+
+
+@cython.final
+@cython.freelist(256)
+cdef class Part:
+    """One request of a run."""
+
+    cdef Run run  #: while it is in flight
+    cdef bytes request, reply  #: the first is None if it was answered here
+    cdef bint repeatable
+
+
+@cython.final
+cdef class Bundle:
+    """The requests for one node, in one protocol and database."""
+
+    cdef Forwarding forwarding
+    cdef object node
+    cdef bint resp3, repeatable
+    cdef int database
+    cdef list parts, requests
+    cdef Bundle other  #: for the same node
+
+    def returned(self, list replies, bint sent):
+        """Take the replies that have arrived. ``sent``: the other requests may have reached the node.
+
+        Returns the sessions whose only output is that of their completed run.
+        """
+        cdef list answered = []
+        cdef Py_ssize_t place = 0
+        cdef Part part
+        cdef Run run
+        cdef bytes reply
+        for part in self.parts:
+            run, part.run = part.run, None
+            if place < len(replies):
+                reply = replies[place]
+                if (<const char *>reply)[0] != c"-" or not is_refusal(reply):
+                    part.reply = reply
+            elif sent and not part.repeatable:
+                run.in_doubt = True
+            place += 1
+            run.refused |= part.reply is None
+            run.open -= 1
+            if not run.open and run.blocked is not None and field_get(<PyObject *>run.session, BLOCKED) == <PyObject *>run.blocked:
+                self.forwarding.complete(run, answered)
+        self.forwarding.lane.book_calls()
+        return answered
+
+
+@cython.final
+cdef class Forwarding:
+    """Collects the runs and bundles of one lane."""
+
+    cdef Lane lane
+    cdef object sharding, view, owners
+    cdef dict bundles  #: by node ID; not sent yet
+    cdef dict repeatable  #: by command; see ``Proxying.repeatable``
+    cdef dict blocked  #: that of ``BlockedClients``
+    cdef list spare  #: ``Blocked`` records to use again
+    cdef uint64_t runs
+    #: by slot: the latest run that has forwarded a request for it, and the latest that has forwarded a write
+    cdef uint64_t[SLOTS] used_by, written_by
+
+    def __init__(self, Lane lane):
+        self.lane, self.sharding = lane, lane.engine.sharding
+        self.bundles, self.repeatable, self.spare = {}, {}, []
+        self.blocked = lane.waiting._blocked
+
+    cdef bint take(self, Turn *turn, Request *request) except -1:
+        """Begin a run with this request, and end the client's turn. False if nothing was done."""
+        cdef Lane lane = self.lane
+        cdef PyObject *session = turn.session
+        if not self.bundles and not self.look():
+            return False
+        if field_get(session, REDIRECTS) == Py_True or field_get(session, KNOWS_CLUSTER) == Py_True:
+            return False
+        if field_get(session, TRACKING) != Py_None or lane.reads_only:
+            return False
+        cdef Run run = Run.__new__(Run)
+        self.runs += 1
+        run.session, run.parts, run.number = <object>session, [], self.runs
+        if not self.forward(run, request):
+            return False
+        cdef Turn rest = turn[0]
+        rest.at, rest.cut_short = request.end, False
+        while rest.at < rest.end and self.take_next(run, turn, &rest):
+            pass
+        self.block(run, turn)
+        if turn.spilled or (rest.at < rest.end and not (turn.keeps and rest.cut_short and rest.end - rest.at <= KEPT_MOST)):
+            lane.fall_back(turn, rest.at)
+        else:
+            turn.over = True
+            turn.rest = rest.at if rest.at < rest.end else NULL
+        return True
+
+    cdef bint look(self) except -1:
+        """Read the cluster's state, which then holds until the bundles are sent. False if nothing may be forwarded."""
+        if not self.sharding.proxying or self.sharding.forwarder is None or self.sharding.migrating_keys:
+            return False
+        self.view = self.sharding.cluster.view
+        self.owners = self.view.owners
+        return self.view.state == "ok"
+
+    cdef bint take_next(self, Run run, Turn *turn, Turn *rest) except -1:
+        """Add the request at ``rest.at`` to the run, or leave it there."""
+        cdef Lane lane = self.lane
+        cdef Word[WORDS] words
+        cdef Request request
+        cdef const char *start = rest.at
+        request.word, request.turn = words, lane.current
+        if len(run.parts) >= REQUESTS_MOST or run.size >= BYTES_MOST or not lane.cut(rest, &request, WORDS):
+            return False
+        cdef CommandEntry known = <CommandEntry>request.known
+        if known.single and known.fewest <= request.count <= known.most and lane.enter(turn) and not lane.reads_only:
+            key = words[1].text[: words[1].size]
+            request.key, request.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
+            if lane.permits(turn.session, known, &request):
+                if self.answer(run, turn, &request) if lane.served[request.slot] else self.forward(run, &request):
+                    return True
+        rest.at, rest.cut_short = start, False
+        return False
+
+    cdef bint answer(self, Run run, Turn *turn, Request *request) except -1:
+        """Run a request for a key of this node by its path."""
+        cdef Lane lane = self.lane
+        cdef size_t before = lane.size
+        if lane.timed or not (<CommandEntry>request.known).nests or not lane.take(request):
+            return False
+        cdef Part part = Part.__new__(Part)
+        part.reply = lane.out[before : lane.size]
+        lane.size = before
+        run.parts.append(part)
+        run.size += len(part.reply)
+        lane.record_call(turn, request, before)
+        return True
+
+    cdef bint forward(self, Run run, Request *request) except -1:
+        """Add a request to the bundle of its key's owner.
+
+        Only reads may share a slot: of two requests the first could be refused and the second executed.
+        """
+        cdef CommandEntry known = <CommandEntry>request.known
+        cdef int slot = request.slot
+        repeatable = self.repeatable.get(known, self)
+        if repeatable is self:
+            repeatable = self.repeatable[known] = self.lane.engine.proxy.repeatable(known.command)
+        if repeatable is None or request.start[0] != c"*":
+            return False
+        if (self.written_by[slot] if repeatable else self.used_by[slot]) == run.number:
+            return False
+        owner = self.owners[slot]
+        cdef Bundle bundle = self.bundle_for(owner, run.session)
+        if bundle is None:
+            return False
+        cdef Part part = Part.__new__(Part)
+        part.run, part.request, part.repeatable = run, request.start[: request.end - request.start], repeatable
+        bundle.parts.append(part)
+        bundle.requests.append(part.request)
+        run.parts.append(part)
+        run.size += request.end - request.start
+        run.open += 1
+        self.used_by[slot] = run.number
+        if not part.repeatable:
+            self.written_by[slot] = run.number
+            bundle.repeatable = False
+            run.session.written_to[owner] = slot
+        if run.known is None or (known.writes and not run.known.writes):
+            known, run.known, run.words = run.known, known, self.lane.words_of(request)
+        if known is not None:  # the one that the client is blocked on is counted when the run is complete
+            self.lane.count_calls(known, 1, 0)
+            field_add(<PyObject *>run.session, COMMANDS, 1)
+        return True
+
+    cdef Bundle bundle_for(self, owner, session):
+        """None if there is no other node that takes requests now."""
+        cdef bint resp3 = self.lane.resp3
+        cdef int database = field_int(field_get(<PyObject *>session, DB), INDEX)
+        cdef Bundle first = self.bundles.get(owner)
+        cdef Bundle bundle = first
+        while bundle is not None:
+            if bundle.resp3 == resp3 and bundle.database == database:
+                return bundle
+            bundle = bundle.other
+        if owner is None or owner == self.view.myself:
+            return None
+        node = self.view.nodes[owner]
+        if not self.sharding.forwarder.has_room(node, resp3, database):
+            return None
+        bundle = self.bundles[owner] = Bundle.__new__(Bundle)
+        bundle.forwarding, bundle.node, bundle.resp3, bundle.database = self, node, resp3, database
+        bundle.parts, bundle.requests, bundle.repeatable, bundle.other = [], [], True, first
+        self.lane.has_forwarded = True
+        return bundle
+
+    cdef int block(self, Run run, Turn *turn) except -1:
+        """``Proxying._block``, with ``BlockedClients.add``."""
+        cdef Lane lane = self.lane
+        cdef PyObject *session = turn.session
+        run.blocked = self.spare.pop() if self.spare else Blocked((), None, no_attempt, None, None, None, [], 0, elsewhere=True)
+        field_set(<PyObject *>run.blocked, BLOCKED_DB, <object>field_get(session, DB))
+        field_set(<PyObject *>run.blocked, BLOCKED_COMMAND, run.known.command)
+        field_set(<PyObject *>run.blocked, BLOCKED_WORDS, run.words)
+        field_set(<PyObject *>run.blocked, BLOCKED_SINCE, lane.engine_now)
+        lane.sync(turn)
+        field_add(session, COMMANDS, 1)
+        field_set(session, FORWARDED, True)
+        field_set(session, LAST_COMMAND, run.known.name)
+        run.plain = <object>field_get(session, PLAIN)
+        set_blocked(session, run.blocked, UNREFRESHED)
+        self.blocked[run.session] = run.blocked
+        lane.stale, lane.stamped = True, False
+        return 0
+
+    cdef int unblock(self, Run run) except -1:
+        """``BlockedClients.remove``."""
+        cdef PyObject *session = <PyObject *>run.session
+        cdef bint refreshed = field_get(session, PLAIN) != <PyObject *>UNREFRESHED
+        del self.blocked[run.session]
+        set_blocked(session, None, run.plain)
+        if refreshed:
+            run.session.refresh()
+        if len(self.spare) < SPARE_MOST:
+            field_set(<PyObject *>run.blocked, BLOCKED_WORDS, None)
+            self.spare.append(run.blocked)
+        return 0
+
+    def send(self):
+        """Send the bundles."""
+        cdef Bundle bundle
+        bundles, self.bundles = self.bundles, {}
+        carry = self.sharding.forwarder.carry_encoded
+        for bundle in bundles.values():
+            while bundle is not None:
+                carry(bundle.node, bundle.resp3, bundle.database, bundle.requests, bundle.repeatable, bundle.returned)
+                bundle = bundle.other
+
+    cdef int complete(self, Run run, list answered) except -1:
+        """All requests of a run have returned."""
+        cdef Lane lane = self.lane
+        cdef Part part
+        session = run.session
+        cdef list replies = [part.reply for part in run.parts]
+        if run.refused:
+            requests = [part.request for part in run.parts]
+            lane.engine.proxy.finish_run(session, requests, replies, in_doubt=run.in_doubt)
+            return 0
+        cdef bytes reply = replies[0] if len(replies) == 1 else b"".join(replies)
+        cdef list out = <list>field_get(<PyObject *>session, OUT)
+        self.unblock(run)
+        lane.count_calls(run.known, 1, 0)
+        if len(reply) >= lane.large_reply:
+            lane.observer.answered(session, run.words, None, len(reply))
+        if out:
+            lane.engine.world.wake(session)
+        else:
+            answered.append(session)
+        out.append(reply)
+        return 0
+
+
+def no_attempt(ctx):
+    """The client blocks on no local key."""
+
+
+cdef int forward(Lane lane, Turn *turn, Request *request) except -1:
+    if lane.forwarding is None:
+        if not lane.engine.sharding.proxying:
+            return False
+        lane.forwarding = Forwarding(lane)
+    return (<Forwarding>lane.forwarding).take(turn, request)
+
+
+def install(Lane lane):
+    """Let the lane forward, once that is switched on."""
+    lane.forward = forward
