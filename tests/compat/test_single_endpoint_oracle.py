@@ -23,7 +23,7 @@ from tests.compat.machine.profiles import redis_profile
 from tests.compat.machine.sequences import draw
 from tests.support.oracle import SETTINGS, Redis
 from tests.support.processes import Node
-from tests.support.wire import Client
+from tests.support.wire import Client, request
 
 pytestmark = pytest.mark.wire
 
@@ -63,12 +63,15 @@ def comparable(command: Command, reply: bytes) -> object:
 
 
 def outcome(client: Client, batch: list[tuple[Command, Words]], way: str) -> list[object]:
-    """The replies to requests that are sent by themselves, as a transaction, or each inside a script."""
+    """The replies to requests that are sent by themselves, as a pipeline, as a transaction, or each inside a script."""
     if way == "exec":
         for words in ([b"MULTI"], *(words for _, words in batch)):
             client.raw(*words)
         reply = client.raw("EXEC")  # Redis 7.0 may refuse to queue a later option
         replies = [reply] * len(batch) if reply.startswith(b"-") else elements(reply)
+    elif way == "pipeline":
+        client.send_bytes(b"".join(request(*words) for _, words in batch))
+        replies = [client.read_raw() for _ in batch]
     else:
         replies = [client.raw(*(["EVAL", IN_A_SCRIPT, 0] * (way == "script")), *words) for _, words in batch]
     return [comparable(command, reply) for (command, _), reply in zip(batch, replies, strict=True)]
@@ -94,7 +97,7 @@ def test_three_shards_answer_random_commands_as_one_server(sequences: int) -> No
                 while left:
                     batch, left = left[: (size := dice.randrange(1, 5))], left[size:]
                     blocks = any(Flags.BLOCKING in command.flags for command, _ in batch)
-                    way = "exec" if blocks else dice.choice(["plain", "plain", "exec", "script"])
+                    way = "exec" if blocks else dice.choice(["plain", "pipeline", "exec", "script"])
                     got, *expected = (outcome(client, batch, way) for client in (ours, alone, theirs))
                     for at, (_, words) in enumerate(batch):
                         assert got[at] in [each[at] for each in expected], f"seed {name}, {way}: {words}"

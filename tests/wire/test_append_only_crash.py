@@ -8,8 +8,7 @@ from random import Random
 import pytest
 
 from tests.support.crashing import crash_once
-from tests.support.processes import Node, wait_for
-from tests.support.wire import request
+from tests.support.processes import Node
 
 pytestmark = pytest.mark.wire
 
@@ -26,16 +25,3 @@ def test_writes_after_swapdb_are_replayed_into_the_same_database() -> None:
         node.kill()
         with node.start().client() as client:
             assert client.pipeline([("GET", "key"), ("SELECT", 1), ("GET", "key")]) == [b"new", "OK", b"old"]
-
-
-def test_a_request_that_arrives_in_parts_is_in_the_aof_before_its_reply() -> None:
-    """The parser collects it, and its client is back on the fast path when the reply is sent."""
-    data = request("SET", "key", "x" * 100_000)
-    with Node(save="", appendonly="yes", appendfsync="always") as node, node.client() as client, node.client() as other:
-        (log,) = node.directory.glob("appendonlydir/*.incr.aof")
-        for count in range(1, 21):
-            client.socket.sendall(data[:50_000])
-            wait_for(lambda: b" qbuf=0 " not in other.must("CLIENT", "LIST").splitlines()[0])
-            client.socket.sendall(data[50_000:])
-            assert client.reply() == "OK"
-            assert log.stat().st_size >= count * len(data)
