@@ -81,9 +81,11 @@ def pytest_runtest_makereport(
 
 @pytest.fixture(autouse=True, scope="module")
 def garbage_collected() -> Iterator[None]:
-    """What a module leaves open in a cycle is reported for that module, and not for a later test."""
+    """What a module leaves open in a cycle is reported for that module, and not for a later test. What survives
+    is spared later collections, which would otherwise grow slower with each module."""
     yield
     gc.collect()
+    gc.freeze()
 
 
 @pytest.fixture
