@@ -33,7 +33,7 @@ ATOMIC: Final = 0.2
 #: Milliseconds that writes may wait for an atomic migration.
 PAUSE_MS: Final = 100.0
 #: Throughput of a forwarded GET relative to a direct one, by pipeline depth.
-FORWARDED: Final = {1: 0.25, 16: 0.04}
+FORWARDED: Final = {1: 0.5, 16: 0.25}
 TESTS: Final = ("set", "get")
 _TAG: Final = "b"
 _OPTIONS: Final[dict[str, OptionValue]] = SETTINGS | {"cluster_enabled": "yes", "cluster_node_timeout": 15_000}
