@@ -113,6 +113,12 @@ def test_a_pipeline_of_local_keys_that_begins_with_a_subcommand_is_answered(seed
         assert replies == [b"$-1\r\n", b":1\r\n", b"+PONG\r\n"]
 
 
+def test_sort_in_a_pipeline_reads_the_keys_of_its_patterns_on_other_shards(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        replies = world.ask(world.connect(), "SET b found", "RPUSH a b", "SORT_RO a ALPHA GET *", "LLEN a")
+        assert replies[2:] == [b"*1\r\n$5\r\nfound\r\n", b":1\r\n"]
+
+
 @pytest.mark.parametrize("shards", [3, 6, 12])
 def test_messages_do_not_grow_with_the_shards_that_are_not_touched(seed: int, shards: int) -> None:
     with TransactionWorld(seed, shards) as world:

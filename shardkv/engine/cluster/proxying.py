@@ -26,7 +26,7 @@ from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
 from ...state.ports import ForwarderPort, Peers
 from ...state.session import Blocked, Session
-from ...state.sharding.routing import EXCLUDED, WHOLE_KEYSPACE, Elsewhere
+from ...state.sharding.routing import EXCLUDED, WHOLE_KEYSPACE, Elsewhere, uses_patterns
 from ...state.sharding.sharding import follows_redirects
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import Planner
@@ -287,6 +287,8 @@ class Proxying:
             return -1
         if command.first == command.last == 1 and command.simple_range:
             return key_slot(words[1])
+        if uses_patterns(command, words):
+            return -1
         keys = [words[position] for position in command.key_positions(words)]
         slots = set(map(key_slot, keys))
         return slots.pop() if len(slots) == 1 else -1
