@@ -11,6 +11,7 @@ from tests.support.certificates import Authority
 from tests.support.oracle import Redis
 from tests.support.ports import free_port
 from tests.support.processes import Node, Server, wait_for
+from tests.support.replication import link_is_up, replication
 
 pytestmark = pytest.mark.wire
 
@@ -78,3 +79,16 @@ def test_a_replica_follows_a_primary_that_asks_for_a_password(start_node: Callab
         one.must("SET", "after", "2")
         two.must("ACL", "SETUSER", "default", "allkeys")
         wait_for(lambda: two("GET", "after") == b"2", 20.0)
+
+
+def test_a_cluster_replica_chooses_the_port_of_its_primary_by_tls_replication(tmp_path: Path, cluster_nodes) -> None:
+    authority, ports = Authority(tmp_path), [free_port(), free_port()]
+    options = {"tls_replication": "yes", "repl_diskless_sync_delay": 0}
+    primary, replica = (cluster_nodes(1, **authority.options(tls_port=port, **options))[0] for port in ports)
+    with primary.client() as one, replica.client() as two:
+        one.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        two.must("CLUSTER", "MEET", "127.0.0.1", primary.port)
+        wait_for(lambda: two("CLUSTER", "REPLICATE", one.must("CLUSTER", "MYID")) == "OK", 30.0)
+        for secure, port in (("yes", ports[0]), ("no", primary.port)):
+            two.must("CONFIG", "SET", "tls-replication", secure)
+            wait_for(lambda port=port: link_is_up(two) and replication(two)["master_port"] == str(port), 30.0)

@@ -19,10 +19,10 @@ from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration_tasks import MigrationTask
-from shardkv.cluster.nodes import NodeId, bitmap_of, slots_of
+from shardkv.cluster.nodes import Node, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
-from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
+from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.view import ClusterView
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
@@ -299,11 +299,14 @@ class ClusterNode:
         if node is None:
             return  # forgotten while nodes.conf was being written; another Follow comes next
         self._dropping.cancel_all()  # it is up to the primary now
-        address = (node.ip, node.port or node.tls_port)
+        address = self._replication_address(node)
         if node.ip and replication.address != address:
             replication.replicate_from(*address)
         else:
             replication.downstream.transport.resume_stream()  # its address may have only just been confirmed
+
+    def _replication_address(self, node: Node) -> tuple[str, int]:
+        return node.ip, client_port(node, self._config.tls_replication)
 
     def may_sync(self) -> bool:
         """Whether this replica may sync from its primary's address."""
@@ -412,6 +415,8 @@ class ClusterNode:
             self.driver.submit(Reconfigured(settings_of(self._config)))
             self._renew_lease_while_ok()
             self._route(self.view)
+        if "tls-replication" in names and self._engine.readiness.is_replica and self.view.me.primary:
+            self._follow(self.view.me.primary)
 
     # ---- for commands
 
@@ -507,7 +512,7 @@ class ClusterNode:
         """Drop the bus messages of these nodes (DEBUG PARTITION) and return their addresses."""
         self._unreachable = nodes
         parted = [self.machine.view.nodes[node] for node in nodes if node in self.machine.view.nodes]
-        return frozenset((node.ip, node.port or node.tls_port) for node in parted)
+        return frozenset(map(self._replication_address, parted))
 
     def links(self) -> list[Any]:
         """Records of the bus links."""
