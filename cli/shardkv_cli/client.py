@@ -89,7 +89,7 @@ class Client:
         """As ``call``, but an error reply is raised as a Refused that names node and command."""
         reply = await self.call(*words)
         if isinstance(reply, ReplyError):
-            shown = " ".join(str(word) for word in words[:2]).upper()
+            shown = "AUTH" if words[0] == "AUTH" else " ".join(str(word) for word in words[:2]).upper()
             raise Refused(f"{self.address} answered {shown} with: {reply.text}", reply)
         return reply
 

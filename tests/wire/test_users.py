@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.forks import run_admin
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire_replies import Refusal
 
@@ -131,3 +132,10 @@ def test_a_deleted_user_is_thrown_out(start_node: Start) -> None:
         wait_for(lambda: b"name=ada" not in owner("CLIENT", "LIST"), what="the end of the connection")
         with pytest.raises(ConnectionError):
             ada("PING")
+
+
+def test_shardkv_admin_does_not_show_a_password_that_was_refused(start_node: Start) -> None:
+    node = start_node(requirepass="right")
+    done = run_admin("status", f"127.0.0.1:{node.port}", REDISCLI_AUTH="mistyped")
+    assert "answered AUTH with: WRONGPASS" in done.stderr
+    assert "mistyped" not in done.stderr.lower()
