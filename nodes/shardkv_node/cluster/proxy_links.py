@@ -17,6 +17,7 @@ import trio
 from hiredis import pack_command
 
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
+from shardkv.cluster.routing import client_port
 from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 
 if TYPE_CHECKING:
@@ -199,7 +200,7 @@ class Link:
     async def _dial(self, config: Config, tls: Tls | None) -> socket.socket | SecureSocket:
         node = self.node
         secure = tls is not None and bool(node.tls_port)
-        port = node.tls_port if secure else node.port or node.tls_port
+        port = client_port(node, secure)
         source = config.bind_source_addr or None
         stream = await trio.open_tcp_stream(node.ip or "127.0.0.1", port, local_address=source)
         with stream.socket as wrapped:

@@ -22,6 +22,7 @@ from hiredis import ReplyError as TargetError
 
 from shardkv.cluster.nodes import ranges_of, slots_of
 from shardkv.cluster.orders import GiveSlots, OfferSlots, TakeSlots
+from shardkv.cluster.routing import client_port
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
@@ -298,7 +299,7 @@ class SlotJobs:
         node, tls = self._node.machine.view.nodes[node_id], self._node.tls
         secure = tls is not None and bool(node.tls_port)
         with trio.fail_after(ANSWER_SECONDS):
-            port = node.tls_port if secure else node.port or node.tls_port
+            port = client_port(node, secure)
             source = self._engine.config.bind_source_addr or None
             connection = await trio.open_tcp_stream(node.ip, port, local_address=source)
         way = " by TLS" if secure else ""
