@@ -424,7 +424,7 @@ class TransactionWorld:
 
     def move(self, slot: int, shard: int) -> None:
         """Migrate a slot as a node does: wait until it has no locks, pause its writes, and hand it over."""
-        source, claim = self.owner(slot), Claim((), 1 << slot)
+        source, claim = self.owner(slot), Claim({}, 1 << slot)
         sharding = source.engine.sharding
 
         def drain() -> None:

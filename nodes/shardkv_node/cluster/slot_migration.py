@@ -407,7 +407,7 @@ class SlotJobs:
 
     async def _await_calm(self, job: SlotJob) -> None:
         """Wait until the slots have no locks, while new ones wait, and until no replica may be taking them over."""
-        readiness, locks, claim = self._engine.readiness, self._engine.sharding.locks, Claim((), job.slots)
+        readiness, locks, claim = self._engine.readiness, self._engine.sharding.locks, Claim({}, job.slots)
         until = trio.current_time() + ANSWER_SECONDS
         locks.enqueue(claim)
         try:

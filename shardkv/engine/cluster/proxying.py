@@ -34,7 +34,8 @@ from .sentinel import Announcer
 from .spanning import Done, Spanning
 from .transactions.host import Waits
 from .transactions.machine import Machine
-from .transactions.requests import Queued, Watch, is_excluded, needs_transaction
+from .transactions.messages import Watch
+from .transactions.requests import Queued, is_excluded, needs_transaction
 from .transactions.scans import OWN_KEYS, UNDECIDED
 
 if TYPE_CHECKING:

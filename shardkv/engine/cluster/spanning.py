@@ -17,9 +17,9 @@ from ...state.client_pause import POSTPONED
 from .transactions.host import Waits
 from .transactions.jobs import Outcome
 from .transactions.machine import Machine
-from .transactions.messages import DONE, KILL, MARK, OUTDATED, Words
+from .transactions.messages import DONE, KILL, MARK, OUTDATED, Watch, Words
 from .transactions.relay import interests_of
-from .transactions.requests import Layout, Queued, Watch, keys_of, request_of
+from .transactions.requests import Layout, Queued, keys_of, request_of
 
 if TYPE_CHECKING:
     from ...cluster.proxy.remote_requests import Plan

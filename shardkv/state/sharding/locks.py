@@ -8,7 +8,7 @@ A replica mirrors its primary's locks for the case that it is promoted, but does
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -43,7 +43,7 @@ class Hold:
 class Claim:
     """A place in the queue, for some keys and for all keys of a set of slots."""
 
-    keys: Collection[bytes]
+    keys: dict[bytes, None]
     slots: int = 0
     id: bytes = b""  #: the transaction that asks, whose own locks are no obstacle
     session: Session | None = None  #: the client whose request is postponed
@@ -54,9 +54,9 @@ class Claim:
 
     def overlaps(self, other: Claim) -> bool:
         """Whether both want the same key."""
-        if self.slots or other.slots:
-            return bool(self.slots & other.slots) or _within(self.keys, other.slots) or _within(other.keys, self.slots)
-        return not set(self.keys).isdisjoint(other.keys)
+        if not self.keys.keys().isdisjoint(other.keys.keys()):
+            return True
+        return bool(self.slots & other.slots) or _within(self.keys, other.slots) or _within(other.keys, self.slots)
 
 
 #: Stands in ``Locks.keys`` for a key that is only reserved for a blocked client.
@@ -175,7 +175,7 @@ class Locks:
         """Serve the claims that can be served. Returns whether clients were woken: call ``passed`` once they have
         run."""
         self.changed = woke = False
-        ahead: list[Claim] = []
+        ahead = Claim({})  # what the claims so far hold back
         for claim in self.queue.copy():
             obstacles, session = self.obstacles(claim), claim.session
             if session is not None and not claim.woken and not self.stops(claim):
@@ -183,7 +183,7 @@ class Locks:
                 session.postponed = False
                 session.refresh()
                 self._world.wake(session)
-            elif claim.grant is not None and not obstacles and (claim.urgent or not any(map(claim.overlaps, ahead))):
+            elif claim.grant is not None and not obstacles and (claim.urgent or not claim.overlaps(ahead)):
                 self.queue.remove(claim)
                 claim.grant()
                 continue
@@ -192,7 +192,8 @@ class Locks:
             else:  # a request that waits for a blocked client's turn must not keep that client from taking it
                 claim.holds_back = session is None or claim.woken
             if claim.holds_back:
-                ahead.append(claim)
+                ahead.keys |= claim.keys
+                ahead.slots |= claim.slots
         return woke
 
     def passed(self) -> None:

@@ -164,7 +164,7 @@ class Routes:
                 slots |= 1 << int(request[2]) if request[2].isdigit() and len(request[2]) <= 5 else 0
             elif not named and each.is_write and each.group != "cluster" and each.parent != "function":
                 slots = EVERYTHING
-        return Claim(keys, slots)
+        return Claim(dict.fromkeys(keys), slots)
 
     def _is_for_primaries(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether this is a module's write without keys, and this node a replica. Where it stands for one server, so is

@@ -29,6 +29,7 @@ from .messages import (
     Message,
     Request,
     Step,
+    Watch,
 )
 
 if TYPE_CHECKING:
@@ -92,8 +93,8 @@ class Transaction:
         self.now = 0  #: the time of all steps
         self.refusal = b""  #: a shard's error for writes
         self.starved = False  #: a shard is out of memory
-        self.absent: list[bytes] = []  #: see ``Grant``
-        self.reserved: list[bytes] = []
+        self.absent: dict[bytes, None] = {}  #: see ``Grant``
+        self.reserved: dict[bytes, None] = {}
         self.recorded = False
         self.written: dict[int, None] = {}  #: the anchors of the shards that it may have written to
         self.lost = False  #: a failover has lost a part of it
@@ -172,7 +173,7 @@ class Transaction:
 
         def wish(node: NodeId | None, ticket: int) -> Message:
             own = groups[node]
-            watches = [watch for watch in request.watches if watch[0] in own] if request.watches else ()
+            watches = _watches_of(own, request.watches) if request.watches else ()
             anchor, asking = self.home if node == view.myself else -1, bool(detours)
             self._asked[node] = None
             what = (self.id, self.home, own, request.whole, request.writes)
@@ -226,8 +227,8 @@ class Transaction:
                 self.places[key] = anchor
             if refusal or starved or absent or reserved:
                 self.refusal, self.starved = self.refusal or refusal, self.starved or starved
-                self.absent += absent
-                self.reserved += reserved
+                self.absent |= dict.fromkeys(absent)
+                self.reserved |= dict.fromkeys(reserved)
             return unpack_bitmap(slots) if slots else 0
         if kind == CHANGED:
             raise WatchBroken
@@ -397,3 +398,8 @@ class Transaction:
     def _loss(self) -> Exception:
         self.lost = self.recorded
         return Failed(_LOST) if self.recorded else Restart(DOWN)
+
+
+def _watches_of(keys: Iterable[bytes], watches: Iterable[Watch]) -> list[Watch]:
+    wanted = set(keys)
+    return [watch for watch in watches if watch[0] in wanted]

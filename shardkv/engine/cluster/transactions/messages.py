@@ -12,6 +12,8 @@ from typing import Any, Final, NamedTuple, TypeAlias
 Message: TypeAlias = Sequence[Any]
 Answer: TypeAlias = Sequence[Any]
 Words: TypeAlias = list[bytes]
+#: A watched key, its database, and the node and the connection that watch it.
+Watch: TypeAlias = tuple[bytes, int, str, int]
 
 # ---- messages; the method of the same name describes the fields
 LOCK: Final = 0  #: ``Participant.lock``
@@ -71,8 +73,7 @@ class Request(NamedTuple):
     is_exec: bool
     writes: bool  #: it may write, or relies on its locks in another way, so that they are logged
     whole: bool  #: it works on the whole keyspace
-    #: by watched key: its database, and the node and the connection that watch it
-    watches: list[tuple[bytes, int, str, int]]
+    watches: list[Watch]
     timeout: int | None  #: of a blocking command, in milliseconds; 0: none
 
 
@@ -88,7 +89,7 @@ class Lock(NamedTuple):
     ticket: int  #: 0: do not queue; otherwise it is repeated in the notice
     on_demand: bool  #: the transaction is running already
     asking: bool  #: keys of importing slots are accepted
-    watches: Sequence[tuple[bytes, int, str, int]]
+    watches: Sequence[Watch]
     waiter: bytes  #: the token of a blocking command
 
 

@@ -50,7 +50,7 @@ class Participant:
             return refusal
         if self._queued:
             self._withdraw(wish.id)
-        claim = Claim(wish.keys, EVERYTHING if wish.whole else 0, wish.id, urgent=wish.on_demand)
+        claim = Claim(dict.fromkeys(wish.keys), EVERYTHING if wish.whole else 0, wish.id, urgent=wish.on_demand)
         if self._locks.is_free(claim):
             return self._grant(wish)
         if not wish.ticket:

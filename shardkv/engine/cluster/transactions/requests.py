@@ -13,7 +13,7 @@ from ....keyspace.slots import key_slot
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
 from ....state.sharding.routing import EXCLUDED, ONE_SLOT, WHOLE_KEYSPACE
-from .messages import BYTES_MAX, KEYS_MAX, Request, Words
+from .messages import BYTES_MAX, KEYS_MAX, Request, Watch, Words
 from .plans import has_effects
 
 if TYPE_CHECKING:
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 Queued: TypeAlias = "tuple[Command, Words]"
 #: For each command of an EXEC: None if the transaction answers it; its error; or the command, for this node to run.
 Layout: TypeAlias = "list[bytes | Queued | None]"
-Watch: TypeAlias = tuple[bytes, int, str, int]
 
 
 def keys_of(command: Command, words: Words) -> Words:

@@ -155,13 +155,15 @@ class Steps:
         finally:
             observers.report_to_migration(migration)
             _put_all(database, strays)
-        foreign = [copy for copy in results if copy[0] == database.index and copy[1] in guests]
         if results:
             expired = [each for each in propagation.pending[pending:] if each[1][0] in (b"DEL", b"UNLINK")]
             propagation.pending[pending:] = [each for each in expired if guests.keys().isdisjoint(each[1][1:])]
-            for copy in results:
-                if copy not in foreign:
-                    self._propagate(copy)
+        foreign = []
+        for copy in results:
+            if copy[0] == database.index and copy[1] in guests:
+                foreign.append(copy)
+            else:
+                self._propagate(copy)
         packed: bytes = msgpack.packb((reply, foreign))
         return packed
 
