@@ -187,6 +187,53 @@ def test_a_blocked_client_times_out_is_unblocked_or_leaves(cluster: Cluster, con
     assert other.pipeline([("RPUSH", C, 1), ("LLEN", C)]) == [1, 1]
 
 
+READ_GROUP = f"XREADGROUP GROUP g me BLOCK 0 STREAMS {B} {A} > >"
+
+
+@pytest.mark.parametrize(
+    ("blocking", "changes", "expected"),
+    [
+        (READ_GROUP, [f"XGROUP DESTROY {A} g"], "NOGROUP"),
+        (READ_GROUP, [f"DEL {A}"], "NOGROUP"),
+        (READ_GROUP, ["SWAPDB 0 1"], "NOGROUP"),
+        (READ_GROUP, [f"SET {A} text"], "WRONGTYPE"),
+        (f"XREAD BLOCK 0 STREAMS {B} {C} 0 0", [f"SET {C} text", f"DEL {C}", f"XADD {C} 7-1 f v"], "7-1"),
+        (f"BLPOP f {C} 0", ["SELECT 1", f"RPUSH {C} swapped", "SWAPDB 0 1"], "swapped"),
+        (f"BLPOP f {C} 0", ["SWAPDB 0 1", f"RPUSH {C} later"], "later"),
+        (f"BZPOPMIN f {C} 0", [f"RPUSH {C} other", f"DEL {C}", f"ZADD {C} 1 member"], "member"),
+    ],
+)
+def test_a_blocked_client_is_woken_by_what_wakes_it_on_one_server(
+    cluster: Cluster, connect: Connect, blocking: str, changes: list[str], expected: str
+) -> None:
+    client, other = connect(0), connect(1)
+    for key in (A, B):
+        other.must("XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
+    client.send(*blocking.split())
+    wait_for(lambda: sum(fact(cluster, number, WAITERS) for number in range(3)) == 2)
+    for change in changes:
+        other.must(*change.split())
+    assert expected in str(client.reply())
+    wait_for(lambda: not any(fact(cluster, number, WAITERS) for number in range(3)))
+
+
+def test_a_blocked_reader_claims_an_entry_that_becomes_idle(connect: Connect) -> None:
+    client = connect()
+    for key in (A, B):
+        client.must("XGROUP", "CREATE", key, "g", "$", "MKSTREAM")
+    client.must("XADD", A, "7-1", "f", "v")
+    client.must("XREADGROUP", "GROUP", "g", "gone", "STREAMS", A, ">")
+    assert "7-1" in str(client("XREADGROUP", "GROUP", "g", "me", "BLOCK", 0, "CLAIM", 200, "STREAMS", B, A, ">", ">"))
+
+
+def test_a_stream_or_group_may_be_called_block(connect: Connect) -> None:
+    client = connect()
+    assert client("XREAD", "STREAMS", A, "block", 0, 0) is NULL_ARRAY
+    for key in (A, B):
+        client.must("XGROUP", "CREATE", key, "block", "$", "MKSTREAM")
+    assert client("XREADGROUP", "GROUP", "block", 0, "BLOCK", 10, "STREAMS", A, B, ">", ">") is NULL_ARRAY
+
+
 def test_a_restricted_user_keeps_its_rules_on_other_shards(connect: Connect) -> None:
     connect(0).must("ACL", "SETUSER", "app", "on", ">word", "~a", "~c", "+@all", "-@admin", "-del", "(~d +get)")
     client = connect(0)

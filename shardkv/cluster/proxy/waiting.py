@@ -39,6 +39,16 @@ _PLACES: Final = {
 POPS: Final = {"blpop": b"LPOP", "brpop": b"RPOP", "bzpopmin": b"ZPOPMIN", "bzpopmax": b"ZPOPMAX"}
 
 
+def stream_options(words: Words) -> dict[bytes, int]:
+    """The options of XREAD or XREADGROUP, up to STREAMS, each with the position that follows it."""
+    found, at = {}, 1
+    while at < len(words) and b"STREAMS" not in found:
+        option = words[at].upper()
+        found[option] = at + 1
+        at += 3 if option == b"GROUP" else 1 if option == b"NOACK" else 2
+    return found
+
+
 class Timeout:
     """A request's timeout. ``clock`` returns seconds. An invalid timeout is left for the owner to reject."""
 
@@ -49,9 +59,7 @@ class Timeout:
         self._clock = clock
         self._place, self._scale = _PLACES.get(name, (0, 1))
         if name in ("xread", "xreadgroup"):
-            tokens = [word.upper() for word in words]
-            self._place = tokens.index(b"BLOCK") + 1 if b"BLOCK" in tokens else 0
-            self._scale = 1000
+            self._place, self._scale = stream_options(words).get(b"BLOCK", 0), 1000
         self.until: float | None = None
         if self._place:
             try:

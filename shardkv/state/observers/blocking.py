@@ -197,9 +197,9 @@ class BlockedClients:
 
     def exchanged(self, one: Database, two: Database) -> None:
         """After SWAPDB, clients stay blocked on their database number and are retried."""
-        for session, blocked in self._blocked.items():
+        for blocked in self._blocked.values():
             if blocked.db is one or blocked.db is two:
-                blocked.db = session.db
+                blocked.db = two if blocked.db is one else one
                 for key in blocked.keys:
                     self.ready[(blocked.db.index, key)] = None
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from ....errors import FAULTS, OutOfMemory
@@ -15,7 +16,7 @@ from ....state.sharding.routing import uses_patterns
 from .coordinator import Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
 from .messages import DONE, LATER, MARK, OUTDATED, UNKNOWN, UNWAIT, WAIT, Answer, Request, Source, Step
-from .plans import MOVES, NULLS, POPS, Call, Round, pin_last_ids, plan_of, round_of
+from .plans import MOVES, NULLS, Call, Round, claim_interval, pin_last_ids, plan_of, round_of
 from .scripts import Scripts
 
 if TYPE_CHECKING:
@@ -82,16 +83,19 @@ class Job:
         if timeout is None:
             return (yield from self._attempts())
         until = host.alarm(timeout) if timeout else None
+        name, _, words, _ = self.request.commands[0]
+        interval = claim_interval(words) if name == "xreadgroup" else 0
         try:
             while True:
                 self.woken, layout = False, host.layout
                 outcome = yield from self._attempts(until)
                 if outcome.replies is None or outcome.replies[0] not in NULLS:
                     return outcome
+                again = host.alarm(interval) if interval else inf
                 while True:
                     if self.cancelled is not None or (until is not None and host.ctx.time.now >= until):
                         return Outcome(DONE, reply=self.cancelled or self._nothing)
-                    if self.woken or host.layout != layout:
+                    if self.woken or host.layout != layout or host.ctx.time.now >= again:
                         break
                     yield
         finally:
@@ -261,7 +265,7 @@ class Job:
         for node, keys in groups.items():
             self._waits_at[node] = None
             missed = any(key in transaction.reserved for key in keys)
-            host.tell(node, (WAIT, self.token, db, keys, name in POPS or name in MOVES, missed), self._waiting)
+            host.tell(node, (WAIT, self.token, db, keys, name, missed), self._waiting)
 
     def _waiting(self, answer: Answer) -> None:
         if answer[0] != DONE:

@@ -13,6 +13,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from ....cluster.proxy.division import first_error, in_place, join_array, join_counts, join_oks
+from ....cluster.proxy.waiting import stream_options
 from ....commands.keys.sort import pattern_keys
 from ....declaration.flags import Flags, KeyUse
 from ....errors import ReplyError, WrongType
@@ -47,8 +48,11 @@ _EACH: Final = {
 _ERROR: Final = ord("-")
 _WRONG_TYPE: Final = encode_error(WrongType().text)
 _STREAM_ID: Final = re.compile(rb">|\d{1,18}(-\d{1,18})?")
-#: The words that each option of XREAD and XREADGROUP takes, for those that apply to each stream by itself.
-_STREAM_OPTIONS: Final = {b"GROUP": 3, b"COUNT": 2, b"BLOCK": 2, b"NOACK": 1}
+#: The options of XREAD and XREADGROUP that apply to each stream by itself.
+_FOR_EACH_STREAM: Final = frozenset({b"GROUP", b"COUNT", b"BLOCK", b"NOACK", b"STREAMS"})
+#: The bounds of ``claim_interval``, which is a tenth of the idle time.
+_CLAIM_MS_MIN: Final = 20
+_CLAIM_MS_MAX: Final = 10_000
 #: In a transaction, the bits of a SCAN cursor from here on count the shards.
 _SHARD_SHIFT: Final = 46
 
@@ -275,12 +279,10 @@ def _read_streams(transaction: Transaction, call: Call) -> Plan:
     """XREAD and XREADGROUP, stream by stream. Where one stream could fail or limit another, copies decide."""
     words, keys, places = call.words, call.keys, transaction.places
     start = len(words) - 2 * len(keys)
-    ids, at, group = words[start + len(keys) :], 1, b""
-    while at < start - 1 and (width := _STREAM_OPTIONS.get(words[at].upper())):
-        group = words[at + 1] if width == 3 else group
-        at += width
-    by_itself = at == start - 1 and words[at].upper() == b"STREAMS"
+    ids, options = words[start + len(keys) :], stream_options(words)
+    by_itself = options.get(b"STREAMS") == start and options.keys() <= _FOR_EACH_STREAM
     if by_itself and call.writes:
+        group = words[options.get(b"GROUP", 0)]
         probes = [(places[key], call.other("xpending", key, group, b"-", b"+", b"0")) for key in keys]
         failed = first_error((yield from transaction.run(probes, writes=False)))
         by_itself = not failed and all(map(_STREAM_ID.fullmatch, ids))
@@ -291,6 +293,13 @@ def _read_streams(transaction: Transaction, call: Call) -> Plan:
     found = [reply[reply.index(b"\n") + 1 :] for reply in replies if reply not in NULLS]
     head = b"%%%d\r\n" if call.resp3 else b"*%d\r\n"
     return first_error(replies) or (head % len(found) + b"".join(found) if found else replies[0])
+
+
+def claim_interval(words: Words) -> int:
+    """How often a blocking XREADGROUP looks for entries that have become idle, in milliseconds; 0 without CLAIM."""
+    at = stream_options(words).get(b"CLAIM", len(words))
+    idle = words[at][:18] if at < len(words) else b""
+    return min(max(int(idle) // 10, _CLAIM_MS_MIN), _CLAIM_MS_MAX) if idle.isdigit() else 0
 
 
 def pin_last_ids(transaction: Transaction, call: Call) -> Waits[Words]:

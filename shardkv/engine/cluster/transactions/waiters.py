@@ -12,14 +12,20 @@ from typing import TYPE_CHECKING, Final
 
 from ....keyspace.slots import key_slot
 from ....state.session import Blocked, Session
+from ....values.lists import ListValue
+from ....values.streams import StreamValue
+from ....values.zsets import ZSetValue
 from .host import Host
 from .messages import DONE, LATER, WOKEN, Answer
 
 if TYPE_CHECKING:
+    from ....declaration.spec import Command
     from ....state.context import Context
 
 #: A client that does not take its turn within this many milliseconds loses its place.
 _TURN_MS: Final = 1000
+#: The type of value that the blocking commands of a group take elements from.
+_TAKEN: Final = {"list": ListValue, "sorted-set": ZSetValue}
 
 
 @dataclass(slots=True, eq=False)
@@ -27,7 +33,8 @@ class _Waiter:
     token: bytes
     channel: Session | None  #: to the node that coordinates it
     session: Session  #: stands for the client: it is blocked on the keys, and watches them to tell whether they changed
-    takes: bool  #: it removes what it waits for
+    db: int
+    command: Command
     turns: list[bytes] = field(default_factory=list)
     woken_at: int | None = None
 
@@ -44,10 +51,10 @@ class Waiters:
         return len(self._waiters)
 
     def wait(
-        self, channel: Session | None, token: bytes, index: int, keys: list[bytes], takes: bool, missed: bool
+        self, channel: Session | None, token: bytes, index: int, keys: list[bytes], name: str, missed: bool
     ) -> Answer:
         """Begin to wait, or go on in the same place. The keys are still locked by the attempt that found nothing.
-        ``missed``: it has left a key alone that was reserved for another client."""
+        ``name`` is the command's. ``missed``: it has left a key alone that was reserved for another client."""
         ctx, view = self._ctx, self._host.view
         if not self._host.leading or any(view.owners[key_slot(key)] != view.myself for key in keys):
             return (LATER,)
@@ -55,8 +62,9 @@ class Waiters:
         if waiter is None or waiter.session.blocked is None or waiter.session.blocked.keys != tuple(keys):
             self.unwait(channel, token)
             session = Session(id=0, db=ctx.keys.databases.open(index), created=ctx.time.now, knows_cluster=True)
-            waiter = self._waiters[token] = _Waiter(token, channel, session, takes)
-            attempt, ping = partial(self._offer, waiter), ctx.commands.names.table["ping"]
+            table = ctx.commands.names.table
+            waiter = self._waiters[token] = _Waiter(token, channel, session, index, table[name])
+            attempt, ping = partial(self._offer, waiter), table["ping"]
             ctx.observers.watches.add(session, keys)
             ctx.observers.waiting.add(
                 session, Blocked(tuple(keys), None, attempt, None, session.db, ping, [b"PING"], ctx.now, elsewhere=True)
@@ -65,19 +73,22 @@ class Waiters:
         waiter.channel, waiter.woken_at, waiter.session.watch_broken = channel, None, missed
         if missed:
             for key in keys:
-                ctx.observers.waiting.touched(waiter.session.db, key)
+                self._mark_ready(waiter, key)
         return (DONE,)
 
     def _offer(self, waiter: _Waiter, ctx: Context) -> None:
         """A key is ready, and the clients before this one have been served."""
         blocked = waiter.session.blocked
         assert blocked is not None
-        key = blocked.woken_by
-        if not waiter.session.watch_broken or (waiter.takes and ctx.keys.databases.open(ctx.db.index).get(key) is None):
-            return
-        if waiter.takes:
+        key, command = blocked.woken_by, waiter.command
+        if (kind := _TAKEN.get(command.group)) is not None:
+            # Without a change it would fail again, and two such clients would pass the turn back and forth.
+            if not waiter.session.watch_broken or not isinstance(ctx.peek(key), kind):
+                return
             waiter.turns.append(key)
             self._host.locks.reserve(key, waiter.token)
+        elif command.name == "xread" and not isinstance(ctx.peek(key), StreamValue):
+            return
         if waiter.woken_at is None:
             waiter.woken_at = ctx.time.now
             self._host.notify(waiter.channel, (WOKEN, waiter.token))
@@ -87,7 +98,10 @@ class Waiters:
         while waiter.turns:
             key = waiter.turns.pop()
             self._host.locks.end_turn(key)
-            self._ctx.observers.waiting.touched(waiter.session.db, key)
+            self._mark_ready(waiter, key)
+
+    def _mark_ready(self, waiter: _Waiter, key: bytes) -> None:
+        self._ctx.observers.waiting.touched(self._ctx.keys.databases.open(waiter.db), key)
 
     def unwait(self, channel: Session | None, token: bytes) -> Answer:
         """Stop waiting."""
