@@ -92,6 +92,31 @@ def test_commands_of_modules_span_shards(connect: Connect) -> None:
     assert text_of(client("TS.CREATERULE", A, B, "AGGREGATION", "avg", 10)).startswith("CROSSSLOT")
 
 
+@pytest.mark.parametrize(("number", "resp3"), [(0, False), (1, True), (5, False)])
+def test_a_transaction_defines_and_queries_an_index_on_all_shards(connect: Connect, number: int, resp3: bool) -> None:
+    client, search = connect(number, resp3), ("FT.SEARCH", "index", "@n:[2 9]", "NOCONTENT", "SORTBY", "n")
+    writes = [("HSET", key, "n", n) for n, key in enumerate((A, B, C), 1)]
+    queued = [("FT.CREATE", "index", "SCHEMA", "n", "NUMERIC"), *writes, search, ("DEL", B), search]
+    *_, before, _, after = client.pipeline([("MULTI",), *queued, ("EXEC",)])[-1]
+    assert after == client(*search) != before
+    client.must("HSET", B, "n", 2)
+    assert before == client(*search)
+    assert connect(2)("EVAL", "return redis.call(unpack(ARGV))", 0, *search) == [2, b"b", b"c"]
+    assert client.pipeline([("MULTI",), ("FT.DROPINDEX", "index", "DD"), ("DBSIZE",), ("EXEC",)])[-1] == ["OK", 0]
+    assert "no such index" in text_of(client.pipeline([("MULTI",), search, ("EXEC",)])[-1][0]).lower()
+
+
+def test_a_query_in_a_transaction_finds_only_what_its_user_may_read(connect: Connect) -> None:
+    client = connect(0)
+    client.must("ACL", "SETUSER", "reader", "on", ">word", "~a", "~b", "+@all")
+    for key in (A, B, C):
+        client.must("TS.CREATE", key, "LABELS", "kind", "all")
+    query = ("TS.QUERYINDEX", "kind=all")
+    assert client.pipeline([("MULTI",), query, ("EXEC",)])[-1] == [[b"a", b"b", b"c"]]
+    client.must("AUTH", "reader", "word")
+    assert client.pipeline([("MULTI",), query, ("EXEC",)])[-1] == [client(*query)] != [[b"a", b"b", b"c"]]
+
+
 @pytest.mark.parametrize("number", [0, 2, 3])
 def test_a_watched_key_of_any_shard_aborts_the_transaction(connect: Connect, number: int) -> None:
     client, other = connect(number), connect(1)

@@ -174,7 +174,7 @@ class Planner:
         requests = [self._self_contained(command, words) for command, words in queue]
         if len(slots) <= 1 and not session.watching:
             if not watched:
-                return transaction(requests, slots.pop())
+                return transaction(requests, slots.pop()) if slots else None
             owner = self.view().owner_of(next(iter(slots))) if slots else None
             if len(watched) == 1 and (owner is None or owner.id == watched[0]):
                 return watched_transaction(requests, watched[0], _nothing(session))

@@ -182,6 +182,12 @@ class SteppedCommand:
     def _ask(self, ctx: Call, asked: AskShards) -> bool:
         """Send a request to all shards. Returns whether the client has to wait for their replies."""
         words = asked.words
+        if self._sharding.sharded and (gathering := self._sharding.gathering) is not None:
+            if (answer := next(gathering.answers, None)) is None:
+                gathering.unanswered = words
+            else:
+                self._received = replies_of(answer)
+            return answer is None
         if not self._sharding.sharded:
             if not (asked.primary_first and self._may_wait and self._sharding.can_ask_primary):
                 self._answer_here(ctx, words)

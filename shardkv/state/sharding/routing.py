@@ -23,6 +23,8 @@ from .sharding import Sharding
 _RENAMES: Final = frozenset({"rename", "renamenx"})
 #: Commands without keys that work on all of them.
 WHOLE_KEYSPACE: Final = frozenset({"dbsize", "flushall", "flushdb", "keys", "randomkey", "scan", "swapdb"})
+#: Those commands of modules without keys that apply to one node. The others may ask all shards.
+_OF_ONE_NODE: Final = frozenset({"ft.config", "ft.cursor", "ft.debug"})
 #: Commands that apply to this connection or this node: never forwarded, nor part of a transaction across shards.
 EXCLUDED: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
 #: Commands whose keys must stay in one slot, so that they migrate together.
@@ -108,9 +110,13 @@ class Routes:
         if name == "exec":
             queue, served = session.queue or (), self._sharding.served
             further = any(
-                (each.first == 1 and not served[key_slot(request[1])]) or self.reaches_further(each, request)
+                (each.first == 1 and not served[key_slot(request[1])])
+                or self.reaches_further(each, request)
+                or asks_shards(each)
                 for each, request in queue
             )
+        elif session.queue is not None and (name in EXCLUDED or asks_shards(command)):
+            further = name not in EXCLUDED
         else:
             further = name in ONLY_CROSS_SLOT or self.reaches_further(command, words)
         return further and not self._call.in_script and self._sharding.may_forward(session, command)
@@ -209,6 +215,11 @@ class Routes:
             late=self._sharding.replica_reads.late,
         )
         return route(cluster.view, cluster.machine.settings, slots, keys, asker, missing)
+
+
+def asks_shards(command: Command) -> bool:
+    """Whether this is a module's command that may send a request to all shards (``AskShards``)."""
+    return bool(command.module) and not (command.keys or command.internal or command.name in _OF_ONE_NODE)
 
 
 def uses_patterns(command: Command, words: list[bytes]) -> bool:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from dataclasses import dataclass
 from typing import Final
 
 from ...config import Config
@@ -24,6 +26,15 @@ _CHECKS_PERMISSIONS: Final = frozenset({"sort", "sort_ro"})
 
 #: How many clients that have fetched the slot map are remembered.
 _MAP_READERS_MAX: Final = 4096
+
+
+@dataclass(slots=True)
+class Gathering:
+    """The requests to all shards of a command that is a step of a transaction. It is abandoned at the first one that
+    has no answer yet."""
+
+    answers: Iterator[bytes]
+    unanswered: list[bytes] | None = None
 
 
 class Sharding:
@@ -49,6 +60,7 @@ class Sharding:
         self.revisions = Revisions(config)
         self.locks = Locks(world, readiness)
         self.ledger = Ledger(self.locks, time)
+        self.gathering: Gathering | None = None  #: of the running command
 
     def configure(self) -> None:
         """Call after the node has joined a cluster, or a migration has started or ended."""

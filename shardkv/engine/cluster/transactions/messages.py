@@ -105,8 +105,9 @@ class Grant(NamedTuple):
     slots: bytes  #: with a lock on the whole shard: its slots
 
 
-#: A command's name or one of the three below, its database, whether the reply is RESP3, its words, and further data.
+#: A command's name or one of those below, its database, whether the reply is RESP3, its words, and further data.
 Step: TypeAlias = tuple[str, int, bool, Words, Any]
 EXPORT: Final = " export"  #: the words are keys; the reply has a copy of each
 MERGE: Final = " merge"  #: run the command that the data name, beside copies of other shards' keys
 INSTALL: Final = " install"  #: store the copies that MERGE has changed
+GATHER: Final = " gather"  #: run the command that the data name, with the shards' replies to its requests so far

@@ -22,10 +22,10 @@ from ....resp.encoder import NULL2, NULL3, NULL_ARRAY2, encode, encode_error
 from ....resp.reply_cutter import elements, text_of
 from ....state.session import Session
 from ....state.sharding.ledger import unpack
-from ....state.sharding.routing import WHOLE_KEYSPACE, uses_patterns
+from ....state.sharding.routing import WHOLE_KEYSPACE, asks_shards, uses_patterns
 from .coordinator import Transaction
 from .host import Waits
-from .messages import BYTES_MAX, EXPORT, INSTALL, MERGE, Step, Words
+from .messages import BYTES_MAX, EXPORT, GATHER, INSTALL, MERGE, Step, Words
 from .steps import TOO_LARGE, Copy
 
 if TYPE_CHECKING:
@@ -100,7 +100,8 @@ def round_of(transaction: Transaction, call: Call) -> Round | None:
     name, places = call.command.name, transaction.places
     keys = call.keys
     if not keys:
-        return None if name in WHOLE_KEYSPACE else Round([(transaction.home, call.step())], _first)
+        everywhere = name in WHOLE_KEYSPACE or asks_shards(call.command)
+        return None if everywhere else Round([(transaction.home, call.step())], _first)
     if uses_patterns(call.command, call.words):
         return None
     anchor = places[keys[0]]
@@ -122,7 +123,7 @@ def plan_of(transaction: Transaction, call: Call) -> Plan:
     simple = round_of(transaction, call)
     if simple is not None:
         return _run_round(transaction, call, simple)
-    return _PLANS.get(name, _on_copies)(transaction, call)
+    return _PLANS.get(name, _gather if asks_shards(call.command) else _on_copies)(transaction, call)
 
 
 def _at_once(reply: bytes) -> Plan:
@@ -336,6 +337,23 @@ def _count_all(transaction: Transaction, call: Call) -> Plan:
 def _list_all(transaction: Transaction, call: Call) -> Plan:
     replies = yield from _everywhere(transaction, call)
     return first_error(replies) or join_array([key for reply in replies for key in elements(reply)])
+
+
+def _gather(transaction: Transaction, call: Call) -> Plan:
+    """A module's command that asks all shards. It runs at home, and starts again after each of its requests."""
+    answers: list[bytes] = []
+    while True:
+        attempt: Step = (GATHER, call.db, call.resp3, call.words, (call.command.name, answers))
+        (result,) = yield from transaction.run([(transaction.home, attempt)], writes=call.writes)
+        if result[0] == _ERROR:
+            return result
+        reply: bytes
+        reply, name, words = unpack(result)
+        if not name:
+            return reply
+        answers.append(
+            join_array((yield from _everywhere(transaction, call, (name, call.db, call.resp3, words, None))))
+        )
 
 
 def _random_key(transaction: Transaction, call: Call) -> Plan:

@@ -12,13 +12,16 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 import msgpack
 
 from ....commands.keys.links import linked_keys
+from ....config.quoting import to_text
 from ....errors import FAULTS, ReplyError
 from ....persist.rdb.faults import RdbFault, SaveError
 from ....persist.rdb.payload import dump, load, unsealed
 from ....resp.encoder import OK_BYTES, encode, encode_error
+from ....resp.replies import NO_REPLY
 from ....state.faults import log_fault
 from ....state.session import Session
-from .messages import BYTES_MAX, EXPORT, INSTALL, MERGE, Step, Words
+from ....state.sharding.sharding import Gathering
+from .messages import BYTES_MAX, EXPORT, GATHER, INSTALL, MERGE, Step, Words
 
 if TYPE_CHECKING:
     from ....acl.user import User
@@ -75,7 +78,7 @@ class Steps:
             ctx.time.set_horizon(ctx.now)
 
     def run(self, step: Step) -> bytes:
-        """Run a step, and leave its effects pending. Returns its reply; that of EXPORT or MERGE is msgpack."""
+        """Run a step, and leave its effects pending. Returns its reply; that of EXPORT, MERGE or GATHER is msgpack."""
         name, index, resp3, words, data = step
         ctx, session = self._ctx, self._session
         try:
@@ -87,6 +90,8 @@ class Steps:
                 return self._merge(words, *data)
             if name == INSTALL:
                 return self._install(data)
+            if name == GATHER:
+                return self._gather(words, *data)
             return self._call(name, words)
         except ReplyError as error:
             return encode_error(error.text)
@@ -103,8 +108,21 @@ class Steps:
         commands = self._ctx.commands
         command = commands.names.table.get(name)
         if command is None:
-            raise ReplyError(f"ERR the shard of this key has no command '{name}'")
-        return encode(commands.call_inside(command, words), self._session.resp3)
+            raise ReplyError(f"ERR a shard of this transaction has no command '{name}'")
+        reply = commands.call_inside(command, words)
+        return b"" if reply is NO_REPLY else encode(reply, self._session.resp3)
+
+    def _gather(self, words: Words, name: str, answers: Sequence[bytes]) -> bytes:
+        """Returns the command's reply, or the name and the words of its next request to all shards."""
+        sharding = self._ctx.sharding
+        gathering = sharding.gathering = Gathering(iter(answers))
+        try:
+            reply = self._call(name, words)
+        finally:
+            sharding.gathering = None
+        asked = gathering.unanswered
+        packed: bytes = msgpack.packb((reply, to_text(asked[0]).lower() if asked else "", asked))
+        return packed
 
     # ---- copies
 
