@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from enum import Enum
+from itertools import filterfalse
 from typing import Generic, Protocol, TypeVar
 
 from ..values.globs import Matcher, glob
@@ -82,14 +83,16 @@ class Channels(Generic[S]):
                 self._remove(subscriber, name, way)
             own.clear()
 
-    def drop_shards(self, gone: Callable[[bytes], bool]) -> list[tuple[S, bytes, int]]:
-        """Remove subscriptions to shard channels that this node no longer serves. Returns the subscriber, channel and
-        remaining count for each.
+    def drop_shards(
+        self, gone: Callable[[bytes], bool], stays: Callable[[S], bool] = lambda subscriber: False
+    ) -> list[tuple[S, bytes, int]]:
+        """Remove subscriptions to shard channels that this node no longer serves, except those of subscribers that
+        stay. Returns the subscriber, channel and remaining count for each.
         """
         held = self._subscribers[Way.SHARD]
         dropped = []
         for name in [name for name in held if gone(name)]:
-            for subscriber in self.listeners(name, Way.SHARD):
+            for subscriber in filterfalse(stays, self.listeners(name, Way.SHARD)):
                 self.unsubscribe(subscriber, name, Way.SHARD)
                 dropped.append((subscriber, name, len(subscriber.shard_channels)))
         return dropped

@@ -317,6 +317,39 @@ def test_a_subscriber_hears_the_events_of_all_shards_once(cluster: Cluster, conn
             connect(number).must("CONFIG", "SET", "notify-keyspace-events", "")
 
 
+def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_migrations() -> None:
+    events = b"__keyevent@0__:set"
+    with (
+        Cluster(shards=3, replicas=1, single_endpoint=True, notify_keyspace_events="E$") as cluster,
+        Client(cluster.nodes[0].host, cluster.nodes[0].port) as listener,
+        Client(cluster.nodes[1].host, cluster.nodes[1].port) as client,
+    ):
+        listener.must("SUBSCRIBE", events)
+        listener.send("SSUBSCRIBE", A, B)
+        assert [listener.read(), listener.read()] == [[b"ssubscribe", b"a", 1], [b"ssubscribe", b"b", 2]]
+
+        def hears_each_once() -> None:
+            wait_for(lambda: cluster.primary_of(A).request("PUBSUB", "SHARDNUMSUB", A)[1])
+            for key in (A, B):
+                for words, heard in (
+                    (("SET", key, 1), [events, key.encode()]),
+                    (("SPUBLISH", key, 1), [key.encode(), b"1"]),
+                ):
+                    client.must(*words)
+                    assert listener.read()[1:] == heard
+            assert client("WAIT", 1, 10_000) == 1
+            assert listener("PING") == [b"pong", b""]
+
+        hears_each_once()
+        for key in (A, B):
+            cluster.failover(key)
+            hears_each_once()
+        cluster.reshard(B, cluster.primary_of(C))
+        hears_each_once()
+        assert listener("SUNSUBSCRIBE", A) == [b"sunsubscribe", b"a", 1]
+        wait_for(lambda: client("SPUBLISH", A, 1) == 0)
+
+
 def test_a_transaction_that_a_shard_refuses_or_that_is_too_large_changes_nothing(connect: Connect) -> None:
     client, full = connect(0), connect(2)
     full.must("CONFIG", "SET", "maxmemory", 1)

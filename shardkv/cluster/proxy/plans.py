@@ -22,11 +22,20 @@ if TYPE_CHECKING:
 #: Returns the current view of the cluster.
 Views: TypeAlias = Callable[[], ClusterView]
 
-#: Keyless commands that apply to all shards with ``cluster-proxy-cross-slot``, and otherwise to one node.
+#: Commands that apply to all shards with ``cluster-proxy-cross-slot``, and otherwise to one node.
 ONLY_CROSS_SLOT: Final = frozenset(
-    {"client|tracking", "function|kill", "psubscribe", "script|kill", "subscribe", "swapdb"}
+    {
+        "client|tracking",
+        "function|kill",
+        "psubscribe",
+        "script|kill",
+        "ssubscribe",
+        "subscribe",
+        "sunsubscribe",
+        "swapdb",
+    }
 )
-#: Keyless commands that may apply to all shards.
+#: Commands that may apply to all shards.
 OF_ALL_SHARDS: Final = ONLY_CROSS_SLOT | frozenset(
     {
         "dbsize",

@@ -57,10 +57,10 @@ class Planner:
         """The plan for a request, or None if it cannot be forwarded. ``watched`` is called with each key that a node
         watches for it. Raises ReplyError."""
         name = command.name
-        if name in OF_ALL_SHARDS:
-            return self.of_all_shards(command, words) if self.view().size else None
         if name in EXCLUDED:
             return None
+        if name in OF_ALL_SHARDS:
+            return self.of_all_shards(command, words) if self.view().size else None
         keys = [words[position] for position in command.key_positions(words)]
         if not keys:
             return self._to_primaries(session, command, words)

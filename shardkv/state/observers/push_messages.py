@@ -109,9 +109,9 @@ class Messages:
             self._send(session, data)
         return len(sessions)
 
-    def end_shards(self, serves: Callable[[bytes], bool]) -> None:
-        """Unsubscribe clients from the shard channels that this node no longer serves."""
-        for session, channel, left in self.channels.drop_shards(lambda name: not serves(name)):
+    def end_shards(self, serves: Callable[[bytes], bool], stays: Callable[[Session], bool]) -> None:
+        """Unsubscribe clients from the shard channels that this node no longer serves, unless they stay."""
+        for session, channel, left in self.channels.drop_shards(lambda name: not serves(name), stays):
             session.refresh()
             session.subscribed_bytes -= NAME_BYTES + len(channel)
             self._send(session, encode(Push([b"sunsubscribe", channel, left]), session.resp3))

@@ -109,13 +109,17 @@ class Sharding:
 
     def may_forward(self, session: Session, command: Command) -> bool:
         """Whether ``cluster-proxy`` may forward this client's command."""
-        if session.redirects or session.knows_cluster or session.readonly or session.asking or session.imports:
+        if _is_cluster_aware(session):
             return False
         if self.spanning:
             return True
         limited = session.user is not None and not session.user.unrestricted
         checks = command.runs_script or command.name in _CHECKS_PERMISSIONS
         return session.tracking is None and not (limited and checks)
+
+    def is_relayed(self, session: Session) -> bool:
+        """Whether a subscriber hears shard channels wherever their slots are, or is a node that listens for such."""
+        return session.shares_link or (self.spanning and not _is_cluster_aware(session))
 
     def gave_map(self, session: Session) -> None:
         """A client has fetched the slot map, so it probably routes its own requests."""
@@ -129,6 +133,10 @@ def identity_of(session: Session) -> bytes:
     """What all connections of one client have in common: its host, library and user."""
     host, user = session.address.rpartition(":")[0].encode(), b"" if session.user is None else session.user.name
     return b" ".join((host, session.library_name, session.library_version, user))
+
+
+def _is_cluster_aware(session: Session) -> bool:
+    return session.redirects or session.knows_cluster or session.readonly or session.asking or session.imports
 
 
 def follows_redirects(session: Session) -> bool:

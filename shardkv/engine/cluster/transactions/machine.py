@@ -171,6 +171,7 @@ class Machine:
 
     def view_changed(self) -> None:
         """The node's role or its view of the cluster may have changed."""
+        self.relay.view_changed()
         if self._jobs or self._waiters or self.host.ledger or self.host.locks.queue or self.relay.active:
             self._sweep_at = 0
             self.host.peers.end_round_soon()

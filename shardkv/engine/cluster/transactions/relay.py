@@ -1,4 +1,4 @@
-"""Keyspace events and invalidations from all shards, for the clients of one node.
+"""Keyspace events, messages of shard channels and invalidations from all shards, for the clients of one node.
 
 The node is an ordinary subscriber and tracking client of the other primaries, on behalf of its own clients, and passes
 on what it hears. Nothing is sent for which nobody listens. If it may have missed an invalidation, after a failover or
@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from hiredis import Reader
 
 from ....keyspace.slots import key_slot
-from ....pubsub.channels import Way
+from ....pubsub.channels import Way, own_names
 from ....pubsub.tracking import Tracking
 from ....resp.encoder import encode
 from ....resp.replies import Push
 from .host import Host, Waits
-from .messages import DONE, LISTEN, TRACK, Answer, Message, Words
+from .messages import DONE, LATER, LISTEN, TRACK, Answer, Message, Words
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -28,8 +28,9 @@ if TYPE_CHECKING:
 #: A connection cannot track both keys and prefixes, so there are two.
 _EVENTS: Final = "events"
 _BROADCAST: Final = "broadcast"
-#: The kinds of interest: a channel, a pattern, a prefix of tracked keys, and that single keys are tracked.
-_CHANNEL, _PATTERN, _PREFIX, _KEYS = range(4)
+#: The kinds of interest: a channel, a pattern, a prefix of tracked keys, that single keys are tracked, a shard channel.
+_CHANNEL, _PATTERN, _PREFIX, _KEYS, _SHARD = range(5)
+_WAYS: Final = {_CHANNEL: Way.EXACT, _PATTERN: Way.PATTERN, _SHARD: Way.SHARD}
 Interest: TypeAlias = tuple[int, bytes]
 _EVENT_CHANNELS: Final = (b"__key", b"__subkey")
 #: Stands for a pattern that also matches other channels, whose messages reach every node anyway.
@@ -48,11 +49,13 @@ def _pattern_for(pattern: bytes) -> bytes | None:
 
 
 def interests_of(name: str, words: Words) -> set[Interest]:
-    """What SUBSCRIBE, PSUBSCRIBE or CLIENT TRACKING needs from other nodes."""
+    """What a subscription or CLIENT TRACKING needs from other nodes."""
     if name == "subscribe":
         return {(_CHANNEL, channel) for channel in words[1:] if channel.startswith(_EVENT_CHANNELS)}
     if name == "psubscribe":
         return {(_PATTERN, pattern) for pattern in map(_pattern_for, words[1:]) if pattern is not None}
+    if name != "client|tracking":
+        return {(_SHARD, channel) for channel in words[1:] if name == "ssubscribe"}
     options = [word.upper() for word in words]
     if options[2] != b"ON" or b"BCAST" not in options:
         return set()
@@ -72,6 +75,7 @@ class Relay:
         self._told: dict[tuple[NodeId, str], list[Interest]] = {}
         self._extending = 0  #: requests that wait in ``extend``
         self._review_at = 0
+        self._is_replica = False
 
     @property
     def active(self) -> bool:
@@ -83,10 +87,12 @@ class Relay:
     def listen(self, session: Session | None, interests: Sequence[Interest]) -> Answer:
         """Replace what a connection listens to."""
         assert session is not None
+        if interests and self._is_replica:
+            return (LATER,)
         messages, channels = self._messages, self._messages.channels
-        for kind, way, own in ((_CHANNEL, Way.EXACT, session.channels), (_PATTERN, Way.PATTERN, session.patterns)):
+        for kind, way in _WAYS.items():
             names = dict.fromkeys(name for each, name in interests if each == kind)
-            for name in [name for name in own if name not in names]:
+            for name in [name for name in own_names(session, way) if name not in names]:
                 channels.unsubscribe(session, name, way)
             for name in names:
                 channels.subscribe(session, name, way)
@@ -102,6 +108,18 @@ class Relay:
         session.refresh()
         messages.configure()
         return (DONE,)
+
+    def view_changed(self) -> None:
+        """A replica would repeat the messages of its primary, so it disconnects the nodes that listen to it."""
+        assert self._ctx.sharding.cluster is not None
+        is_replica = self._ctx.sharding.cluster.view.me.is_replica
+        demoted, self._is_replica = is_replica and not self._is_replica, is_replica
+        for session in list(self._ctx.clients.sessions.values()) if demoted else ():
+            if session.shares_link and session.subscribed:
+                self.listen(session, ())
+                session.close_after_reply = True
+                session.refresh()
+                self._ctx.world.wake(session)
 
     def track(self, session: Session | None, keys: Words) -> Answer:
         """Send a connection the next invalidation of these keys."""
@@ -180,6 +198,7 @@ class Relay:
             if session.subscribed:
                 found |= interests_of("subscribe", [b"", *session.channels])
                 found |= interests_of("psubscribe", [b"", *session.patterns])
+                found |= interests_of("ssubscribe", [b"", *session.shard_channels])
             if (tracking := session.tracking) is not None:
                 found |= {(_PREFIX, prefix) for prefix in tracking.prefixes} if tracking.broadcast else {(_KEYS, b"")}
         return found
@@ -200,7 +219,7 @@ class Relay:
             self._drop_caches()
 
     def _drop_caches(self) -> None:
-        if any(kind >= _PREFIX for kind, _ in self._wanted):
+        if any(kind in (_PREFIX, _KEYS) for kind, _ in self._wanted):
             self._ctx.client = None
             for session in self._clients():
                 if session.tracking is not None:
@@ -219,8 +238,9 @@ class Relay:
                 for key in keys:
                     if self._host.view.owners[key_slot(key)] == node:  # otherwise that node has only passed it on
                         messages.changed(key, written=False)
-            case [b"message", channel, payload]:
-                self._deliver(messages.channels.listeners(channel, Way.EXACT), (b"message", channel, payload))
+            case [b"message" | b"smessage" as kind, channel, payload]:
+                way = Way.EXACT if kind == b"message" else Way.SHARD
+                self._deliver(messages.channels.listeners(channel, way), (kind, channel, payload))
             case [b"pmessage", relayed, channel, payload] if channel.startswith(_EVENT_CHANNELS):
                 for pattern, sessions in messages.channels.matching(channel):
                     if _pattern_for(pattern) == relayed:
