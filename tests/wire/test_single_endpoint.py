@@ -317,6 +317,23 @@ def test_a_subscriber_hears_the_events_of_all_shards_once(cluster: Cluster, conn
             connect(number).must("CONFIG", "SET", "notify-keyspace-events", "")
 
 
+def test_a_subscriber_at_a_replica_hears_the_events_of_its_primary(cluster: Cluster, connect: Connect) -> None:
+    listener, aware, client = connect(3), connect(3), connect(0)
+    for node in (cluster.nodes[0], cluster.nodes[3]):
+        node.request("CONFIG", "SET", "notify-keyspace-events", "K$gx")
+    try:
+        aware.must("READONLY")
+        for each in (listener, aware):
+            each.must("SUBSCRIBE", f"__keyspace@0__:{B}")
+        client.must("SET", B, 1, "PX", 1)
+        assert [listener.read()[-1] for _ in range(3)] == [b"set", b"expire", b"expired"]
+        assert [aware.read()[-1] for _ in range(3)] == [b"set", b"expire", b"del"]
+        assert listener("PING") == aware("PING") == [b"pong", b""]
+    finally:
+        for node in (cluster.nodes[0], cluster.nodes[3]):
+            node.request("CONFIG", "SET", "notify-keyspace-events", "")
+
+
 def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_migrations() -> None:
     events = b"__keyevent@0__:set"
     with (
@@ -329,7 +346,7 @@ def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_m
         assert [listener.read(), listener.read()] == [[b"ssubscribe", b"a", 1], [b"ssubscribe", b"b", 2]]
 
         def hears_each_once() -> None:
-            wait_for(lambda: cluster.primary_of(A).request("PUBSUB", "SHARDNUMSUB", A)[1])
+            wait_for(lambda: all(cluster.primary_of(key).request("PUBSUB", "NUMSUB", events)[1] for key in (A, B)))
             for key in (A, B):
                 for words, heard in (
                     (("SET", key, 1), [events, key.encode()]),

@@ -13,7 +13,7 @@ class Interest(IntEnum):
 
     OBSERVED_KEYS = auto()  #: WATCH or blocked clients
     MESSAGES = auto()  #: client-side caching or keyspace events
-    DETAILS = auto()  #: events for misses, new and overwritten keys or hash fields, which only plain commands publish
+    DETAILS = auto()  #: events that only plain commands publish, such as those for misses, new keys and hash fields
     SERVICES = auto()
     ACCOUNTING = auto()
     MIGRATION = auto()  #: slots are being sent to another node

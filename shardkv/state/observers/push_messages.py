@@ -7,6 +7,7 @@ instead, so that it never appears inside the reply of a transaction.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from itertools import filterfalse
 from typing import TYPE_CHECKING, Final
 
 from ...declaration.flags import Flags
@@ -40,6 +41,7 @@ class Messages:
         "_invalid",
         "_late",
         "_outer",
+        "_relayed",
         "_round_open",
         "_served",
         "_sessions",
@@ -65,13 +67,21 @@ class Messages:
         self._outer: Session | None = None  #: the client whose command unblocked the one being served
         #: deferred messages and invalidations of the client being served
         self._served: tuple[list[bytes], list[bytes]] | None = None
+        self._relayed: Callable[[Session], bool] | None = None  #: see ``leave_events_to_primary``
         self._round_open = False  #: keys have changed that are to be broadcast at the end of the round
 
     def configure(self) -> None:
         """Call after ``notify-keyspace-events`` or a client's tracking has changed."""
         self.wanted = wanted(self._config.notify_keyspace_events)
         self._interests.declare(Interest.MESSAGES, bool(self.tracking) or self.wanted is not None)
-        self._interests.declare(Interest.DETAILS, self.wanted is not None and self.wanted.detailed)
+        in_python = self.wanted is not None and (self.wanted.detailed or self._relayed is not None)
+        self._interests.declare(Interest.DETAILS, in_python)
+
+    def leave_events_to_primary(self, relayed: Callable[[Session], bool] | None) -> None:
+        """On a replica: publish no keyspace events to these clients, who hear those of the primary. None ends that."""
+        if relayed != self._relayed:
+            self._relayed = relayed
+            self.configure()
 
     def disconnect(self, session: Session) -> None:
         """Remove a client's subscriptions and tracking."""
@@ -122,15 +132,24 @@ class Messages:
         if asked is None or not self.channels or not asked.includes(event):
             return
         if asked.by_key:
-            self.publish(key_channel(database, key), event.encode())
+            self._publish_event(key_channel(database, key), event.encode())
         if asked.by_event:
-            self.publish(event_channel(database, event), key)
+            self._publish_event(event_channel(database, event), key)
 
     def notice_fields(self, database: int, key: bytes, event: str, fields: Sequence[bytes]) -> None:
         """Publish the hash fields that an event concerns, if that is enabled."""
         if self.wanted is not None and event in self.wanted.events and self.channels:
             for message in field_messages(self._config.notify_keyspace_events, database, key, event.encode(), fields):
-                self.publish(*message)
+                self._publish_event(*message)
+
+    def _publish_event(self, channel: bytes, payload: bytes) -> None:
+        relayed, channels = self._relayed, self.channels
+        if relayed is None:
+            self.publish(channel, payload)
+            return
+        self._spread([*filterfalse(relayed, channels.listeners(channel, Way.EXACT))], (b"message", channel, payload))
+        for pattern, subscribers in channels.matching(channel):
+            self._spread([*filterfalse(relayed, subscribers)], (b"pmessage", pattern, channel, payload))
 
     # ---- caches
 

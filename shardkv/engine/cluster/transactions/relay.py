@@ -31,6 +31,9 @@ _BROADCAST: Final = "broadcast"
 #: The kinds of interest: a channel, a pattern, a prefix of tracked keys, that single keys are tracked, a shard channel.
 _CHANNEL, _PATTERN, _PREFIX, _KEYS, _SHARD = range(5)
 _WAYS: Final = {_CHANNEL: Way.EXACT, _PATTERN: Way.PATTERN, _SHARD: Way.SHARD}
+_EVENT_KINDS: Final = {_CHANNEL, _PATTERN}
+#: The kinds that each connection carries.
+_KINDS: Final = {_EVENTS: {*_WAYS, _KEYS}, _BROADCAST: {_PREFIX}}
 Interest: TypeAlias = tuple[int, bytes]
 _EVENT_CHANNELS: Final = (b"__key", b"__subkey")
 #: Stands for a pattern that also matches other channels, whose messages reach every node anyway.
@@ -114,6 +117,7 @@ class Relay:
         assert self._ctx.sharding.cluster is not None
         is_replica = self._ctx.sharding.cluster.view.me.is_replica
         demoted, self._is_replica = is_replica and not self._is_replica, is_replica
+        self._choose_events()
         for session in list(self._ctx.clients.sessions.values()) if demoted else ():
             if session.shares_link and session.subscribed:
                 self.listen(session, ())
@@ -134,10 +138,8 @@ class Relay:
     # ---- for this node's clients
 
     def _others(self) -> list[NodeId]:
-        """The other shards. A replica learns of its own shard's changes from the replication stream."""
         view = self._host.view
-        own = view.my_shard_primary.id
-        return [node.id for node in view.nodes.values() if node.slots and node.id != own and not node.failing]
+        return [node.id for node in view.nodes.values() if node.slots and node.id != view.myself and not node.failing]
 
     def extend(self, interests: set[Interest]) -> Waits[None]:
         """Tell the other shards of new interests, before the request that has them runs."""
@@ -145,8 +147,8 @@ class Relay:
         self._extending += 1
         self._told.clear()
         self._tell_all()
-        for on in (_EVENTS, _BROADCAST):  # an answer on a connection follows those to its earlier messages
-            told = [(node, self._message(on)) for node, used in self._told if used == on]
+        for on in _KINDS:  # an answer on a connection follows those to its earlier messages
+            told = [(node, self._message(node, on)) for node, used in self._told if used == on]
             yield from self._host.ask(told, on)
         self.covered |= interests
         self._extending -= 1
@@ -163,13 +165,21 @@ class Relay:
         answers = yield from self._host.ask([(node, (TRACK, own)) for node, own in groups.items()], _EVENTS)
         return [key for own, answer in zip(groups.values(), answers, strict=True) if answer[0] != DONE for key in own]
 
-    def _message(self, on: str) -> Message:
-        return LISTEN, sorted(each for each in self._wanted if (each[0] == _PREFIX) == (on == _BROADCAST))
+    def _message(self, node: NodeId, on: str) -> Message:
+        """A replica needs only events from its primary: its own would differ, and none would say "expired"."""
+        own = node == self._host.view.me.primary
+        kinds = _KINDS[on] & _EVENT_KINDS if own else _KINDS[on]
+        return LISTEN, sorted(each for each in self._wanted if each[0] in kinds)
+
+    def _choose_events(self) -> None:
+        relayed = self._is_replica and any(kind in _EVENT_KINDS for kind, _ in self._wanted)
+        self._messages.leave_events_to_primary(self._ctx.sharding.is_relayed if relayed else None)
 
     def _tell_all(self) -> None:
-        for on in (_EVENTS, _BROADCAST):
-            message = self._message(on)
+        self._choose_events()
+        for on in _KINDS:
             for node in self._others():
+                message = self._message(node, on)
                 if self._told.get((node, on), []) != message[1]:
                     self._tell(node, on, message)
 
@@ -248,5 +258,5 @@ class Relay:
 
     def _deliver(self, sessions: Iterable[Session], items: Sequence[bytes]) -> None:
         for session in sessions:
-            if not session.knows_cluster:
+            if not session.knows_cluster and self._ctx.sharding.is_relayed(session):
                 self._messages.push(session, encode(Push(items), session.resp3))
