@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final, cast
 
@@ -30,6 +31,7 @@ class Connection:
     """One client socket: its parser, its session, and its unsent replies."""
 
     __slots__ = (
+        "ended",
         "follow",
         "held",
         "interest",
@@ -55,6 +57,7 @@ class Connection:
         self.unsent_at = 0  #: bytes of the first piece that are sent already
         self.held = 0  #: bytes of replies that wait until they are safe
         self.interest = READ
+        self.ended = 0.0  #: after the end of its input: when its requests last made progress
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
         self.partial_request = b""  #: an incomplete request that the lane has left
         self.prefetched = b""  #: input that an I/O thread has read; it follows ``partial_request``
@@ -64,13 +67,21 @@ class Connection:
         """Have the poller report this connection again if it is ready."""
         if self.recall is not None:
             self.recall()
-        self.follow(self.sock.fileno(), self.interest)
+        if not self.ended:
+            self.follow(self.sock.fileno(), self.interest)
 
     def buffered_events(self) -> int:
         """The events to handle for input and output that came back from an I/O thread."""
         if self.session.closed:
             return 0
         return (READ if self.prefetched else 0) | (WRITE if self.unsent else 0)
+
+    def send_last(self, data: bytes) -> None:
+        """Send to a client whose input has ended. After the first reply that does not fit, it gets no more."""
+        with suppress(OSError):
+            if self.send(data) == len(data):
+                return
+        self.send = len  # discards
 
     def keep(self, size: int) -> None:
         """Move the session's replies, ``size`` bytes, to the output buffer."""

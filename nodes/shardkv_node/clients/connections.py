@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
+from shardkv.declaration.flags import Flags
 from shardkv.state.faults import contained
 
 from ..process.clock import stopwatch, unix_ms
@@ -22,6 +23,8 @@ if TYPE_CHECKING:
 UNREAD_MAX: Final = 64 * 1024 * 1024
 #: Each sweep checks a tenth of the connections, and at least this many.
 SWEEP_MIN: Final = 32
+#: The requests of a client that has closed its side are given up after this long without progress.
+LINGER_SECONDS: Final = 1.0
 
 
 class Connections:
@@ -63,9 +66,8 @@ class Connections:
         if session.closed:
             return
         fd = connection.sock.fileno()
-        if self.rounds is not None:
-            self.rounds.drop(fd)
-        self._poller.unregister(fd)
+        if not connection.ended:
+            self._stop_polling(fd)
         connection.sock.close()
         self.writers -= bool(connection.interest & WRITE)
         del self.by_fd[fd]
@@ -73,6 +75,28 @@ class Connections:
         self.woken.pop(session, None)
         self.postponed.pop(session, None)
         self._engine.clients.disconnect(session)
+
+    def _stop_polling(self, fd: int) -> None:
+        if self.rounds is not None:
+            self.rounds.drop(fd)
+        self._poller.unregister(fd)
+
+    def end_input(self, connection: Connection) -> None:
+        """A client has closed its side. It stays connected for the requests that one server would have run by now."""
+        if connection.session.closed or connection.ended:
+            return
+        if not connection.unsent and (connection.held or self.has_work(connection.session)):
+            self._stop_polling(connection.sock.fileno())
+            connection.ended = stopwatch()
+        else:
+            self.drop(connection)
+
+    def has_work(self, session: Session) -> bool:
+        """Whether a client's requests wait only for other nodes, for locks or for their turn."""
+        blocked = session.blocked
+        if blocked is not None:
+            return not (blocked.keys or blocked.again or Flags.BLOCKING in blocked.command.flags)
+        return bool(session.waiting) and self._engine.readiness.pausing.until is None
 
     def watch(self, connection: Connection) -> None:
         """Enforce a client's output limit, and update the events that it is polled for."""
@@ -132,7 +156,9 @@ class Connections:
             if session.closed:
                 continue
             connection.parser.max_bulk = self._config.proto_max_bulk_len
-            if timeout and _may_time_out(session) and now - session.last_seen > timeout * 1000:
+            if connection.ended and stopwatch() - connection.ended > LINGER_SECONDS:
+                self.drop(connection)
+            elif timeout and _may_time_out(session) and now - session.last_seen > timeout * 1000:
                 self._log("verbose", "Closing idle client")
                 self.drop(connection)
             elif connection.unsent:

@@ -67,7 +67,7 @@ class Reader:
             self._parse_and_run(connection, data)
 
     def _read(self, connection: Connection) -> bytes:
-        """The client's next bytes, if any. Closes the connection at the end of its input."""
+        """The client's next bytes, if any. Handles the end of its input."""
         size = RECEIVE
         if connection.prefetched:
             data, connection.prefetched = connection.prefetched, b""
@@ -85,7 +85,7 @@ class Reader:
             except OSError:
                 data = b""
         if not data:
-            self._connections.drop(connection)
+            self._connections.end_input(connection)
             return b""
         self._stats.bytes_in += len(data)
         self._stats.reads += 1
@@ -120,6 +120,9 @@ class Reader:
     def answered(self, connection: Connection) -> None:
         """Queue a session's replies for the end of the round, or close it if it is finished."""
         session = connection.session
+        if connection.ended:
+            connection.ended = stopwatch()
+            session.close_after_reply |= not self._connections.has_work(session)
         if session.out:
             self._connections.answered.append(connection)
         elif session.close_after_reply and not connection.unsent and not connection.held:

@@ -335,7 +335,7 @@ cdef class Rounds(ClientTable):
             if got < RECEIVE or not self.read_large(fd, room, size + got):
                 self.add_turn(fd, room, size + got)
         elif got == 0 or (errno != EAGAIN and errno != EINTR):
-            self.connections.drop(<object>self.clients[fd].connection)
+            self.connections.end_input(<object>self.clients[fd].connection)
         return 0
 
     cdef int read_secure(self, int fd, char *room, size_t size) except -1:
@@ -350,7 +350,7 @@ cdef class Rounds(ClientTable):
         except Exception as error:
             self.connections.abort(connection, error)
         if not data:
-            self.connections.drop(connection)
+            self.connections.end_input(connection)
             return 0
         self.bytes_in += len(data)
         self.reads += 1

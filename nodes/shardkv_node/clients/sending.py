@@ -79,6 +79,9 @@ class Sender:
         size = len(out[0]) if len(out) == 1 else sum(map(len, out))
         if size >= self._observer.long_output and not self._engine.clients.limits.admits(session, size):
             return
+        if connection.ended:
+            self._send_last(connection)
+            return
         if connection.recall is not None and self._connections.rounds is not None:
             self._connections.rounds.recall_if_sending(session.fd)
         if connection.unsent or size > JOIN:
@@ -103,6 +106,13 @@ class Sender:
             session.unsent = size - sent
             self._connections.watch(connection)
         elif session.close_after_reply:
+            self._connections.drop(connection)
+
+    def _send_last(self, connection: Connection) -> None:
+        session = connection.session
+        connection.send_last(b"".join(session.out))
+        session.out.clear()
+        if session.close_after_reply and not connection.held:
             self._connections.drop(connection)
 
     def flush(self, connection: Connection) -> None:
@@ -158,7 +168,8 @@ class Sender:
         if session.closed:
             return
         later, session.out[:] = session.out.copy(), (data,)
-        if session.plain and not later:
+        session.close_after_reply |= bool(connection.ended) and not self._connections.has_work(session)
+        if session.plain and not later and not connection.ended:
             self._send_now(connection)  # a plain session is not closing
             return
         closing = session.close_after_reply
