@@ -190,7 +190,17 @@ class Link:
             return
         self._sock = sock
         self._reactor.add_reader(sock.fileno(), self._ready, self.close)
-        greetings = self._greeting(config)
+        self._greet(sock, self._greeting(config))
+
+    def switch(self, protocol: LinkProtocol) -> None:
+        """Go on with another protocol or database, which keeps the watches. A connection that is in use closes."""
+        if self._sock is None or self._greetings or self._awaited:
+            self.close()
+            return
+        self.protocol = protocol
+        self._greet(self._sock, [[b"HELLO", b"3" if protocol.resp3 else b"2"], [b"SELECT", b"%d" % protocol.database]])
+
+    def _greet(self, sock: socket.socket | SecureSocket, greetings: Sequence[Sequence[bytes]]) -> None:
         self._greetings = len(greetings)
         try:
             sock.send(b"".join([pack_command(tuple(words)) for words in greetings]))  # type: ignore[arg-type]  # as above

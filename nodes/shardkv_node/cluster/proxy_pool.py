@@ -62,7 +62,7 @@ class Pool:
         """A client's dedicated connection to a node."""
         link = self.kept(session, node.id)
         if link is not None and link.protocol != protocol:
-            link.close()
+            link.switch(protocol)
         if link is None or link.closed:
             link = self._private.setdefault(session, {})[node.id] = self._new(node, protocol, shared=False)
         return link
