@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
@@ -13,7 +14,7 @@ from shardkv_testing.cluster import Cluster
 
 from tests.support.forks import run_admin
 from tests.support.processes import wait_for
-from tests.support.wire import Client
+from tests.support.wire import Client, request
 from tests.support.wire_replies import NULL_ARRAY, Push, Refusal
 
 pytestmark = pytest.mark.wire
@@ -125,6 +126,51 @@ def test_a_watched_key_of_any_shard_aborts_the_transaction(connect: Connect, num
         client.must("WATCH", B)
         other.must("SET", changed, 1)
         assert client.pipeline([("MULTI",), ("INCR", C), ("INCR", "d"), ("EXEC",)])[-1] == expected
+
+
+def test_a_client_may_watch_keys_in_several_databases(connect: Connect) -> None:
+    client, other = connect(0), connect(1)
+    for changed, expected in ((A, NULL_ARRAY), ("unwatched", [1, 1])):
+        assert client.pipeline([("SELECT", 0), ("WATCH", A), ("SELECT", 1), ("WATCH", A)]) == ["OK"] * 4
+        other.must("SET", changed, 1)
+        assert client.pipeline([("MULTI",), ("INCR", C), ("INCR", "d"), ("EXEC",)])[-1] == expected
+
+
+def test_a_replica_discards_a_transaction_for_the_same_reason_as_a_primary(connect: Connect) -> None:
+    assert "previous errors" in text_of(connect(3).pipeline([("MULTI",), ("SET", A, 1), ("SET",), ("EXEC",)])[-1])
+
+
+LAST_WORDS = [("MSET", A, 1, B, 1, C, 1), ("MULTI",), ("INCR", A), ("INCR", C), ("EXEC",), ("INCR", A), ("INCR", B)]
+
+
+@pytest.mark.parametrize("number", [0, 3])
+def test_a_client_that_has_finished_sending_gets_its_replies(connect: Connect, number: int) -> None:
+    client = connect(number)
+    client.send_bytes(b"".join(request(*words) for words in [*LAST_WORDS, ("BLPOP", "d", "f", 0)]))
+    client.socket.shutdown(socket.SHUT_WR)
+    assert [client.reply() for _ in LAST_WORDS][-3:] == [[2, 2], 3, 2]
+    assert client.socket.recv(1) == b""
+    assert connect().pipeline([("RPUSH", "d", 1), ("LLEN", "d")]) == [1, 1]
+
+
+def test_the_requests_of_a_client_that_leaves_at_once_are_run(connect: Connect) -> None:
+    client, other = connect(0), connect(1)
+    client.send_bytes(b"".join(request(*words) for words in LAST_WORDS))
+    client.close()
+    wait_for(lambda: other("MGET", A, B, C) == [b"3", b"2", b"2"])
+
+
+def test_a_client_that_leaves_does_not_wait_long_for_a_shard(cluster: Cluster, connect: Connect) -> None:
+    client, other = connect(0), connect(0)
+    client.must("CLIENT", "SETNAME", "leaving")
+    cluster.pause(cluster.nodes[2])
+    try:
+        client.send("MSET", A, 1, B, 1)
+        client.close()
+        wait_for(lambda: b"leaving" not in other.must("CLIENT", "LIST"))
+    finally:
+        cluster.nodes[2].resume()
+    assert other("MGET", A, B) == [None, None]
 
 
 def test_scripts_and_functions_use_keys_that_they_do_not_declare(connect: Connect) -> None:
@@ -269,6 +315,18 @@ def test_a_restricted_user_keeps_its_rules_on_other_shards(connect: Connect) -> 
     assert "ACL" in text_of(client("SORT", A, "GET", "x*"))
     assert text_of(client("_TXN", "x")).startswith("NOPERM")
     assert text_of(connect(0)("_TXN", "x")).startswith("ERR invalid message")
+
+
+@pytest.mark.parametrize("keys", [(A,), (A, C)])
+def test_a_client_that_loses_its_permission_stops_blocking(cluster: Cluster, connect: Connect, keys: tuple) -> None:
+    client, admin = connect(0), connect(0)
+    admin.must("ACL", "SETUSER", "worker", "on", ">word", "~*", "+@all")
+    client.must("AUTH", "worker", "word")
+    client.send("BLPOP", *keys, 0)
+    wait_for(lambda: fact(cluster, 2, "blocked_clients") + fact(cluster, 2, WAITERS))
+    admin.must("ACL", "SETUSER", "worker", "-blpop")
+    assert text_of(client.reply()).startswith("UNBLOCKED")
+    assert admin.pipeline([("RPUSH", A, 1), ("LLEN", A)]) == [1, 1]
 
 
 def test_wait_covers_the_shards_that_were_written_to(cluster: Cluster, connect: Connect) -> None:

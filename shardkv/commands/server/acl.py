@@ -74,6 +74,7 @@ def acl_setuser(ctx: Context, name: bytes, *rules: bytes) -> Simple:
     except RuleFault as fault:
         raise ReplyError(f"ERR Error in ACL SETUSER modifier '{to_text(fault.word)}': {fault.reason}") from None
     access.settle(planned)
+    ctx.observers.waiting.check_permissions()
     return OK
 
 
@@ -281,6 +282,7 @@ def acl_load(ctx: Context) -> Simple:
     except FileFault as fault:
         raise ReplyError(f"ERR {fault}") from None
     ctx.clients.access.replace(users)
+    ctx.observers.waiting.check_permissions()
     return OK
 
 

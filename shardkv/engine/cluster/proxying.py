@@ -299,8 +299,10 @@ class Proxying:
     def _execute(self, session: Session, command: Command, words: list[bytes]) -> Any:
         """Forward EXEC. Returns None for an aborted transaction, which the local EXEC refuses."""
         ctx, queue = self._ctx, session.queue
-        if queue is None or session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
+        if queue is None:
             return None
+        if session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
+            return self._abort(session)
         for request, its_words in queue:
             error = None if ctx.sharding.may_forward(session, request) else _CROSS_SLOT
             error = error or ctx.clients.access.refuse_queued(session, request, its_words)
@@ -317,6 +319,15 @@ class Proxying:
             return _CROSS_SLOT
         self._forward(session, command, words, plan, queue)
         return NO_REPLY
+
+    def _abort(self, session: Session) -> Encoded | None:
+        """The reply to an EXEC that runs nothing, on a replica, which would refuse its writes first."""
+        if not self._ctx.readiness.is_replica:
+            return None
+        try:
+            return Encoded(encode(self._ctx.clients.transactions.execute(session), session.resp3))
+        except ReplyError as error:
+            return Encoded(encode(error, session.resp3))
 
     def _plan_of_exec(self, session: Session, queue: list[Queued]) -> Plan | None:
         """End MULTI, and return the plan that forwards it, if there is one."""

@@ -12,6 +12,7 @@ from heapq import heapify, heappop, heappush
 from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.proxy.waiting import Timeout
+from ...declaration.flags import Flags
 from ...errors import ReplyError
 from ...resp.encoder import respond
 from ...resp.replies import NO_REPLY
@@ -306,6 +307,14 @@ class BlockedClients:
             refusal = why(session, blocked) if blocked.keys else None
             if refusal is not None and not self.requeue_for_proxy(session, blocked):
                 self.end(session, refusal)
+
+    def check_permissions(self) -> None:
+        """Users have changed: unblock the clients that may no longer wait at other nodes, which would not check."""
+        for session, blocked in list(self._blocked.items()):
+            command = blocked.command
+            waits = blocked.elsewhere and Flags.BLOCKING in command.flags
+            if waits and self._access.refuse(session, command, blocked.words) is not None:
+                self.cancel(session, error=True)
 
     def requeue_for_proxy(self, session: Session, blocked: Blocked) -> bool:
         """With ``cluster-proxy``, requeue the request with its remaining timeout, so that it is forwarded."""
