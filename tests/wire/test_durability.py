@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -68,6 +69,14 @@ def test_clients_get_what_they_get_without_it(shard: tuple[Server, Server]) -> N
             client.send("RPUSH", "{b}list", number)
             client.send("LLEN", "{b}list")
         assert [client.read() for _ in range(1000)] == [n for length in range(1, 501) for n in (length, length)]
+
+
+def test_a_client_that_has_finished_sending_gets_its_reply(shard: tuple[Server, Server]) -> None:
+    with shard[0].client() as client:
+        client.send("SET", "{b}last", "word")
+        client.socket.shutdown(socket.SHUT_WR)
+        assert client.read() == "OK"
+        assert client.socket.recv(1) == b""
 
 
 def test_replies_of_io_threads_wait_for_the_replica(shard: tuple[Server, Server]) -> None:

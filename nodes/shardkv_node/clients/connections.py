@@ -83,15 +83,23 @@ class Connections:
 
     def end_input(self, connection: Connection) -> None:
         """A client has closed its side. It stays connected for the requests that one server would have run by now."""
-        if connection.session.closed or connection.ended:
+        session = connection.session
+        if session.closed or connection.ended:
             return
-        if not connection.unsent and (connection.held or self.has_work(connection.session)):
+        if not connection.unsent and (connection.held or session.out or self._has_work(session)):
             self._stop_polling(connection.sock.fileno())
-            connection.ended = stopwatch()
+            self.linger(connection)
         else:
             self.drop(connection)
 
-    def has_work(self, session: Session) -> bool:
+    def linger(self, connection: Connection) -> None:
+        """Keep a client without further input for its remaining requests, or else only for its replies."""
+        connection.ended = stopwatch()
+        if not self._has_work(connection.session):
+            connection.session.close_after_reply = True
+            connection.session.refresh()
+
+    def _has_work(self, session: Session) -> bool:
         """Whether a client's requests wait only for other nodes, for locks or for their turn."""
         blocked = session.blocked
         if blocked is not None:

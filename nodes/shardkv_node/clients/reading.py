@@ -121,8 +121,7 @@ class Reader:
         """Queue a session's replies for the end of the round, or close it if it is finished."""
         session = connection.session
         if connection.ended:
-            connection.ended = stopwatch()
-            session.close_after_reply |= not self._connections.has_work(session)
+            self._connections.linger(connection)
         if session.out:
             self._connections.answered.append(connection)
         elif session.close_after_reply and not connection.unsent and not connection.held:

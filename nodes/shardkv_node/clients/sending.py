@@ -168,8 +168,7 @@ class Sender:
         if session.closed:
             return
         later, session.out[:] = session.out.copy(), (data,)
-        session.close_after_reply |= bool(connection.ended) and not self._connections.has_work(session)
-        if session.plain and not later and not connection.ended:
+        if session.plain and not later:
             self._send_now(connection)  # a plain session is not closing
             return
         closing = session.close_after_reply
