@@ -218,6 +218,24 @@ def proxy(run):
 
 
 @scene
+def single_endpoint(run):
+    """Writes of all types span shards through any node, while slots move both ways and a shard fails over."""
+    for node in run.running:
+        node.request("CONFIG", "SET", "cluster-proxy", "yes", "cluster-proxy-cross-slot", "yes")
+    run.entry, run.workload.spans = run.rng.choice(run.running), True
+    run.churn(30)
+    atomic_migration(run, replaces=True)
+    run.settle()
+    migration_key_by_key(run)
+    run.settle()
+    planned_failover(run)
+    run.churn(10)
+    run.entry, run.workload.spans = None, False
+    for node in run.running:
+        node.request("CONFIG", "SET", "cluster-proxy", "no", "cluster-proxy-cross-slot", "no")
+
+
+@scene
 def quorum(run):
     """A migration and a failover under ``durability quorum``."""
     for node in run.running:

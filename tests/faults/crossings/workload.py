@@ -1,6 +1,6 @@
 """The random writes, as templates.
 
-Requests are separated by ``; ``. ``$k`` and ``$o`` are two keys of one kind and slot, ``$w`` and ``$v`` words, ``$n`` a
+Requests are separated by ``; ``. ``$k`` and ``$o`` are two keys of one kind, ``$w`` and ``$v`` words, ``$n`` a
 number, ``$t`` a timestamp that grows, ``$late`` an earlier one, and ``$far`` a time that no run reaches. A request may
 fail, as long as it fails in the model too.
 """
@@ -96,6 +96,7 @@ class Workload:
     def __init__(self, rng):
         self._rng = rng
         self._time = 1000
+        self.spans = False  #: the two keys of a write are in different slots; otherwise in one
 
     def requests(self, template, key="", other=""):
         """The requests of a template."""
@@ -109,7 +110,12 @@ class Workload:
     def write(self, tag, *, replaces=True):
         """The requests of a random write to the slot of a tag."""
         rng = self._rng
-        name = rng.choice([*KINDS, "hash", "json", *["series"] * 6])
-        kind, keys = KINDS[name], [f"{name}:{{{tag}}}:{number}" for number in rng.sample(range(2), 2)]
+        names, tags = [*KINDS, "hash", "json", *["series"] * 6], [tag, tag]
+        if self.spans:  # a rule's ends have to stay in one slot
+            names = [name for name in names if name != "series"]
+            tags = rng.sample([tag, rng.choice([other for other in TAGS if other != tag])], 2)
+        name = rng.choice(names)
+        keys = [f"{name}:{{{tag}}}:{number}" for tag, number in zip(tags, rng.sample(range(2), 2), strict=True)]
+        kind = KINDS[name]
         templates = kind.replacements + GENERIC if replaces and rng.random() < 0.25 else kind.writes
         return self.requests(rng.choice(templates), *keys)
