@@ -50,7 +50,7 @@ class Connection:
     def __init__(self, sock: socket.socket | SecureSocket, session: Session, parser: RequestParser) -> None:
         self.sock = sock
         self.receive = sock.recv
-        self.send = sock.send
+        self.send: Callable[[bytes | memoryview], int] = sock.send
         self.session = session
         self.parser = parser
         self.unsent: deque[bytes] = deque()

@@ -347,10 +347,9 @@ def _gather(transaction: Transaction, call: Call) -> Plan:
         (result,) = yield from transaction.run([(transaction.home, attempt)], writes=call.writes)
         if result[0] == _ERROR:
             return result
-        reply: bytes
         reply, name, words = unpack(result)
         if not name:
-            return reply
+            return bytes(reply)
         answers.append(
             join_array((yield from _everywhere(transaction, call, (name, call.db, call.resp3, words, None))))
         )
