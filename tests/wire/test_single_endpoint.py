@@ -13,7 +13,8 @@ from redis.sentinel import Sentinel
 from shardkv_testing.cluster import Cluster
 
 from tests.support.forks import run_admin
-from tests.support.processes import wait_for
+from tests.support.processes import Node, free_port, wait_for
+from tests.support.replication import link_is_up
 from tests.support.wire import Client, request
 from tests.support.wire_replies import NULL_ARRAY, Push, Refusal
 
@@ -487,6 +488,26 @@ def test_transfers_keep_their_sum_beside_a_cluster_client_while_slots_move(clust
         for thread in threads:
             thread.join()
     assert sum(map(int, reader.must("MGET", *accounts))) == 600
+
+
+def test_an_added_node_gets_the_options_and_the_databases() -> None:
+    with (
+        Cluster(shards=2, replicas=0, single_endpoint=True, cluster_proxy_sentinel_names="web jobs") as cluster,
+        Node(cluster_enabled="yes", cluster_port=free_port()) as new,
+        new.client() as client,
+    ):
+        first = cluster.nodes[0]
+        with redis.Redis(first.host, first.port, db=5) as plain:
+            plain.mset({A: 1, B: 2})
+        places = f"{new.host}:{new.port}", f"{first.host}:{first.port}"
+        added = run_admin("add-node", *places, "--replica-of", places[1], "--yes")
+        assert "Restart them only with --" in " ".join(added.stderr.split()), added.stderr
+        wait_for(lambda: link_is_up(client))
+        assert client.pipeline([("SELECT", 5), ("MGET", A, B)]) == ["OK", [b"1", b"2"]]
+        assert len(client.must("SENTINEL", "masters")) == 2
+        assert "cluster-proxy" not in run_admin("check", places[1]).stdout
+        client.must("CONFIG", "SET", "cluster-proxy-cross-slot", "no")
+        assert f"the other nodes' on {places[0]}" in " ".join(run_admin("check", places[1]).stdout.split())
 
 
 def test_a_sentinel_client_finds_another_node_when_its_own_dies() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -15,6 +15,7 @@ from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
 from ..render import emit, errors_as_json, node_document, nodes_table, show
 from .definitions import Comparison, compare
+from .single_endpoint import unlike_endpoints
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
@@ -157,6 +158,13 @@ def differing_definitions(comparison: Comparison) -> Iterator[Finding]:
         yield Finding("definitions", text, tuple(map(str, comparison.denied)), serious=False)
 
 
+def differing_endpoints(addresses: Sequence[Address]) -> Iterator[Finding]:
+    """Nodes that would not serve the clients of a single endpoint as the others do."""
+    if places := tuple(map(str, addresses)):
+        text = f"cluster-proxy* or cluster-databases differ from the other nodes' on {', '.join(places)}"
+        yield Finding("single-endpoint", text, places, serious=False)
+
+
 def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
     """A primary without a replica where others have some: its slots go down with it."""
     copies = replicas_of(seen)
@@ -216,7 +224,9 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
     with errors_as_json(as_json, command="check", address=str(address), ok=False):
         seen = run(lambda: survey(address, access))
         comparison = run(lambda: compare(seen, access))
-    findings = sorted([*examine(seen), *differing_definitions(comparison)], key=lambda finding: not finding.serious)
+        unlike = run(lambda: unlike_endpoints([node.address for node in seen.nodes if node.failure is None], access))
+    findings = [*examine(seen), *differing_definitions(comparison), *differing_endpoints(unlike)]
+    findings.sort(key=lambda finding: not finding.serious)
     problems = sum(finding.serious for finding in findings)
     if as_json:
         emit(document(seen, findings))

@@ -14,13 +14,14 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
-from ..render import Progress, emit, errors_as_json
+from ..render import Progress, emit, errors_as_json, show
 from .change_options import changing_options, confirmed, find, look, primaries_of, print_lines
 from .create import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
 from .plan import Member
 from .reshard import lines_of
+from .single_endpoint import match_endpoint
 from .survey import NodeReport, Survey, read_view, survey
 from .view import BUS_OFFSET, parse_info
 
@@ -60,9 +61,12 @@ async def all_nodes_see(seen: Survey, access: Access, node: str, primary: str | 
 
 
 async def join(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
-    """Introduce a node, wait until all know it, copy the cluster's functions to it, and set its role."""
+    """Give a node the cluster's functions and the options of a single endpoint, introduce it, wait until all know it,
+    and set its role."""
     first = next(node for node in seen.nodes if node.failure is None)
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
+        for warning in await match_endpoint(client, friend):
+            show(warning, err=True)
         functions = await friend.call("FUNCTION", "DUMP")
         if isinstance(functions, bytes):
             restored = await client.call("FUNCTION", "RESTORE", functions, "FLUSH")

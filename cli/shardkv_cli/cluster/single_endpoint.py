@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import shlex
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 import click
@@ -11,7 +12,7 @@ from shardkv.errors import ReplyError
 
 from ..access import Access
 from ..address import Address
-from ..client import all_or_first_failure, connect, each
+from ..client import Client, all_or_first_failure, connect, each
 
 SINGLE_ENDPOINT: Final = {"cluster-proxy": "yes", "cluster-proxy-cross-slot": "yes", "cluster-databases": "16"}
 
@@ -29,19 +30,61 @@ def with_single_endpoint(options: Sequence[str]) -> tuple[str, ...]:
     return (*options, *(word for pair in added for word in pair))
 
 
+async def endpoint_options(client: Client) -> dict[str, str]:
+    """A node's values of those options and of its Sentinel names; nothing if it does not tell."""
+    reply = await client.call("CONFIG", "GET", "cluster-proxy*", "cluster-databases")
+    words = [word.decode("utf-8", "surrogateescape") for word in reply] if isinstance(reply, list) else []
+    return dict(zip(words[::2], words[1::2], strict=True))
+
+
+def is_single_endpoint(options: Mapping[str, str]) -> bool:
+    """Whether a node with these ``endpoint_options`` behaves like one server."""
+    return options.get("cluster-proxy") == options.get("cluster-proxy-cross-slot") == "yes"
+
+
+async def match_endpoint(new: Client, member: Client) -> list[str]:
+    """Give a node that joins a single endpoint the options of a member. Returns warnings. Raises Failure."""
+    wanted, own = await endpoint_options(member), await endpoint_options(new)
+    missing = {name: value for name, value in wanted.items() if own.get(name, value) != value}
+    if not (is_single_endpoint(wanted) and missing) or await _configure(new, missing):
+        return []
+    return [_unsaved([new.address], missing)]
+
+
+async def unlike_endpoints(addresses: Sequence[Address], access: Access) -> list[Address]:
+    """The nodes whose ``endpoint_options`` differ from those of the first that is a single endpoint."""
+
+    async def ask(address: Address) -> dict[str, str]:
+        async with connect(address, access) as client:
+            return await endpoint_options(client)
+
+    answers = zip(addresses, await each(addresses, ask), strict=True)
+    told = {address: options for address, options in answers if isinstance(options, dict) and options}
+    usual = next(filter(is_single_endpoint, told.values()), None)
+    return [address for address, options in told.items() if usual and not options.items() <= usual.items()]
+
+
 async def make_single_endpoint(addresses: Sequence[Address], access: Access) -> list[str]:
     """Set the options on running nodes, and save them. Returns warnings. Raises Failure."""
 
     async def configure(address: Address) -> bool:
         async with connect(address, access) as client:
             options = dict(SINGLE_ENDPOINT)
-            match await client.ask("CONFIG", "GET", "cluster-databases"):
-                case [_, bytes(count)] if int(count) > 1:
-                    del options["cluster-databases"]
-            await client.ask("CONFIG", "SET", *(word for pair in options.items() for word in pair))
-            return not isinstance(await client.call("CONFIG", "REWRITE"), ReplyError)
+            if int((await endpoint_options(client)).get("cluster-databases", "1")) > 1:
+                del options["cluster-databases"]
+            return await _configure(client, options)
 
     saved = all_or_first_failure(await each(addresses, configure))
-    unsaved = ", ".join(str(address) for address, is_saved in zip(addresses, saved, strict=True) if not is_saved)
-    words = " ".join(with_single_endpoint(()))
-    return [f"Warning: {unsaved} cannot save options to a file. Restart them only with {words}"] if unsaved else []
+    unsaved = [address for address, is_saved in zip(addresses, saved, strict=True) if not is_saved]
+    return [_unsaved(unsaved, SINGLE_ENDPOINT)] if unsaved else []
+
+
+async def _configure(client: Client, options: Mapping[str, str]) -> bool:
+    """Set options. Returns whether they were saved."""
+    await client.ask("CONFIG", "SET", *(word for pair in options.items() for word in pair))
+    return not isinstance(await client.call("CONFIG", "REWRITE"), ReplyError)
+
+
+def _unsaved(addresses: Sequence[Address], options: Mapping[str, str]) -> str:
+    words = shlex.join(word for name, value in options.items() for word in (f"--{name}", value))
+    return f"Warning: {', '.join(map(str, addresses))} cannot save options to a file. Restart them only with {words}"
