@@ -128,6 +128,15 @@ def test_messages_do_not_grow_with_the_shards_that_are_not_touched(seed: int, sh
         assert sum(process.transactions.host.messages for process in world.primaries) == 3  # lock, steps, release
 
 
+def test_commands_in_a_row_share_the_copies_of_their_keys(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        client = world.connect(world.owner(3300))
+        world.ask(client, "SADD a 1 2")
+        *_, reply = world.ask(client, "MULTI", *["COPY a c", "SADD c 3", "SCARD c", "DEL c"] * 50, "SCARD a", "EXEC")
+        assert reply == b"*201\r\n" + b":1\r\n:1\r\n:3\r\n:1\r\n" * 50 + b":2\r\n"
+        assert sum(process.transactions.host.messages for process in world.primaries) <= 8
+
+
 def test_a_transaction_that_needs_a_shard_that_is_down_changes_nothing(seed: int) -> None:
     with TransactionWorld(seed) as world:
         world.owner(15495).kill()

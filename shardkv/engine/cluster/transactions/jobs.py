@@ -16,7 +16,18 @@ from ....state.sharding.routing import uses_patterns
 from .coordinator import Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
 from .messages import DONE, LATER, MARK, OUTDATED, UNKNOWN, UNWAIT, WAIT, Answer, Request, Source, Step
-from .plans import MOVES, NULLS, Call, Round, claim_interval, pin_last_ids, plan_of, round_of
+from .plans import (
+    MOVES,
+    NULLS,
+    Call,
+    Round,
+    claim_interval,
+    pin_last_ids,
+    plan_of,
+    round_of,
+    run_on_copies,
+    sharing_copies,
+)
 from .scripts import Scripts
 
 if TYPE_CHECKING:
@@ -228,15 +239,19 @@ class Job:
                 raise Failed(encode_error(prefix + text))
 
     def _execute(self, transaction: Transaction) -> Waits[list[bytes]]:
-        """Run the commands. Those in a row that need only one round share it."""
+        """Run the commands. Those in a row that need only one round share it, and so do those with the same copies."""
         request, table = transaction.request, self._host.ctx.commands.names.table
+        try:
+            calls = [Call(table[name], db, request.resp3, words) for name, db, words, _ in request.commands]
+        except KeyError as name:
+            raise Failed(
+                encode_error(f"ERR the node that coordinates this transaction has no command {name}")
+            ) from None
         replies: list[bytes] = []
         rounds: list[Round] = []
         writes = False
-        for name, db, words, source in request.commands:
-            if name not in table:
-                raise Failed(encode_error(f"ERR the node that coordinates this transaction has no command '{name}'"))
-            call = Call(table[name], db, request.resp3, words)
+        while (at := len(replies) + len(rounds)) < len(calls):
+            call, source = calls[at], request.commands[at][3]
             simple = None if source is not None or request.timeout is not None else round_of(transaction, call)
             if simple is not None:
                 rounds.append(simple)
@@ -245,10 +260,12 @@ class Job:
             if rounds:
                 replies += yield from _run_together(transaction, rounds, writes)
                 rounds, writes = [], False
-            if source is None:
-                replies.append((yield from plan_of(transaction, call)))
-            else:
+            if source is not None:
                 replies.append((yield from self._scripts.plan(transaction, call, Source._make(source))))
+            elif several := sharing_copies(call, map(calls.__getitem__, range(at + 1, len(calls)))):
+                replies += yield from run_on_copies(transaction, several)
+            else:
+                replies.append((yield from plan_of(transaction, call)))
         return replies + (yield from _run_together(transaction, rounds, writes)) if rounds else replies
 
     def _wait_at_owners(self, transaction: Transaction) -> Waits[None]:

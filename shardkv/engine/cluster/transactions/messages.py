@@ -108,6 +108,6 @@ class Grant(NamedTuple):
 #: A command's name or one of those below, its database, whether the reply is RESP3, its words, and further data.
 Step: TypeAlias = tuple[str, int, bool, Words, Any]
 EXPORT: Final = " export"  #: the words are keys; the reply has a copy of each
-MERGE: Final = " merge"  #: run the command that the data name, beside copies of other shards' keys
+MERGE: Final = " merge"  #: run the commands in the data beside copies of other shards' keys
 INSTALL: Final = " install"  #: store the copies that MERGE has changed
 GATHER: Final = " gather"  #: run the command that the data name, with the shards' replies to its requests so far

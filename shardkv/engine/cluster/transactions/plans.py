@@ -7,8 +7,9 @@ per command. The plans of their own are for commands for which copying would tur
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache, partial
+from itertools import takewhile
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
@@ -151,7 +152,32 @@ def _on_no_keys(transaction: Transaction, call: Call) -> bytes:
 
 
 def _on_copies(transaction: Transaction, call: Call, more: Sequence[bytes] = ()) -> Plan:
-    """Run a command where the key that it writes lives. ``more``: keys that it reads without naming them."""
+    return (yield from run_on_copies(transaction, [call], more))[0]
+
+
+def sharing_copies(call: Call, following: Iterable[Call]) -> list[Call]:
+    """If a command runs beside copies, it and the following ones that repeat it or only use the key that it writes.
+    Otherwise nothing."""
+    name, keys = call.command.name, call.keys
+    if not keys or name in _PLANS or name in POPS or name in MOVES:
+        return []
+    written = [_written_key(call)]
+
+    def fits(other: Call) -> bool:
+        if other.db != call.db:
+            return False
+        if other.command is call.command:
+            return other.words == call.words
+        plain = not (other.command.module or other.command.runs_script or uses_patterns(other.command, other.words))
+        return plain and call.writes and other.keys == written
+
+    return [call, *takewhile(fits, following)]
+
+
+def run_on_copies(transaction: Transaction, calls: Sequence[Call], more: Sequence[bytes] = ()) -> Waits[list[bytes]]:
+    """Run commands where the key that the first one writes lives. ``more``: keys that it reads without naming them.
+    Returns their replies, or only the first one's error if the keys cannot be copied."""
+    call, writes = calls[0], any(each.writes for each in calls)
     places, keys = transaction.places, call.keys
     target = places[_written_key(call)]
     foreign: dict[int, Words] = {}
@@ -161,21 +187,22 @@ def _on_copies(transaction: Transaction, call: Call, more: Sequence[bytes] = ())
     exports = [(anchor, (EXPORT, call.db, False, names, None)) for anchor, names in foreign.items()]
     exported = yield from transaction.run(exports, writes=False)
     if error := first_error(exported):
-        return error
+        return [error]
     if sum(map(len, exported)) > BYTES_MAX:
-        return encode_error(TOO_LARGE)
+        return [encode_error(TOO_LARGE)]
     copies = [copy for packed in exported for copy in unpack(packed)]
-    merge: Step = (MERGE, call.db, call.resp3, call.words, (call.command.name, copies))
-    (merged,) = yield from transaction.run([(target, merge)], writes=call.writes)
+    merge: Step = (MERGE, call.db, call.resp3, call.keys, ([(each.command.name, each.words) for each in calls], copies))
+    (merged,) = yield from transaction.run([(target, merge)], writes=writes)
     if merged[0] == _ERROR:
-        return merged
-    reply: bytes
-    reply, changed = unpack(merged)
+        return [merged] * len(calls)
+    replies: list[bytes]
+    replies, changed = unpack(merged)
     returning: dict[int, list[Copy]] = {}
-    for copy in changed if call.writes else ():
+    for copy in changed if writes else ():
         returning.setdefault(places[copy[1]], []).append(copy)
     installs: list[tuple[int, Step]] = [(at, (INSTALL, call.db, False, [], each)) for at, each in returning.items()]
-    return first_error((yield from transaction.run(installs, writes=bool(installs)))) or reply
+    error = first_error((yield from transaction.run(installs, writes=bool(installs))))
+    return [error] * len(calls) if error else replies
 
 
 def _written_key(call: Call) -> bytes:

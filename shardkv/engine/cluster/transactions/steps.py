@@ -87,7 +87,7 @@ class Steps:
             if name == EXPORT:
                 return self._export(words)
             if name == MERGE:
-                return self._merge(words, *data)
+                return self._merge(*data)
             if name == INSTALL:
                 return self._install(data)
             if name == GATHER:
@@ -150,8 +150,8 @@ class Steps:
             raise ReplyError("ERR DUMP payload version or checksum are wrong")
         return load(*opened, self._ctx.config)
 
-    def _merge(self, words: Words, name: str, copies: Sequence[Copy]) -> bytes:
-        """Returns the command's reply, and the copies that it has changed."""
+    def _merge(self, calls: Sequence[tuple[str, Words]], copies: Sequence[Copy]) -> bytes:
+        """Returns the commands' replies, and the copies that they have changed."""
         ctx, database = self._ctx, self._ctx.db
         observers, propagation = ctx.observers, ctx.replication.propagation
         guests = {key: (payload and self._value_of(payload), at) for _, key, payload, at in copies}
@@ -168,7 +168,7 @@ class Steps:
         _put_all(database, guests)
         observers.report_to_migration(note)
         try:
-            reply = self._call(name, words)
+            replies = [self._call(*call) for call in calls]
             results = [self._copy(*place) for place in changed]
         finally:
             observers.report_to_migration(migration)
@@ -182,7 +182,7 @@ class Steps:
                 foreign.append(copy)
             else:
                 self._propagate(copy)
-        packed: bytes = msgpack.packb((reply, foreign))
+        packed: bytes = msgpack.packb((replies, foreign))
         return packed
 
     def _install(self, copies: Sequence[Copy]) -> bytes:
