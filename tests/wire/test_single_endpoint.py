@@ -355,10 +355,9 @@ def test_a_cache_is_invalidated_for_keys_of_other_shards(connect: Connect, mode:
     assert client.read() == Push((b"invalidate", None))
 
 
-def test_a_subscriber_hears_the_events_of_all_shards_once(cluster: Cluster, connect: Connect) -> None:
+def test_a_subscriber_hears_the_events_of_all_shards_once(connect: Connect) -> None:
     listeners, other = [connect(0), connect(1)], connect(1)
-    for number in range(3):
-        connect(number).must("CONFIG", "SET", "notify-keyspace-events", "E$g")
+    other.must("CONFIG", "SET", "notify-keyspace-events", "E$g")
     try:
         listeners[0].must("PSUBSCRIBE", "*")
         listeners[1].must("SUBSCRIBE", "__keyevent@0__:set")
@@ -372,14 +371,12 @@ def test_a_subscriber_hears_the_events_of_all_shards_once(cluster: Cluster, conn
             listener.close()
         wait_for(lambda: connect(2).pipeline([("PUBSUB", "NUMPAT"), ("PUBSUB", "CHANNELS")]) == [0, []])
     finally:
-        for number in range(3):
-            connect(number).must("CONFIG", "SET", "notify-keyspace-events", "")
+        other.must("CONFIG", "SET", "notify-keyspace-events", "")
 
 
-def test_a_subscriber_at_a_replica_hears_the_events_of_its_primary(cluster: Cluster, connect: Connect) -> None:
+def test_a_subscriber_at_a_replica_hears_the_events_of_its_primary(connect: Connect) -> None:
     listener, aware, client = connect(3), connect(3), connect(0)
-    for node in (cluster.nodes[0], cluster.nodes[3]):
-        node.request("CONFIG", "SET", "notify-keyspace-events", "K$gx")
+    client.must("CONFIG", "SET", "notify-keyspace-events", "K$gx")
     try:
         aware.must("READONLY")
         for each in (listener, aware):
@@ -389,8 +386,7 @@ def test_a_subscriber_at_a_replica_hears_the_events_of_its_primary(cluster: Clus
         assert [aware.read()[-1] for _ in range(3)] == [b"set", b"expire", b"del"]
         assert listener("PING") == aware("PING") == [b"pong", b""]
     finally:
-        for node in (cluster.nodes[0], cluster.nodes[3]):
-            node.request("CONFIG", "SET", "notify-keyspace-events", "")
+        client.must("CONFIG", "SET", "notify-keyspace-events", "")
 
 
 def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_migrations() -> None:

@@ -26,6 +26,7 @@ Views: TypeAlias = Callable[[], ClusterView]
 ONLY_CROSS_SLOT: Final = frozenset(
     {
         "client|tracking",
+        "config|set",
         "function|kill",
         "psubscribe",
         "script|kill",
@@ -97,7 +98,7 @@ def everywhere(words: Words, views: Views, *, repeatable: bool, spares: bool = F
 
 
 def to_all_nodes(words: Words, views: Views) -> Plan:
-    """``everywhere`` for the script cache, which replicas need too. Their replies do not count."""
+    """``everywhere`` for the script cache and options, which replicas need too. Their replies do not count."""
     view = views()
     owners = [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(view)]
     others = (node for node in view.nodes.values() if not (node.slots or node.flags & (UNKNOWN_YET | FAILING)))

@@ -116,7 +116,7 @@ class Planner:
             return plans.random_key(words, views, self._ctx.rng)
         if name == "script|exists":
             return plans.known_scripts(words, views)
-        if name.startswith("script") and self._ctx.sharding.spanning:
+        if name.startswith(("script", "config")) and self._ctx.sharding.spanning:
             return plans.to_all_nodes(words, views)
         return plans.everywhere(words, views, repeatable=name.startswith("script"), spares=name.startswith("function"))
 

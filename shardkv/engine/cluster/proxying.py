@@ -112,7 +112,7 @@ class Proxying:
         if ctx.sharding.spanning:
             if name in ("script|kill", "function|kill"):
                 return self._spanning.kill_script(session, command, words)
-            if name in ONLY_CROSS_SLOT and name != "swapdb":
+            if name in ONLY_CROSS_SLOT and name not in ("swapdb", "config|set"):
                 return self._spanning.listen(session, command, words)
             if name == "script|exists":
                 return None  # this node looks up the scripts of its clients, wherever they run

@@ -115,6 +115,8 @@ class Routes:
                 or asks_shards(each)
                 for each, request in queue
             )
+        elif name == "config|set":  # applications set this option themselves
+            further = session.queue is None and len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
         elif session.queue is not None and (name in EXCLUDED or asks_shards(command)):
             further = name not in EXCLUDED
         else:
