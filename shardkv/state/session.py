@@ -91,7 +91,8 @@ class Session:
     monitoring: bool = False
     redirects: bool = False  #: follows REDIRECT (CLIENT CAPA)
     knows_cluster: bool = False  #: routes its own requests (CLIENT CAPA)
-    shares_link: bool = False  #: a node's connection that carries the requests of many clients, so none may wait
+    #: a node's connection that carries the requests of many clients: none may wait, and no limit of one client applies
+    shares_link: bool = False
     imports: bool = False  #: sees expired keys while ``import-mode`` is on
     script_debug: str = ""  #: how its scripts run under the debugger: YES (in a fork), SYNC, or not at all
     is_replica: bool = False

@@ -486,6 +486,28 @@ def test_transfers_keep_their_sum_beside_a_cluster_client_while_slots_move(clust
     assert sum(map(int, reader.must("MGET", *accounts))) == 600
 
 
+def test_the_limits_of_one_client_do_not_apply_between_nodes() -> None:
+    limits = {"proto_max_bulk_len": "1mb", "client_query_buffer_limit": "2mb", "maxmemory_clients": "3mb"}
+    with (
+        Cluster(
+            shards=3, replicas=0, single_endpoint=True, client_output_buffer_limit="normal 1mb 0 0", **limits
+        ) as cluster,
+        Client(cluster.nodes[0].host, cluster.nodes[0].port) as client,
+    ):
+        for number in range(8):
+            client.must("SADD", A, b"%d" % number * 700_000)
+        script = (
+            "redis.call('incr', KEYS[1]) return redis.call('sadd', KEYS[3], unpack(redis.call('smembers', KEYS[2])))"
+        )
+        assert client("EVAL", script, 3, B, A, C) == 8
+        assert client("SUNIONSTORE", "{c}copy", A) == 8
+        client.must("ACL", "SETUSER", "app", "on", "nopass", "~*", "+@all", "-@dangerous")
+        client.must("AUTH", "app", "any")
+        client.must("CLIENT", "CAPA", "cluster", "shared-link")
+        client.send_bytes(b"*2\r\n$4\r\nECHO\r\n$2000000\r\n")
+        assert "invalid bulk length" in text_of(client.reply())
+
+
 def test_an_added_node_gets_the_options_and_the_databases() -> None:
     with (
         Cluster(shards=2, replicas=0, single_endpoint=True, cluster_proxy_sentinel_names="web jobs") as cluster,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, cast
 
@@ -131,6 +132,8 @@ class Reader:
 
     def _parse_and_run(self, connection: Connection, data: bytes) -> None:
         session, parser = connection.session, connection.parser
+        if session.shares_link:  # one argument holds all steps of a transaction
+            parser.max_bulk = sys.maxsize
         requests = parser.feed(data)
         if len(requests) > BATCH:
             if session.held:

@@ -27,8 +27,15 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
     words = set(map(bytes.lower, capabilities))
     ctx.session.redirects |= b"redirect" in words
     ctx.session.knows_cluster |= b"cluster" in words
-    ctx.session.shares_link |= b"shared-link" in words
+    ctx.session.shares_link |= b"shared-link" in words and _may_act_as_node(ctx)
     return OK
+
+
+def _may_act_as_node(ctx: Context) -> bool:
+    user, internal = ctx.session.user, ctx.commands.names.table.get("_txn")
+    if ctx.sharding.cluster is None or internal is None:
+        return False
+    return user is None or ctx.clients.access.refusal(user, internal, [b"_TXN", b""], link=True) is None
 
 
 @command(

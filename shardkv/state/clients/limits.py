@@ -56,6 +56,8 @@ class ClientLimits:
     def _output_limits(self, session: Session) -> tuple[int, int, int]:
         """Hard and soft limit of the client's class, and for how many seconds it may be at the soft one."""
         kind = "normal" if session.kind == "master" else session.kind
+        if kind == "normal" and session.shares_link:
+            return 0, 0, 0
         hard, soft, seconds = self._config.client_output_buffer_limit[kind]
         if hard and kind == "replica":
             hard = max(hard, self._config.repl_backlog_size)  # a partial resynchronization must fit
@@ -85,7 +87,8 @@ class ClientLimits:
         held = session.query_pending + session.waiting_bytes + session.queue_bytes
         if held <= _STRANGER_BYTES:  # also the option's minimum
             return False
-        return not session.is_primary and (held > self._config.client_query_buffer_limit or not session.authenticated)
+        too_much = held > self._config.client_query_buffer_limit and not session.shares_link
+        return not session.is_primary and (too_much or not session.authenticated)
 
     @staticmethod
     def hold(session: Session, requests: Iterable[list[bytes]]) -> None:
@@ -149,4 +152,4 @@ class ClientLimits:
 
 
 def _may_be_evicted(session: Session) -> bool:
-    return not session.no_evict and not session.closed and session.kind in ("normal", "pubsub")
+    return not (session.no_evict or session.shares_link or session.closed) and session.kind in ("normal", "pubsub")
