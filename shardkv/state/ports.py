@@ -132,6 +132,9 @@ class TransactionsPort(Protocol):
     def receive(self, session: Session, packed: Sequence[bytes]) -> Any:
         """Serve another node's messages. Returns the reply. Raises ReplyError."""
 
+    def freeze(self, session: Session, *, on: bool) -> bool:
+        """Begin or cease to lock all shards for a client. Returns whether they are locked."""
+
     def cancel(self, session: Session, *, error: bool) -> bool:
         """Unblock a client that blocks in a transaction. Returns False if it does not."""
 

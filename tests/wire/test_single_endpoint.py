@@ -6,6 +6,7 @@ import socket
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
+from pathlib import Path
 
 import pytest
 import redis
@@ -484,6 +485,46 @@ def test_transfers_keep_their_sum_beside_a_cluster_client_while_slots_move(clust
         for thread in threads:
             thread.join()
     assert sum(map(int, reader.must("MGET", *accounts))) == 600
+
+
+def test_a_backup_has_no_half_of_a_transaction(tmp_path: Path) -> None:
+    with (
+        Cluster(shards=3, replicas=0, single_endpoint=True, cluster_node_timeout=15_000) as cluster,
+        Client(cluster.nodes[0].host, cluster.nodes[0].port) as client,
+    ):
+        place, saved = f"{cluster.nodes[1].host}:{cluster.nodes[1].port}", threading.Event()
+
+        def count() -> None:
+            while not saved.is_set():
+                client.pipeline([("MULTI",), ("INCR", A), ("INCR", B), ("INCR", C), ("EXEC",)])
+
+        client.must("MSET", A, 0, B, 0, C, 0)
+        (thread := threading.Thread(target=count)).start()
+        try:  # it warns if a node of a busy machine takes more than a second
+            wait_for(lambda: "Warning" not in run_admin("backup", place, tmp_path, "--yes").stderr, 60)
+        finally:
+            saved.set()
+            thread.join()
+        client.must("FLUSHALL")
+        assert run_admin("restore", place, tmp_path, "--yes").returncode == 0
+        counts = client.must("MGET", A, B, C)
+        assert counts == [counts[0]] * 3
+        assert int(counts[0]) > 0
+        for node in cluster.nodes:
+            node.request("ACL", "SETUSER", "default", "-client|pause")
+        warned = run_admin("backup", place, tmp_path, "--yes")
+        assert (warned.returncode, "half of a transaction" in " ".join(warned.stderr.split())) == (0, True)
+
+
+def test_a_freeze_ends_by_itself_or_with_its_client(connect: Connect) -> None:
+    other = connect(1)
+    for leaves in (False, True):
+        freezing = connect(0)
+        wait_for(lambda freezing=freezing: freezing("_FREEZE", "ON"))
+        if leaves:
+            freezing.close()
+        assert other("MSET", A, 1, C, 1) == "OK"
+        assert leaves or freezing("_FREEZE", "OFF") == 0
 
 
 def test_the_limits_of_one_client_do_not_apply_between_nodes() -> None:

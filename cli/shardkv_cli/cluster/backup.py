@@ -3,9 +3,9 @@
 It is what ``redis-cli --cluster backup`` writes: an RDB file for each primary, and ``nodes.json`` with the layout. A
 backup replaces an earlier one in its folder only once it is complete.
 
-The primaries are saved one after the other. If keys move meanwhile, or a replica takes over, the nodes concerned are
-saved again. A snapshot may also hold copies of keys that an atomic migration was bringing or had taken away, so the
-layout lists the slots that count.
+The primaries are saved one after the other, or those of a single endpoint at one moment. If keys move meanwhile, or a
+replica takes over, the nodes concerned are saved again. A snapshot may also hold copies of keys that an atomic
+migration was bringing or had taken away, so the layout lists the slots that count.
 """
 
 from __future__ import annotations
@@ -25,10 +25,12 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
-from ..render import Progress, errors_as_json
+from ..render import Progress, errors_as_json, show
 from .change_options import changing_options, confirmed, look
 from .members import finish
 from .moves import slots_of
+from .one_moment import save_at_one_moment
+from .single_endpoint import endpoint_options, is_single_endpoint
 from .survey import NodeReport, Survey
 from .view import SLOTS, parse_info
 
@@ -37,6 +39,7 @@ LAYOUT: Final = "nodes.json"
 ROUNDS: Final = 5
 #: How long the nodes get to agree on the owners of slots, in each round.
 SETTLE_SECONDS: Final = 1.0
+_TORN: Final = "Warning: the shards could not be saved at one moment, so the backup may have half of a transaction."
 
 
 def name_of(host: object, port: object, node: object) -> str:
@@ -53,7 +56,7 @@ class Draft:
     """Temporary files that are renamed into place together."""
 
     def __init__(self, folder: Path) -> None:
-        self._folder = folder
+        self.folder = folder
         self._names: list[str] = []
 
     @contextmanager
@@ -66,19 +69,28 @@ class Draft:
             sync(target.fileno())
 
     def _part(self, name: str) -> Path:
-        return self._folder / f"{name}.part"
+        return self.folder / f"{name}.part"
 
     def settle(self, names: Sequence[str], former: Sequence[str]) -> None:
         """Rename these files into place and delete the rest of an earlier backup. Raises OSError."""
         for name in names:
-            self._part(name).replace(self._folder / name)
+            self._part(name).replace(self.folder / name)
         for name in set(former) - set(names):
-            (self._folder / name).unlink(missing_ok=True)
+            (self.folder / name).unlink(missing_ok=True)
 
     def discard(self) -> None:
         """Delete the remaining temporary files."""
         for name in self._names:
             self._part(name).unlink(missing_ok=True)
+
+
+@contextmanager
+def disk_errors(folder: Path) -> Iterator[None]:
+    """Raises Failure for an OSError of the block."""
+    try:
+        yield
+    except OSError as error:
+        raise Failure(f"{folder}: {error.strerror or error} (no backup was made)") from error
 
 
 @contextmanager
@@ -88,10 +100,9 @@ def drafted(folder: Path) -> Iterator[Draft]:
     new = not folder.exists()
     draft = Draft(folder)
     try:
-        folder.mkdir(parents=True, exist_ok=True)
-        yield draft
-    except OSError as error:
-        raise Failure(f"{folder}: {error.strerror or error} (no backup was made)") from error
+        with disk_errors(folder):
+            folder.mkdir(parents=True, exist_ok=True)
+            yield draft
     finally:
         with suppress(OSError):  # a failing disk may fail this too
             draft.discard()
@@ -136,11 +147,13 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
         if former or any((folder / name).exists() for name in names):
             confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
         with drafted(folder) as draft:
-            seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
+            seen, sizes, may_be_torn = run(lambda: fetch(address, draft, access, quiet=as_json))
             names, total = list(sizes), sum(sizes.values())
             with draft.opened(LAYOUT) as target:
                 target.write(json.dumps(layout(seen), indent=2).encode() + b"\n")
             draft.settle([*names, LAYOUT], former)
+    if may_be_torn:
+        show(_TORN, err=True)
     finish("backup", "done", as_json, f"{len(names)} snapshot(s), {total} bytes, in {folder}.", files=names)
 
 
@@ -171,10 +184,20 @@ async def state_of(node: NodeReport, access: Access) -> tuple[object, ...]:
     return line.slots, line.migrating, line.importing, line.epoch, server.get("run_id"), *moves
 
 
-async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) -> tuple[Survey, dict[str, int]]:
+async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) -> tuple[Survey, dict[str, int], bool]:
     """Download each primary's snapshot, and again for those that have changed since. Returns the layout that they
-    match, and the size of each file. Raises Failure and OSError."""
+    match, the size of each file, and whether they may have half of a transaction. Raises Failure."""
     saved: dict[str, tuple[tuple[object, ...], int]] = {}
+    may_be_torn = False
+
+    async def save(node: NodeReport) -> None:
+        async with connect(node.address, access) as client:
+            with disk_errors(draft.folder), draft.opened(name := file_of(node)) as target:
+                saved[name] = states[name], await client.snapshot(target.write)
+        progress.update("Snapshots saved", len(saved), len(heads))
+
+    async with connect(address, access) as client:
+        spans = is_single_endpoint(await endpoint_options(client))
     with Progress(quiet=quiet) as progress:
         for rounds_left in reversed(range(ROUNDS + 1)):
             seen = await look(address, access, sound=False)
@@ -185,13 +208,13 @@ async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) 
             states = {file_of(node): await state_of(node, access) for node in heads}
             saved = {name: snapshot for name, snapshot in saved.items() if snapshot[0] == states.get(name)}
             if len(saved) == len(heads):
-                return seen, {name: size for name, (_, size) in saved.items()}
+                return seen, {name: saved[name][1] for name in states}, may_be_torn
+            if rounds_left and spans and sum(bool(node.line.slots) for node in heads) > 1:
+                saved.clear()
+                may_be_torn = not await save_at_one_moment(heads, access, save)
             for node in heads if rounds_left else ():
-                if (name := file_of(node)) not in saved:
-                    async with connect(node.address, access) as client:
-                        with draft.opened(name) as target:
-                            saved[name] = states[name], await client.snapshot(target.write)
-                    progress.update("Snapshots saved", len(saved), len(heads))
+                if file_of(node) not in saved:
+                    await save(node)
     raise Failure("slots kept moving, or nodes disagree about their owners (no backup was made); see check")
 
 

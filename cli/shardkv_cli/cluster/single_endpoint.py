@@ -33,7 +33,8 @@ def with_single_endpoint(options: Sequence[str]) -> tuple[str, ...]:
 async def endpoint_options(client: Client) -> dict[str, str]:
     """A node's values of those options and of its Sentinel names; nothing if it does not tell."""
     reply = await client.call("CONFIG", "GET", "cluster-proxy*", "cluster-databases")
-    words = [word.decode("utf-8", "surrogateescape") for word in reply] if isinstance(reply, list) else []
+    listed = reply if isinstance(reply, list) else []
+    words = [word.decode("utf-8", "surrogateescape") for word in listed if isinstance(word, bytes)]
     return dict(zip(words[::2], words[1::2], strict=True))
 
 

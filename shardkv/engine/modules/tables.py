@@ -16,7 +16,7 @@ from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
 from ..cluster.definition_commands import DEFINITIONS, SET_DEFINITIONS
 from ..cluster.sentinel import SENTINEL
-from ..cluster.transactions.command import TXN
+from ..cluster.transactions.command import FREEZE, TXN
 from .redis_libraries import as_options, counterpart, is_skipped
 from .resolver import ModuleError, anchored, built_in, resolve
 from .shard_command import SHARD, SHARD_PAUSE
@@ -30,7 +30,7 @@ class Tables:
         self.types: dict[str, type[Value]] = {}
         self.services: dict[str, type[Service]] = {}
         commands: dict[str, Command] = TABLE | {
-            each.name: each for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, SENTINEL, TXN)
+            each.name: each for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, SENTINEL, TXN, FREEZE)
         }
         options = dict(Config.names)
         for module in modules:

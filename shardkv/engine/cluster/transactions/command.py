@@ -1,4 +1,4 @@
-"""``_TXN``, the internal command that carries messages about transactions across shards."""
+"""The internal commands of transactions across shards: ``_TXN`` carries their messages, ``_FREEZE`` is for backups."""
 
 from __future__ import annotations
 
@@ -6,18 +6,33 @@ from typing import Any, Final
 
 from ....declaration.flags import Flags
 from ....declaration.spec import make_command
-from ....errors import ReplyError
+from ....errors import ReplyError, SyntaxFault
 from ....state.context import Context
+from ....state.ports import TransactionsPort
 
 
 def _txn(ctx: Context, words: list[bytes]) -> Any:
     """Serves another node's messages about transactions across shards."""
+    return _machine(ctx).receive(ctx.session, words[1:])
+
+
+def _freeze(ctx: Context, words: list[bytes]) -> int:
+    """ON begins to lock all shards, for a second at most, and OFF ends that. Returns whether they are locked."""
+    if words[1].upper() not in (b"ON", b"OFF"):
+        raise SyntaxFault
+    return int(_machine(ctx).freeze(ctx.session, on=words[1].upper() == b"ON"))
+
+
+def _machine(ctx: Context) -> TransactionsPort:
     if ctx.sharding.transactions is None:
         raise ReplyError("ERR This instance has cluster support disabled")
-    return ctx.sharding.transactions.receive(ctx.session, words[1:])
+    return ctx.sharding.transactions
 
 
 _FLAGS: Final = Flags.NOSCRIPT | Flags.ADMIN | Flags.NO_MULTI | Flags.SKIP_SLOWLOG | Flags.STALE
 TXN: Final = make_command("_TXN", _txn, flags=_FLAGS, group="cluster", since="8.2.0", arity=-2, raw=True)
 TXN.internal = True
 TXN.stands_for = lambda words: ("eval", "restore", "dump")  # its steps are not checked
+FREEZE: Final = make_command("_FREEZE", _freeze, flags=_FLAGS, group="cluster", since="8.10.0", arity=2, raw=True)
+FREEZE.internal = True
+FREEZE.stands_for = lambda words: ("sync", "client|pause")

@@ -51,8 +51,8 @@ class Task:
 
     __slots__ = ("steps", "woken")
 
-    def __init__(self, steps: Waits[None]) -> None:
-        self.steps: Waits[None] | None = steps
+    def __init__(self, steps: Waits[object]) -> None:
+        self.steps: Waits[object] | None = steps
         self.woken = False
 
 
@@ -114,7 +114,7 @@ class Host:
 
     # ---- tasks
 
-    def start(self, steps: Waits[None]) -> Task:
+    def start(self, steps: Waits[object]) -> Task:
         """Add a task."""
         task = Task(steps)
         self.wake(task)

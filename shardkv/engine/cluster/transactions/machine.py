@@ -21,6 +21,7 @@ from ....state.sharding.ledger import replicated, unpack
 from ....values.corruption import Malformed
 from . import messages
 from .coordinator import DOWN, Transaction
+from .freeze import LOCK_ALL, Freeze
 from .host import CHANNEL, RETRY_MS, Host, Task, Waits
 from .jobs import Counts, Job, Outcome
 from .messages import DONE, FINISHED, GRANTED, LATER, QUEUED, REFUSED, UNKNOWN, WOKEN, Answer, Message, Request
@@ -72,6 +73,7 @@ class Machine:
         self._jobs: dict[bytes, tuple[Job, Session | None]] = {}  #: by token, each with the node that submitted it
         self._clients: dict[Session, _Client] = {}
         self._submitted: dict[bytes, _Client] = {}
+        self._freezes: dict[Session, Freeze] = {}
         self._closed: list[Session] = []  #: connections of other nodes
         self._role: tuple[bool, int] = (True, 0)
         self._layout: object = None
@@ -100,7 +102,7 @@ class Machine:
 
     def work(self, event: Callable[[], Any] | None = None) -> Any:
         """Handle an event, run the tasks that can go on, and propagate what they have done. Returns the event's result.
-        It must not be called inside a command, other than by ``receive``."""
+        It must not be called inside a command, other than by ``receive`` and ``freeze``."""
         ctx, host = self._ctx, self.host
         if self._inside or ctx.scripts.running is not None:  # a busy script is serving other clients
             host.peers.end_round_soon()
@@ -131,7 +133,7 @@ class Machine:
             restore_call(ctx, saved)
             ctx.client = client
 
-    def start(self, steps: Waits[None]) -> None:
+    def start(self, steps: Waits[object]) -> None:
         """Run a task."""
         self.host.start(steps)
         self.work()
@@ -214,9 +216,21 @@ class Machine:
         data = msgpack.packb(answers)
         return Encoded(b"$%d\r\n%b\r\n" % (len(data), data))
 
+    def freeze(self, session: Session, *, on: bool) -> bool:
+        """See ``TransactionsPort``. One that has ended does not begin again before it is turned off."""
+        job = self._freezes.get(session) if on else self._freezes.pop(session, None)
+        if job is None and on:
+            job = self._freezes[session] = Freeze(self.host, self._scripts, self._running, self._counts, LOCK_ALL)
+            self.start(self._run(job, job.token, None))
+        elif job is not None and not on:
+            job.cancel(error=False)
+            self.host.peers.end_round_soon()
+        return job is not None and job.holds
+
     def disconnect(self, session: Session) -> None:
         """See ``TransactionsPort``."""
         self.cancel(session, error=False)
+        self.freeze(session, on=False)
         if session.knows_cluster and (self._jobs or self._waiters):
             for job, channel in self._jobs.values():
                 if channel is session:
