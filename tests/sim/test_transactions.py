@@ -10,6 +10,7 @@ from collections import Counter
 
 import pytest
 
+from shardkv.pubsub.channels import Way
 from tests.sim.transaction_histories import History
 from tests.sim.transaction_mutations import MUTATIONS, Mutation, grants_on_demand_are_not_logged
 from tests.sim.transaction_world import TransactionWorld
@@ -135,6 +136,19 @@ def test_commands_in_a_row_share_the_copies_of_their_keys(seed: int) -> None:
         *_, reply = world.ask(client, "MULTI", *["COPY a c", "SADD c 3", "SCARD c", "DEL c"] * 50, "SCARD a", "EXEC")
         assert reply == b"*201\r\n" + b":1\r\n:1\r\n:3\r\n:1\r\n" * 50 + b":2\r\n"
         assert sum(process.transactions.host.messages for process in world.primaries) <= 8
+
+
+def test_other_shards_are_told_of_each_subscription_once_and_of_its_end(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        client, other = world.connect(world.owner(3300)), world.owner(15495)
+        channels, told = other.engine.observers.messages.channels, []
+        receive, other.receive = other.receive, lambda *request: (told.extend(request[1]), receive(*request))
+        for number in range(300):
+            world.ask(client, f"SSUBSCRIBE room{number}")
+            world.ask(client, f"SUNSUBSCRIBE room{number - 1}")
+            world.run(20)
+        assert 0 < channels.total(Way.SHARD) < 150
+        assert sum(word.count(b"room") for words in told for word in words) <= 2 * 300
 
 
 def test_a_transaction_that_needs_a_shard_that_is_down_changes_nothing(seed: int) -> None:

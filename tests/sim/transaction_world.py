@@ -100,6 +100,8 @@ class Process(NoWorld):
 
     def send(self, node: str, on: str, words: Words, returned: Callable[[bytes | None], None]) -> None:
         link = self.link((node, on), node, shared=True)
+        link.session.resp3 = True
+        link.session.refresh()
         link.pushed, link.ended = partial(self.transactions.pushed, node), partial(self.transactions.lost, node, on)
         link.request([words], lambda replies: returned(None if replies is None else replies[0]))
 

@@ -94,6 +94,7 @@ class Machine:
             messages.KILL: self._kill,
             messages.MARK: self._mark,
             messages.LISTEN: self.relay.listen,
+            messages.ADJUST: self.relay.adjust,
             messages.TRACK: self.relay.track,
             messages.SCANS: self.scans.describe,
         }

@@ -30,6 +30,7 @@ MARK: Final = 10  #: ``Machine._mark``
 LISTEN: Final = 11  #: ``Relay.listen``
 TRACK: Final = 12  #: ``Relay.track``
 SCANS: Final = 13  #: ``Scans.describe``
+ADJUST: Final = 14  #: ``Relay.adjust``
 
 # ---- answers
 DONE: Final = 0

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from itertools import product
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from hiredis import Reader
@@ -19,7 +20,7 @@ from ....pubsub.tracking import Tracking
 from ....resp.encoder import encode
 from ....resp.replies import Push
 from .host import Host, Waits
-from .messages import DONE, LATER, LISTEN, TRACK, Answer, Message, Words
+from .messages import ADJUST, DONE, LATER, LISTEN, MARK, TRACK, Answer, Message, Words
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -75,8 +76,11 @@ class Relay:
         self._messages = host.ctx.observers.messages
         self.covered: set[Interest] = set()  #: the other nodes have been told of these
         self._wanted: set[Interest] = set()
-        self._told: dict[tuple[NodeId, str], list[Interest]] = {}
-        self._extending = 0  #: requests that wait in ``extend``
+        self._kinds: set[int] = set()  #: of the wanted interests
+        #: for each connection, the kinds of which it has all wanted interests; None if it has to be told anew
+        self._told: dict[tuple[NodeId, str], set[int] | None] = {}
+        self._extending: list[set[Interest]] = []  #: those of the requests that wait in ``extend``
+        self._recent: set[Interest] = set()  #: and of those that have since the last review: they may not have run yet
         self._review_at = 0
         self._is_replica = False
 
@@ -112,6 +116,17 @@ class Relay:
         messages.configure()
         return (DONE,)
 
+    def adjust(self, session: Session | None, interests: Sequence[Interest], adds: bool) -> Answer:
+        """Add channels and patterns to those of a connection, or remove them."""
+        assert session is not None
+        if self._is_replica:
+            return (LATER,)
+        change = self._messages.channels.subscribe if adds else self._messages.channels.unsubscribe
+        for kind, name in interests:
+            change(session, name, _WAYS[kind])
+        session.refresh()
+        return (DONE,)
+
     def view_changed(self) -> None:
         """A replica would repeat the messages of its primary, so it disconnects the nodes that listen to it."""
         assert self._ctx.sharding.cluster is not None
@@ -144,15 +159,14 @@ class Relay:
     def extend(self, interests: set[Interest]) -> Waits[None]:
         """Tell the other shards of new interests, before the request that has them runs."""
         self._wanted |= interests
-        self._extending += 1
-        self._told.clear()
-        self._tell_all()
+        self._kinds.update(kind for kind, _ in interests)
+        self._extending.append(interests)
+        self._tell_change(interests, adds=True)
         for on in _KINDS:  # an answer on a connection follows those to its earlier messages
-            told = [(node, self._message(node, on)) for node, used in self._told if used == on]
-            yield from self._host.ask(told, on)
+            yield from self._host.ask([(node, (MARK,)) for node, used in self._told if used == on], on)
         self.covered |= interests
-        self._extending -= 1
-        self._review_at = self._ctx.time.now + _REVIEW_MS
+        self._recent |= interests
+        self._extending.remove(interests)
 
     def track_for(self, keys: Iterable[bytes]) -> Waits[list[bytes]]:
         """Have the owners of keys track them, before a client reads them. Returns those for which that has failed."""
@@ -162,33 +176,43 @@ class Relay:
             groups.setdefault(view.owners[key_slot(key)], []).append(key)
         groups.pop(view.my_shard_primary.id, None)
         self._wanted.add((_KEYS, b""))
+        self._kinds.add(_KEYS)
         answers = yield from self._host.ask([(node, (TRACK, own)) for node, own in groups.items()], _EVENTS)
         return [key for own, answer in zip(groups.values(), answers, strict=True) if answer[0] != DONE for key in own]
 
-    def _message(self, node: NodeId, on: str) -> Message:
+    def _kinds_for(self, node: NodeId, on: str) -> set[int]:
         """A replica needs only events from its primary: its own would differ, and none would say "expired"."""
-        own = node == self._host.view.me.primary
-        kinds = _KINDS[on] & _EVENT_KINDS if own else _KINDS[on]
-        return LISTEN, sorted(each for each in self._wanted if each[0] in kinds)
+        kinds = self._kinds & _KINDS[on]
+        return kinds & _EVENT_KINDS if node == self._host.view.me.primary else kinds
 
     def _choose_events(self) -> None:
-        relayed = self._is_replica and any(kind in _EVENT_KINDS for kind, _ in self._wanted)
+        relayed = self._is_replica and self._kinds & _EVENT_KINDS
         self._messages.leave_events_to_primary(self._ctx.sharding.is_relayed if relayed else None)
+
+    def _tell_change(self, changed: set[Interest], *, adds: bool) -> None:
+        """Subscriptions change one by one, since there may be many. Prefixes may overlap, and are all sent again."""
+        for (node, on), kinds in list(self._told.items()):
+            own = sorted(each for each in changed if each[0] in (kinds or ()) and each[0] != _KEYS)
+            if own and on == _BROADCAST:
+                self._told[node, on] = None
+            elif own:
+                self._tell(node, on, (ADJUST, own, adds))
+        self._tell_all()
 
     def _tell_all(self) -> None:
         self._choose_events()
-        for on in _KINDS:
-            for node in self._others():
-                message = self._message(node, on)
-                if self._told.get((node, on), []) != message[1]:
-                    self._tell(node, on, message)
+        for on, node in product(_KINDS, self._others()):
+            if self._told.get((node, on), set()) != (kinds := self._kinds_for(node, on)):
+                self._told[node, on] = kinds
+                self._tell(node, on, (LISTEN, sorted(each for each in self._wanted if each[0] in kinds)))
+                if not kinds:
+                    del self._told[node, on]
 
     def _tell(self, node: NodeId, on: str, message: Message) -> None:
         def answered(answer: Answer) -> None:
-            if answer[0] != DONE or not message[1]:
-                self._told.pop((node, on), None)
+            if answer[0] != DONE and (node, on) in self._told:
+                self._told[node, on] = None
 
-        self._told[node, on] = message[1]
         self._host.tell(node, message, answered, on)
 
     def sweep(self) -> None:
@@ -196,10 +220,14 @@ class Relay:
         now = self._ctx.time.now
         if not self.active:
             return
-        if not self._extending and not now < self._review_at <= now + _REVIEW_MS:
+        if not now < self._review_at <= now + _REVIEW_MS:
             self._review_at = now + _REVIEW_MS
-            self._wanted &= self._interests()
-            self.covered &= self._wanted
+            ended = self._wanted.difference(self._interests(), self._recent, *self._extending)
+            self._recent.clear()
+            self._wanted -= ended
+            self.covered -= ended
+            self._kinds = {kind for kind, _ in self._wanted}
+            self._tell_change(ended, adds=False)
         self._tell_all()
 
     def _interests(self) -> set[Interest]:
@@ -225,11 +253,12 @@ class Relay:
 
     def lost(self, node: NodeId, on: str) -> None:
         """A connection has closed, and its subscriptions with it."""
-        if self._told.pop((node, on), None) is not None or node in self._others():
+        if (node, on) in self._told or node in self._others():
             self._drop_caches()
+        self._told.pop((node, on), None)
 
     def _drop_caches(self) -> None:
-        if any(kind in (_PREFIX, _KEYS) for kind, _ in self._wanted):
+        if self._kinds & {_PREFIX, _KEYS}:
             self._ctx.client = None
             for session in self._clients():
                 if session.tracking is not None:
