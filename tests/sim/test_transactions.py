@@ -129,6 +129,14 @@ def test_messages_do_not_grow_with_the_shards_that_are_not_touched(seed: int, sh
         assert sum(process.transactions.host.messages for process in world.primaries) == 3  # lock, steps, release
 
 
+def test_a_read_releases_its_locks_with_its_steps(seed: int) -> None:
+    with TransactionWorld(seed) as world:
+        assert world.ask(world.connect(world.owner(3300)), "MGET b a") == [b"*2\r\n$-1\r\n$-1\r\n"]
+        assert not world.owner(15495).engine.sharding.locks.holds
+        world.run(5000)
+        assert world.owner(15495).engine.statistics.stats.by_command["_txn"].calls == 2
+
+
 def test_commands_in_a_row_share_the_copies_of_their_keys(seed: int) -> None:
     with TransactionWorld(seed) as world:
         client = world.connect(world.owner(3300))

@@ -343,8 +343,9 @@ class Transaction:
 
     # ---- steps
 
-    def run(self, steps: Sequence[tuple[int, Step]], *, writes: bool) -> Waits[list[bytes]]:
-        """Run steps at their anchors, each shard's in order. Returns their replies."""
+    def run(self, steps: Sequence[tuple[int, Step]], *, writes: bool, last: bool = False) -> Waits[list[bytes]]:
+        """Run steps at their anchors, each shard's in order. Returns their replies. If they are the ``last`` and
+        nothing is written, the release goes with them."""
         host = self.host
         if writes and not self.recorded:
             self._commit()
@@ -365,9 +366,15 @@ class Transaction:
                 self._unlogged = False
             owners, anchors = host.view.owners, list(groups)
             self.waits_for = anchors[0]
-            answers = yield from host.ask([(owners[anchor], self._message(anchor, groups)) for anchor in anchors])
+            messages = [(owners[anchor], self._message(anchor, groups)) for anchor in anchors]
+            if last and not self.recorded:
+                for anchor in anchors:
+                    messages.append((owners[anchor], (RELEASE, self.id)))
+                    self._asked.pop(owners[anchor], None)
+                    del self.grants[anchor]
+            answers = yield from host.ask(messages)
             self._check_term()
-            for anchor, answer in zip(anchors, answers, strict=True):
+            for anchor, answer in zip(anchors, answers, strict=False):
                 self._take(anchor, answer, groups, replies, first)
             if groups:
                 yield from self._sleep()

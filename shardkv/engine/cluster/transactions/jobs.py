@@ -266,7 +266,7 @@ class Job:
                 replies += yield from run_on_copies(transaction, several)
             else:
                 replies.append((yield from plan_of(transaction, call)))
-        return replies + (yield from _run_together(transaction, rounds, writes)) if rounds else replies
+        return replies + (yield from _run_together(transaction, rounds, writes, last=True)) if rounds else replies
 
     def _wait_at_owners(self, transaction: Transaction) -> Waits[None]:
         """A blocking command has found nothing. Its keys are still locked, so it misses no change."""
@@ -293,9 +293,11 @@ class Job:
         self.wake()
 
 
-def _run_together(transaction: Transaction, rounds: list[Round], writes: bool) -> Waits[list[bytes]]:
+def _run_together(
+    transaction: Transaction, rounds: list[Round], writes: bool, *, last: bool = False
+) -> Waits[list[bytes]]:
     steps: list[tuple[int, Step]] = [step for each in rounds for step in each.steps]
-    answers = yield from transaction.run(steps, writes=writes)
+    answers = yield from transaction.run(steps, writes=writes, last=last)
     replies, at = [], 0
     for steps_of_one, join in rounds:
         replies.append(join(answers[at : (at := at + len(steps_of_one))]))
