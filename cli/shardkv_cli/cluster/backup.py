@@ -147,13 +147,11 @@ def backup(address: Address, folder: Path, yes: bool, dry_run: bool, access: Acc
         if former or any((folder / name).exists() for name in names):
             confirmed(f"There is a backup in {folder} already: replace it?", yes=yes)
         with drafted(folder) as draft:
-            seen, sizes, may_be_torn = run(lambda: fetch(address, draft, access, quiet=as_json))
+            seen, sizes = run(lambda: fetch(address, draft, access, quiet=as_json))
             names, total = list(sizes), sum(sizes.values())
             with draft.opened(LAYOUT) as target:
                 target.write(json.dumps(layout(seen), indent=2).encode() + b"\n")
             draft.settle([*names, LAYOUT], former)
-    if may_be_torn:
-        show(_TORN, err=True)
     finish("backup", "done", as_json, f"{len(names)} snapshot(s), {total} bytes, in {folder}.", files=names)
 
 
@@ -184,9 +182,9 @@ async def state_of(node: NodeReport, access: Access) -> tuple[object, ...]:
     return line.slots, line.migrating, line.importing, line.epoch, server.get("run_id"), *moves
 
 
-async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) -> tuple[Survey, dict[str, int], bool]:
+async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) -> tuple[Survey, dict[str, int]]:
     """Download each primary's snapshot, and again for those that have changed since. Returns the layout that they
-    match, the size of each file, and whether they may have half of a transaction. Raises Failure."""
+    match, and the size of each file. Raises Failure."""
     saved: dict[str, tuple[tuple[object, ...], int]] = {}
     may_be_torn = False
 
@@ -208,7 +206,9 @@ async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) 
             states = {file_of(node): await state_of(node, access) for node in heads}
             saved = {name: snapshot for name, snapshot in saved.items() if snapshot[0] == states.get(name)}
             if len(saved) == len(heads):
-                return seen, {name: saved[name][1] for name in states}, may_be_torn
+                if may_be_torn:
+                    show(_TORN, err=True)
+                return seen, {name: saved[name][1] for name in states}
             if rounds_left and spans and sum(bool(node.line.slots) for node in heads) > 1:
                 saved.clear()
                 may_be_torn = not await save_at_one_moment(heads, access, save)

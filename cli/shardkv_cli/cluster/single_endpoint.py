@@ -47,6 +47,8 @@ async def match_endpoint(new: Client, member: Client) -> list[str]:
     """Give a node that joins a single endpoint the options of a member. Returns warnings. Raises Failure."""
     wanted, own = await endpoint_options(member), await endpoint_options(new)
     missing = {name: value for name, value in wanted.items() if own.get(name, value) != value}
+    if int(missing.get("cluster-databases", "0")) < int(own.get("cluster-databases", "0")):
+        missing.pop("cluster-databases", None)  # it cannot be lowered
     if not (is_single_endpoint(wanted) and missing) or await _configure(new, missing):
         return []
     return [_unsaved([new.address], missing)]
