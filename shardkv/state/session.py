@@ -91,8 +91,8 @@ class Session:
     monitoring: bool = False
     redirects: bool = False  #: follows REDIRECT (CLIENT CAPA)
     knows_cluster: bool = False  #: routes its own requests (CLIENT CAPA)
-    #: a node's connection that carries the requests of many clients: none may wait, and no limit of one client applies
-    shares_link: bool = False
+    shares_link: bool = False  #: a node's connection that carries the requests of many clients, so none may wait
+    unlimited: bool = False  #: such a connection, a slot migration or a restore: no limit of one client applies
     imports: bool = False  #: sees expired keys while ``import-mode`` is on
     script_debug: str = ""  #: how its scripts run under the debugger: YES (in a fork), SYNC, or not at all
     is_replica: bool = False

@@ -145,6 +145,13 @@ def test_the_largest_clients_make_room(kv: EngineClient) -> None:
     assert limits.total == 800_000
 
 
+def test_no_client_is_evicted_for_a_replica_that_lags(kv: EngineClient) -> None:
+    limits, replica = limits_of(kv, maxmemory_clients="1mb"), kv.other().session
+    replica.is_replica, replica.unsent = True, 5_000_000
+    limits.weigh(replica)
+    assert limits.evicted() is None
+
+
 def test_a_limit_that_is_lowered_holds_at_once(kv: EngineClient) -> None:
     lazy = kv.other()
     lazy.session.unsent = 500_000

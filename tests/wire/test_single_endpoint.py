@@ -542,9 +542,11 @@ def test_the_limits_of_one_client_do_not_apply_between_nodes() -> None:
         )
         assert client("EVAL", script, 3, B, A, C) == 8
         assert client("SUNIONSTORE", "{c}copy", A) == 8
+        cluster.reshard(A, cluster.nodes[0])
+        assert client("SCARD", A) == 8
         client.must("ACL", "SETUSER", "app", "on", "nopass", "~*", "+@all", "-@dangerous")
         client.must("AUTH", "app", "any")
-        client.must("CLIENT", "CAPA", "cluster", "shared-link")
+        client.must("CLIENT", "CAPA", "unlimited")
         client.send_bytes(b"*2\r\n$4\r\nECHO\r\n$2000000\r\n")
         assert "invalid bulk length" in text_of(client.reply())
 

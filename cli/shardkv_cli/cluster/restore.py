@@ -252,6 +252,8 @@ async def restore_keys(
     owners = {slot: node.line.id for node in heads for slot in slots_of(node)}
     async with AsyncExitStack() as stack:
         clients = {node.line.id: await stack.enter_async_context(connect(node.address, access)) for node in heads}
+        for client in clients.values():
+            await client.call("CLIENT", "CAPA", "unlimited")  # a key may be larger than proto-max-bulk-len
         sender, done = Sender(clients, owners, replace), 0
         with Progress(quiet=quiet) as progress:
             for path in files:

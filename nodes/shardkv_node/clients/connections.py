@@ -183,4 +183,4 @@ class Connections:
 
 
 def _may_time_out(session: Session) -> bool:
-    return session.kind == "normal" and session.blocked is None and not session.shares_link
+    return session.kind == "normal" and session.blocked is None and not session.unlimited

@@ -132,7 +132,7 @@ class Reader:
 
     def _parse_and_run(self, connection: Connection, data: bytes) -> None:
         session, parser = connection.session, connection.parser
-        if session.shares_link:  # one argument holds all steps of a transaction
+        if session.unlimited:
             parser.max_bulk = sys.maxsize
         requests = parser.feed(data)
         if len(requests) > BATCH:

@@ -232,7 +232,7 @@ class Link:
         # This keeps the peer from proxying our requests in turn.
         return [
             *words,
-            [b"CLIENT", b"CAPA", b"cluster", *[b"shared-link"] * self._shared],
+            [b"CLIENT", b"CAPA", b"cluster", *[b"shared-link", b"unlimited"] * self._shared],
             [b"CLIENT", b"SETNAME", b"cluster-proxy"],
             [b"CLIENT", b"ID"],
         ]

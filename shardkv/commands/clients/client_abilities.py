@@ -27,7 +27,8 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
     words = set(map(bytes.lower, capabilities))
     ctx.session.redirects |= b"redirect" in words
     ctx.session.knows_cluster |= b"cluster" in words
-    ctx.session.shares_link |= b"shared-link" in words and _may_act_as_node(ctx)
+    ctx.session.shares_link |= b"shared-link" in words
+    ctx.session.unlimited |= b"unlimited" in words and _may_act_as_node(ctx)
     return OK
 
 

@@ -151,6 +151,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     word, rest = words[2].upper(), words[3:]
     if word == b"BEGIN" and len(rest) == 3:
         port.begin_import(ctx.session, rest[0].decode("latin-1"), rest[1].decode("latin-1"), _bitmap(rest[2]))
+        ctx.session.unlimited = True  # each key is one argument
         return after_persisting(ctx, OK)
     if word == b"EXPORT" and len(rest) == 3:
         port.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))

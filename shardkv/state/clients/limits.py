@@ -56,7 +56,7 @@ class ClientLimits:
     def _output_limits(self, session: Session) -> tuple[int, int, int]:
         """Hard and soft limit of the client's class, and for how many seconds it may be at the soft one."""
         kind = "normal" if session.kind == "master" else session.kind
-        if kind == "normal" and session.shares_link:
+        if kind == "normal" and session.unlimited:
             return 0, 0, 0
         hard, soft, seconds = self._config.client_output_buffer_limit[kind]
         if hard and kind == "replica":
@@ -87,7 +87,7 @@ class ClientLimits:
         held = session.query_pending + session.waiting_bytes + session.queue_bytes
         if held <= _STRANGER_BYTES:  # also the option's minimum
             return False
-        too_much = held > self._config.client_query_buffer_limit and not session.shares_link
+        too_much = held > self._config.client_query_buffer_limit and not session.unlimited
         return not session.is_primary and (too_much or not session.authenticated)
 
     @staticmethod
@@ -138,7 +138,10 @@ class ClientLimits:
     def evicted(self) -> Session | None:
         """The largest evictable client if the limit is exceeded, or None."""
         most = self.most
-        if not most or self.total + SESSION_BYTES * len(self._sessions) <= most:
+        excess = self.total + SESSION_BYTES * len(self._sessions) - most
+        if not most or excess <= 0:
+            return None
+        if excess <= sum(weight for session, weight in self._weights.items() if not _counts(session)):
             return None
         candidates = [session for session in self._sessions.values() if _may_be_evicted(session)]
         return max(candidates, key=lambda session: self._weights.get(session, 0), default=None)
@@ -151,5 +154,10 @@ class ClientLimits:
             self._world.close(session)
 
 
+def _counts(session: Session) -> bool:
+    """Whether ``maxmemory-clients`` applies: not to replicas and other nodes."""
+    return not session.unlimited and session.kind in ("normal", "pubsub")
+
+
 def _may_be_evicted(session: Session) -> bool:
-    return not (session.no_evict or session.shares_link or session.closed) and session.kind in ("normal", "pubsub")
+    return _counts(session) and not (session.no_evict or session.closed)
