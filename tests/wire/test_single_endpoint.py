@@ -210,6 +210,17 @@ def test_a_script_that_does_not_end_leaves_other_keys_alone_and_can_be_killed(
     assert locked_out.reply() == b"1"
 
 
+def test_a_script_that_keeps_to_its_key_can_be_killed_through_any_node(connect: Connect) -> None:
+    looping, other = connect(0), connect(4)
+    other.must("SELECT", 7)
+    name = looping.must("SCRIPT", "LOAD", "redis.call('get', KEYS[1]) while true do end")
+    looping.send("EVALSHA", name, 1, A)
+    wait_for(lambda: isinstance(other("GET", A), Refusal))
+    assert text_of(other("GET", A)).startswith("BUSY")
+    assert other("SCRIPT", "KILL") == "OK"
+    assert "killed" in text_of(looping.reply())
+
+
 @pytest.mark.long
 def test_check_reports_keys_that_stay_locked(cluster: Cluster, connect: Connect) -> None:
     looping, other = connect(0), connect(1)

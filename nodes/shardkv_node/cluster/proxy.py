@@ -355,6 +355,8 @@ class RequestForwarder:
 
 def connection_refused(reply: bytes) -> bytes:
     """The client's error when another node has refused this node's connection."""
+    if reply.startswith(b"-BUSY"):
+        return reply
     if reply.startswith(b"-ERR max number of clients"):
         return b"-ERR cluster-proxy: another node accepts no more connections: " + reply[1:]
     return b"-ERR cluster-proxy: another node rejected this node's masteruser and masterauth: " + reply[1:]

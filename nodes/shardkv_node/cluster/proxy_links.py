@@ -168,7 +168,9 @@ class Link:
 
     def _greeted(self, reply: bytes) -> None:
         self._greetings -= 1
-        if reply[0] == _ERROR and not self.refusal and not reply.startswith(b"-ERR unknown subcommand"):
+        # A shared connection can do without its name and ID, and has to reach a busy script to kill it.
+        optional = self._shared and self._greetings < 2 and reply.startswith(b"-BUSY")
+        if reply[0] == _ERROR and not (self.refusal or optional or reply.startswith(b"-ERR unknown subcommand")):
             self.refusal = reply
         if reply[0] == ord(":"):
             self.client_id = reply[1:-2]

@@ -17,7 +17,7 @@ from ...state.client_pause import POSTPONED
 from .transactions.host import Waits
 from .transactions.jobs import Outcome
 from .transactions.machine import Machine
-from .transactions.messages import DONE, KILL, MARK, OUTDATED, Watch, Words
+from .transactions.messages import DONE, KILL, LATER, MARK, OUTDATED, Watch, Words
 from .transactions.relay import interests_of
 from .transactions.requests import Layout, Queued, keys_of, request_of
 
@@ -141,8 +141,14 @@ class Spanning:
         host, done = self._machine.host, self._block(session, command, words)
 
         def kill() -> Waits[None]:
-            answers = yield from host.ask([(node.id, (KILL,)) for node in host.view.nodes.values() if node.slots])
-            done(OK_BYTES if any(answer[0] == DONE and answer[1] for answer in answers) else _NOT_BUSY)
+            nodes = [node.id for node in host.view.nodes.values() if node.slots]
+            answers = yield from host.ask([(node, (KILL,)) for node in nodes])
+            reply = OK_BYTES if any(answer[0] == DONE and answer[1] for answer in answers) else _NOT_BUSY
+            for node, answer in zip(nodes, answers, strict=True):
+                if answer[0] == LATER:  # it may be busy with an ordinary script
+                    own = yield from host.request(node, words)
+                    reply = own if own.startswith((OK_BYTES, b"-UNKILLABLE")) else reply
+            done(reply)
 
         self._machine.start(kill())
         return NO_REPLY

@@ -230,6 +230,21 @@ class Host:
                 return [answer or (SILENT, node) for answer, (node, _) in zip(answers, messages, strict=True)]
         return answers
 
+    def request(self, node: NodeId, words: list[bytes]) -> Waits[bytes]:
+        """Send an ordinary request to another node, and wait for its reply; empty if the connection is lost."""
+        replies: list[bytes] = []
+        task = self.task
+
+        def returned(reply: bytes | None) -> None:
+            replies.append(reply or b"")
+            self.wake(task)
+            self.peers.end_round_soon()
+
+        self.peers.send(node, CHANNEL, words, returned)
+        while not replies:
+            yield
+        return replies[0]
+
     def _store(self, answers: list[Any], place: int, task: Task, answer: Answer) -> None:
         answers[place] = answer
         if task is not self.task or not getattr(task.steps, "gi_running", False):
