@@ -339,8 +339,8 @@ class Trial:
 
 #: Never failed: the test client's own calls, reads of a file that was just read in full, and internal pipes.
 SPARED: Final = (
-    r" in clients\.(connections|reading|sending|accepting)\.|^file.read in replication.replica_intake.FileIntake._load"
-    "|^pipe.write in cluster.nodes_file"
+    r" in clients\.(connections|reading|sending|accepting)\.|^pipe.write in cluster.nodes_file"
+    r"|^file.read in \S+ < replication.replica_intake.FileIntake._load"
 )
 #: Each of these log lines starts a new attempt, which may fail again.
 TRIES: Final = (
