@@ -97,6 +97,15 @@ TEMPLATES = {
         "XTRIM events|events|none|text MAXLEN|maxlen|MINID |~|~|= $index |||LIMIT,1",
         "CONFIG SET stream-node-max-entries 2|3|100",
     ],
+    "copies": [
+        "COPY words|words|ints|few|small|text|list twin REPLACE",
+        "COPY words twin REPLACE",
+        "SUNIONSTORE|SINTERSTORE twin words|ints",
+        "SMOVE words|twin|ints twin|words m1|m2|m3|1",
+        "SADD|SREM|APPEND|RPUSH|ZREM|HDEL words|twin|few|small|list|text m1|m2|m3|a",
+        "HSET|HINCRBY|ZINCRBY|SETRANGE|LSET twin|small|few|text 0|1 1|2",
+        "DUMP words|twin|few|small|text|list",
+    ],
     "arrays": ["ARDEL|ARDELRANGE array $place $place", "ARSET array $place a b c d e f", "ARSCAN array $place $place"],
     "server": [
         "TIME|DBSIZE|CLIENT,ID|command,count|RANDOMKEY ||x",
@@ -150,6 +159,13 @@ def test_lane_equals_plain_commands_on_existing_data(family: str, variant: str) 
         steps += [pause, [filled_in(rng.choice(TEMPLATES[family]), rng) for _ in range(80)]]
     resp3 = variant == "RESP3"
     compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")
+
+
+def test_a_member_moves_from_a_set_to_its_copy() -> None:
+    kv = LaneClient()
+    kv("SADD", "set", "a", "b")
+    kv("COPY", "set", "twin")
+    assert [kv("SMOVE", "set", "twin", "a"), kv("SCARD", "set"), kv("SCARD", "twin")] == [1, 1, 2]
 
 
 @pytest.mark.parametrize("accounted", [False, True])

@@ -227,7 +227,7 @@ cdef int move(Lane lane, Request *request, Request *target) except -1:
     cdef Found found = has(request, &request.word[3])
     if found == UNKNOWN:
         return FALLBACK
-    if found == MISSING or source == data:
+    if found == MISSING or request.value == target.value:
         used(lane, request)
         used(lane, target)
         return add_reply_integer(lane, found == THERE)

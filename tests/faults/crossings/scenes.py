@@ -12,7 +12,7 @@ from tests.laws.test_backup import admin
 from tests.support.processes import wait_for
 
 from .run import PATIENCE
-from .workload import TAGS
+from .workload import KINDS, TAGS
 
 SCENES = {}
 
@@ -252,6 +252,7 @@ def quorum(run):
 
 def play(run, name):
     """Run a scene between writes, and compare the cluster with the model."""
+    run.workload.favourite = run.rng.choice(list(KINDS))
     run.churn(10)
     run.settle()
     SCENES[name](run)

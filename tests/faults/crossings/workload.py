@@ -96,6 +96,7 @@ class Workload:
     def __init__(self, rng):
         self._rng = rng
         self._time = 1000
+        self.favourite = "string"  #: the kind of half of the writes: some faults need several in a row on one key
         self.spans = False  #: the two keys of a write are in different slots; otherwise in one
 
     def requests(self, template, key="", other=""):
@@ -110,7 +111,7 @@ class Workload:
     def write(self, tag, *, replaces=True):
         """The requests of a random write to the slot of a tag."""
         rng = self._rng
-        names, tags = [*KINDS, "hash", "json", *["series"] * 6], [tag, tag]
+        names, tags = [*KINDS, "hash", "json", *["series"] * 6, *[self.favourite] * 24], [tag, tag]
         if self.spans:  # a rule's ends have to stay in one slot
             names = [name for name in names if name != "series"]
             tags = rng.sample([tag, rng.choice([other for other in TAGS if other != tag])], 2)
