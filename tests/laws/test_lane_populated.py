@@ -39,6 +39,7 @@ TEMPLATES = {
         "ZUNION|ZINTER|ZDIFF 2|2|2|1|3 $zset $zset |WITHSCORES",
         "ZUNION|ZINTER 2 $zset $zset WEIGHTS 0|-0|1|-2|0.1 0|3|1|inf AGGREGATE SUM|min|MAX|COUNT|no WITHSCORES",
         "ZUNION|ZINTER|ZDIFF 3 $zset $zset $zset WITHSCORES |||AGGREGATE|WEIGHTS,1,2|AGGREGATE,COUNT",
+        "ZRANGE $zset $index $index BYSCORE|REV |BYSCORE|REV",
         "ZRANDMEMBER $zset $index |WITHSCORES|no",
     ],
     "geo": [

@@ -348,9 +348,9 @@ cdef int zrange(Lane lane, Request *request) except -1:
     while i < request.count:
         if is_word(&request.word[i], b"WITHSCORES", 10):
             scored = True
-        elif is_word(&request.word[i], b"BYSCORE", 7):
+        elif not scores and is_word(&request.word[i], b"BYSCORE", 7):
             scores = True
-        elif is_word(&request.word[i], b"REV", 3):
+        elif not backwards and is_word(&request.word[i], b"REV", 3):
             backwards = True
         elif is_word(&request.word[i], b"LIMIT", 5) and i + 2 < request.count:
             limit = i + 1
