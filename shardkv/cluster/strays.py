@@ -42,10 +42,17 @@ def _moves_changed(view: ClusterView, before: ClusterView) -> bool:
 
 
 def _tell_replicas(core: Core) -> None:
-    """Send the header at once: the next ping may come too late for a failover."""
-    for replica in core.view.replicas_of(core.view.myself):
-        peer = core.peers.get(replica.id)
-        if peer is not None and peer.link is not None and peer.link_up:
+    """Send the header at once: the next ping may come too late for a failover. A node of this shard that has just
+    restarted may be replicating already, although it is not known as a replica or has no link yet."""
+    me = core.view.me
+    for node in core.view.nodes.values():
+        peer = core.peers.get(node.id) if node.primary == me.id or node.shard_id == me.shard_id else None
+        if peer is None:
+            continue
+        if peer.link is None:  # the first ping on the new link has the header
+            peer.redial_at = core.now
+            core.schedule_check(peer, core.now)
+        elif peer.link_up:
             core.send(peer.link, Pong(core.header))
 
 

@@ -42,6 +42,17 @@ def test_half_an_import_is_deleted(world, restarts):
     assert world.hosts[TARGETS_HEIR].dropped == [(SLOT,)]
 
 
+def test_a_replica_that_has_just_returned_learns_of_an_import(seed):
+    world = Cluster(6, seed, node_timeout=30.0)  # no regular ping comes in time
+    world.form_shards(3, 1)
+    world.crash(TARGETS_HEIR)
+    world.wait(5)
+    world.restart(TARGETS_HEIR)
+    world.wait(0.15)
+    begin_import(world)
+    assert world.machine(TARGETS_HEIR).inherited_strays == 1 << SLOT
+
+
 def test_a_finished_import_is_kept(world):
     begin_import(world)
     world.order(TARGET, TakeSlots(1 << SLOT, world.id(SOURCE)))
