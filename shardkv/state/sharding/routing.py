@@ -224,6 +224,11 @@ def asks_shards(command: Command) -> bool:
     return bool(command.module) and not (command.keys or command.internal or command.name in _OF_ONE_NODE)
 
 
+def is_for_all_shards(command: Command) -> bool:
+    """Whether a transaction has to lock all shards for a command."""
+    return command.name in WHOLE_KEYSPACE or asks_shards(command)
+
+
 def uses_patterns(command: Command, words: list[bytes]) -> bool:
     """Whether this is a SORT that may read other keys."""
     return command.name in ("sort", "sort_ro") and any(word.upper() in (b"BY", b"GET") for word in words[2:])

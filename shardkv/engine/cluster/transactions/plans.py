@@ -23,7 +23,7 @@ from ....resp.encoder import NULL2, NULL3, NULL_ARRAY2, encode, encode_error
 from ....resp.reply_cutter import elements, text_of
 from ....state.session import Session
 from ....state.sharding.ledger import unpack
-from ....state.sharding.routing import WHOLE_KEYSPACE, asks_shards, uses_patterns
+from ....state.sharding.routing import asks_shards, is_for_all_shards, uses_patterns
 from .coordinator import Transaction
 from .host import Waits
 from .messages import BYTES_MAX, EXPORT, GATHER, INSTALL, MERGE, Step, Words
@@ -101,8 +101,7 @@ def round_of(transaction: Transaction, call: Call) -> Round | None:
     name, places = call.command.name, transaction.places
     keys = call.keys
     if not keys:
-        everywhere = name in WHOLE_KEYSPACE or asks_shards(call.command)
-        return None if everywhere else Round([(transaction.home, call.step())], _first)
+        return None if is_for_all_shards(call.command) else Round([(transaction.home, call.step())], _first)
     if uses_patterns(call.command, call.words):
         return None
     anchor = places[keys[0]]

@@ -58,10 +58,10 @@ def interests_of(name: str, words: Words) -> set[Interest]:
         return {(_CHANNEL, channel) for channel in words[1:] if channel.startswith(_EVENT_CHANNELS)}
     if name == "psubscribe":
         return {(_PATTERN, pattern) for pattern in map(_pattern_for, words[1:]) if pattern is not None}
-    if name != "client|tracking":
-        return {(_SHARD, channel) for channel in words[1:] if name == "ssubscribe"}
+    if name == "ssubscribe":
+        return {(_SHARD, channel) for channel in words[1:]}
     options = [word.upper() for word in words]
-    if options[2] != b"ON" or b"BCAST" not in options:
+    if name != "client|tracking" or options[2] != b"ON" or b"BCAST" not in options:
         return set()
     prefixes = [words[at + 1] for at in range(3, len(words) - 1) if options[at] == b"PREFIX"]
     return {(_PREFIX, prefix) for prefix in prefixes or (b"",)}

@@ -12,7 +12,7 @@ from ....errors import ReplyError
 from ....keyspace.slots import key_slot
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
-from ....state.sharding.routing import EXCLUDED, ONE_SLOT, WHOLE_KEYSPACE, asks_shards
+from ....state.sharding.routing import EXCLUDED, ONE_SLOT, is_for_all_shards
 from .messages import BYTES_MAX, KEYS_MAX, Request, Watch, Words
 from .plans import has_effects
 
@@ -34,11 +34,7 @@ def is_excluded(command: Command, words: Words) -> bool:
     """Whether a request cannot be part of a transaction across shards."""
     if command.name in ONE_SLOT:
         return len(set(map(key_slot, keys_of(command, words)))) > 1
-    return command.name in EXCLUDED or (command.is_write and not (command.keys or _is_for_all_shards(command)))
-
-
-def _is_for_all_shards(command: Command) -> bool:
-    return command.name in WHOLE_KEYSPACE or asks_shards(command)
+    return command.name in EXCLUDED or (command.is_write and not (command.keys or is_for_all_shards(command)))
 
 
 def needs_transaction(ctx: Context, session: Session, queue: Sequence[Queued]) -> bool:
@@ -75,7 +71,7 @@ def request_of(
             except ReplyError as error:
                 layout.append(encode(error, session.resp3))
                 continue
-        elif _is_for_all_shards(command):
+        elif is_for_all_shards(command):
             whole = True
         elif not command.keys:
             db = _prepare(ctx, name, words, db)
