@@ -83,7 +83,7 @@ def test_a_backup_has_no_half_of_a_transaction(tmp_path: Path) -> None:
         assert (warned.returncode, "half of a transaction" in " ".join(warned.stderr.split())) == (0, True)
 
 
-def test_the_limits_of_one_client_do_not_apply_between_nodes() -> None:
+def test_the_limits_of_one_client_do_not_apply_between_nodes(tmp_path: Path) -> None:
     limits = {"proto_max_bulk_len": "1mb", "client_query_buffer_limit": "2mb", "maxmemory_clients": "3mb"}
     with (
         Cluster(
@@ -99,6 +99,11 @@ def test_the_limits_of_one_client_do_not_apply_between_nodes() -> None:
         assert client("EVAL", script, 3, B, A, C) == 8
         assert client("SUNIONSTORE", "{c}copy", A) == 8
         cluster.reshard(A, cluster.nodes[0])
+        assert client("SCARD", A) == 8
+        place = f"{cluster.nodes[0].host}:{cluster.nodes[0].port}"
+        assert run_admin("backup", place, tmp_path, "--yes").returncode == 0
+        client.must("FLUSHALL")
+        assert run_admin("restore", place, tmp_path, "--yes").returncode == 0
         assert client("SCARD", A) == 8
         client.must("ACL", "SETUSER", "app", "on", "nopass", "~*", "+@all", "-@dangerous")
         client.must("AUTH", "app", "any")
