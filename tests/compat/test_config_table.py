@@ -84,6 +84,7 @@ LATER = {
     "durability": "shardkv",
     "cluster-replica-max-lag": "shardkv",
     "cluster-proxy-cross-slot": "shardkv",
+    "cluster-proxy-ordered-pipelines": "shardkv",
     "cluster-proxy-sentinel-names": "shardkv",
     "metrics-port": "shardkv",
     "lua-memory-limit": "shardkv",

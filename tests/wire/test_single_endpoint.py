@@ -172,6 +172,25 @@ def test_a_client_that_leaves_does_not_wait_long_for_a_shard(cluster: Cluster, c
     assert other("MGET", A, B) == [None, None]
 
 
+@pytest.mark.parametrize("first", [[], [("INCR", "{a}1")] * 2], ids=["fast path", "Python"])
+def test_an_ordered_pipeline_does_not_overtake_a_request_that_waits(
+    cluster: Cluster, connect: Connect, first: list[tuple]
+) -> None:
+    client, other, paused = connect(0), connect(0), connect(1)
+    other.must("CONFIG", "SET", "cluster-proxy-ordered-pipelines", "yes")
+    paused.must("CLIENT", "PAUSE", 60_000, "WRITE")
+    try:
+        requests = [*first, ("SET", C, 1), ("SET", B, 1), ("SET", A, 1), ("INCR", C), ("GET", C)]
+        client.send_bytes(b"".join(request(*words) for words in requests))
+        wait_for(lambda: fact(cluster, 1, "blocked_clients") == 1)
+        assert (other("GET", B), other("GET", A)) == (None, None)
+        paused.must("CLIENT", "UNPAUSE")
+        assert [client.read() for _ in requests][-5:] == ["OK", "OK", "OK", 2, b"2"]
+    finally:
+        paused.must("CLIENT", "UNPAUSE")
+        other.must("CONFIG", "SET", "cluster-proxy-ordered-pipelines", "no")
+
+
 def test_scripts_and_functions_use_keys_that_they_do_not_declare(connect: Connect) -> None:
     client = connect(5)
     code = "for i = 1, 50 do redis.call('incrby', 'n' .. i % 7, i) end return redis.call('mget', 'n0', 'n1')"

@@ -111,6 +111,11 @@ class Clients(Table, title="clients"):
         False,
         "Whether proxied commands, transactions and scripts may span slots, with the atomicity of one server.",
     )
+    cluster_proxy_ordered_pipelines = Option(
+        Flag(),
+        False,
+        "Whether the requests of a proxied pipeline take effect in order, at a round trip for each change of slot.",
+    )
     cluster_proxy_sentinel_names = Option(
         Text(),
         "mymaster",

@@ -65,6 +65,7 @@ class Proxying:
         sharding, config = self._ctx.sharding, self._ctx.config
         sharding.proxying = config.cluster_proxy
         sharding.spanning = config.cluster_proxy and config.cluster_proxy_cross_slot
+        sharding.ordering = config.cluster_proxy_ordered_pipelines
 
     def view_changed(self) -> None:
         """Call after the node's role or its view of the cluster has changed."""
@@ -213,6 +214,8 @@ class Proxying:
             command = ctx.commands.look_up(words)
             slot = self._only_slot(command, words)
             if command is None or slot < 0 or not ctx.readiness.calm:
+                break
+            if groups and ctx.sharding.ordering and slot not in groups:
                 break
             if at == first:
                 # A single request is left to the caller, unchanged.

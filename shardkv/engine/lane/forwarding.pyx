@@ -115,6 +115,7 @@ cdef class Forwarding:
 
     cdef Lane lane
     cdef object sharding, view, owners
+    cdef bint ordering  #: that of ``Sharding``
     cdef dict bundles  #: by node ID; not sent yet
     cdef dict repeatable  #: by command; see ``Proxying.repeatable``
     cdef dict blocked  #: that of ``BlockedClients``
@@ -145,7 +146,7 @@ cdef class Forwarding:
             return False
         cdef Turn rest = turn[0]
         rest.at, rest.cut_short = request.end, False
-        while rest.at < rest.end and self.take_next(run, turn, &rest):
+        while rest.at < rest.end and not self.ordering and self.take_next(run, turn, &rest):
             pass
         self.block(run, turn)
         if turn.spilled or (rest.at < rest.end and not (turn.keeps and rest.cut_short and rest.end - rest.at <= KEPT_MOST)):
@@ -160,7 +161,7 @@ cdef class Forwarding:
         if not self.sharding.proxying or self.sharding.forwarder is None or self.sharding.migrating_keys:
             return False
         self.view = self.sharding.cluster.view
-        self.owners = self.view.owners
+        self.owners, self.ordering = self.view.owners, self.sharding.ordering
         return self.view.state == "ok"
 
     cdef bint take_next(self, Run run, Turn *turn, Turn *rest) except -1:

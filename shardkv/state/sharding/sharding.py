@@ -48,6 +48,7 @@ class Sharding:
         self.transactions: TransactionsPort | None = None
         self.proxying = False  #: requests for other nodes are forwarded (``cluster-proxy``)
         self.spanning = False  #: and may span slots (``cluster-proxy-cross-slot``)
+        self.ordering = False  #: a pipeline has requests of only one slot in flight
         #: the clients that have fetched the slot map from this node, as far as ``identity_of`` tells them apart
         self.map_readers: dict[bytes, None] = {}
         self.routing = False  #: requests may have to be redirected or postponed
