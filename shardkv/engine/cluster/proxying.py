@@ -7,6 +7,7 @@ owner of the keys, and the scripts and SORT of a restricted user, which need ACL
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final
@@ -45,6 +46,8 @@ if TYPE_CHECKING:
 _WAITS: Final = frozenset({"wait", "waitaof"})
 _UNTRACKED_WRITES: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
+#: The replies to MULTI and to the commands that it has queued.
+_ALL_QUEUED: Final = re.compile(rb"(?:\+OK\r\n)?(?:\+QUEUED\r\n)+")
 
 
 class Proxying:
@@ -260,7 +263,7 @@ class Proxying:
         """Go on with requests that the lane has forwarded. Those without a reply are sent again, with the reads of
         their slots. ``in_doubt``: one of them is a write that may have been executed."""
         assert session.blocked is not None
-        done = partial(self._done, session, session.blocked, False)
+        done = partial(self._done, session, session.blocked, False, b"")
         if in_doubt:
             done(None)
             return
@@ -306,13 +309,13 @@ class Proxying:
             return None
         if session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
             return self._abort(session)
-        for request, its_words in queue:
+        for request, its_words in queue if session.restricted else ():
             error = None if ctx.sharding.may_forward(session, request) else _CROSS_SLOT
             error = error or ctx.clients.access.refuse_queued(session, request, its_words)
             if error is not None:
                 return error
         watched = list(self.forwarder.watching.get(session, ()))
-        if not all(self.forwarder.remembers(session, node) for node in watched):
+        if watched and not all(self.forwarder.remembers(session, node) for node in watched):
             ctx.clients.transactions.end(session)
             return NullArray
         if ctx.sharding.spanning and (watched or session.watching or needs_transaction(ctx, session, queue)):
@@ -346,8 +349,7 @@ class Proxying:
         for each, its_words in queue:
             if is_excluded(each, its_words):
                 return ReplyError(f"ERR '{each.word}' cannot be part of a transaction across shards")
-        myself = self._planner.view().myself
-        watches: list[Watch] = [(key, db, myself, session.id) for db, key in session.watching]
+        watches: list[Watch] = [(key, db, self._planner.view().myself, session.id) for db, key in session.watching]
         for node, places in self.forwarder.watching.get(session, {}).items():
             watches += [(key, db, node, self.forwarder.remembers(session, node)) for db, key in places]
 
@@ -392,11 +394,15 @@ class Proxying:
         silent = session.reply_off or bool(session.reply_skip)
         blocked = Blocked((), None, _wait_on, None, session.db, command, words, ctx.now, elsewhere=True)
         ctx.observers.waiting.add(session, blocked)
-        return partial(self._done, session, blocked, silent)
+        # Its client waits for the EXEC anyway, so one system call sends all replies.
+        holds = command.name == "exec" and len(session.out) == 1 and _ALL_QUEUED.fullmatch(session.out[0])
+        return partial(self._done, session, blocked, silent, session.out.pop() if holds else b"")
 
-    def _done(self, session: Session, blocked: Blocked, silent: bool, reply: bytes | None) -> None:
+    def _done(self, session: Session, blocked: Blocked, silent: bool, earlier: bytes, reply: bytes | None) -> None:
         if session.blocked is not blocked:
             return
+        if earlier:
+            session.out.append(earlier)
         if reply is None:
             session.close_after_reply = True
         self._ctx.observers.waiting.end(session, NO_REPLY if silent or reply is None else Encoded(reply))

@@ -133,7 +133,9 @@ class Transactions:
 
     def is_watch_broken(self, session: Session) -> bool:
         """Whether a watched key was touched, or has expired since WATCH."""
-        return session.watch_broken or any(
+        if session.watch_broken or not session.watching:
+            return session.watch_broken
+        return any(
             not had_expired and has_expired(self._databases.open(index), key)
             for (index, key), had_expired in session.watching.items()
         )

@@ -125,9 +125,8 @@ class BlockedClients:
 
     def _plan(self, session: Session, blocked: Blocked) -> None:
         """Schedule the timeout or the next retry."""
-        times = [time for time in (blocked.deadline, blocked.again) if time is not None]
-        if times:
-            self._remember(session, blocked, min(times))
+        if blocked.deadline is not None or blocked.again is not None:
+            self._remember(session, blocked, min(at for at in (blocked.deadline, blocked.again) if at is not None))
 
     def _remember(self, session: Session, blocked: Blocked, deadline: int) -> None:
         """Add a deadline. The heap is rebuilt when most of its entries are obsolete."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from enum import Enum
 from typing import Any, Final
 
@@ -108,13 +109,7 @@ class Routes:
         key is not."""
         name = command.name
         if name == "exec":
-            queue, served = session.queue or (), self._sharding.served
-            further = any(
-                (each.first == 1 and not served[key_slot(request[1])])
-                or self.reaches_further(each, request)
-                or asks_shards(each)
-                for each, request in queue
-            )
+            further = self._leaves_node(session.queue or ())
         elif name == "config|set":  # applications set this option themselves
             further = session.queue is None and len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
         elif session.queue is not None and (name in EXCLUDED or asks_shards(command)):
@@ -122,6 +117,13 @@ class Routes:
         else:
             further = name in ONLY_CROSS_SLOT or self.reaches_further(command, words)
         return further and not self._call.in_script and self._sharding.may_forward(session, command)
+
+    def _leaves_node(self, queue: Sequence[tuple[Command, list[bytes]]]) -> bool:
+        served = self._sharding.served
+        for command, words in queue:
+            if command.first == 1 and not served[key_slot(words[1])]:
+                return True
+        return any(self.reaches_further(command, words) or asks_shards(command) for command, words in queue)
 
     def reaches_further(self, command: Command, words: list[bytes]) -> bool:
         """Whether a request may use keys that it does not name. A script that is not cached here counts as one."""

@@ -39,16 +39,16 @@ def is_excluded(command: Command, words: Words) -> bool:
 
 def needs_transaction(ctx: Context, session: Session, queue: Sequence[Queued]) -> bool:
     """Whether commands cannot simply be forwarded to the owner of one slot."""
+    slots = {key_slot(words[at]) for command, words in queue for at in command.key_positions(words)}
+    if len(slots) != 1:
+        return True
     limited = session.user is not None and not session.user.unrestricted
-    slots = set()
     for command, words in queue:
         if ctx.commands.routes.reaches_further(command, words) or (limited and _checks_permissions(command)):
             return True
         if not command.keys and command.name not in ("ping", "publish"):  # it concerns this node or this connection
             return True
-        for at in command.key_positions(words):
-            slots.add(key_slot(words[at]))
-    return len(slots) != 1
+    return False
 
 
 def _checks_permissions(command: Command) -> bool:
@@ -71,12 +71,12 @@ def request_of(
             except ReplyError as error:
                 layout.append(encode(error, session.resp3))
                 continue
-        elif is_for_all_shards(command):
-            whole = True
         elif not command.keys:
-            db = _prepare(ctx, name, words, db)
-            layout.append((command, words))
-            continue
+            if not is_for_all_shards(command):
+                db = _prepare(ctx, name, words, db)
+                layout.append((command, words))
+                continue
+            whole = True
         for at in command.key_positions(words):
             keys[words[at]] = None
         size += sum(map(len, words))
