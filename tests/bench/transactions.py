@@ -81,13 +81,14 @@ def measure(shards: int, count: int, progress: Callable[[str], None]) -> Row:
         entry, nodes = cluster.primary_of(_HERE), cluster.nodes
         assert cluster.primary_of(_THERE) is not entry
         with Client(entry.host, entry.port) as client:
-            single = request("INCR", _THERE)
+            single, before = request("INCR", _THERE), _messages(nodes)
             pairs = [(_latency(client, single, 1), _latency(client, _exec(0), 4)) for _ in range(count // 20)]
         forwarded, latency = (statistics.median(times) for times in zip(*pairs, strict=True))
-        messages, cpu, began = _messages(nodes), _cpu(nodes), time.perf_counter()
+        messages = (_messages(nodes) - before) / len(pairs)  # many clients would share them
+        cpu, began = _cpu(nodes), time.perf_counter()
         _load(entry, count)
         cpu, seconds = _cpu(nodes) - cpu, time.perf_counter() - began
-        return Row(shards, forwarded, latency, cpu / count, count / seconds, (_messages(nodes) - messages) / count)
+        return Row(shards, forwarded, latency, cpu / count, count / seconds, messages)
 
 
 def missed(rows: Sequence[Row]) -> list[str]:

@@ -89,14 +89,13 @@ class History:
 
     # ---- clients
 
-    def _next(self, left: int, connection: Connection | None) -> None:
+    def _next(self, left: int, connection: Connection | None, client: Client | None = None) -> None:
         if not left:
             self._busy -= 1
             return
         connection = connection or self.world.connect()
         kinds = (self._append, self._append, self._read, self._script, self._watch, self._move, self._single)
-        kinds += (self._singles,)
-        client = self.dice.choice(kinds)()
+        client = client or self.dice.choice((*kinds, self._singles, self._crowd))()
 
         def returned(replies: list[bytes] | None) -> None:
             if replies is None:
@@ -133,6 +132,16 @@ class History:
 
     def _read(self) -> Client:
         return self._transaction([], self.dice.sample(KEYS, 4), self._begin(0))
+
+    def _crowd(self) -> Client:
+        """More clients, whose transactions may form a group."""
+        process = self.world.connect().target
+        with self.world.one_round(process):
+            for _ in range(3):
+                *written, read = self.dice.sample(KEYS[:4], 3)
+                self._busy += 1
+                self._next(1, self.world.connect(process), self._transaction(written, [read], self._begin(2)))
+        yield [[b"PING"]]
 
     def _single(self) -> Client:
         operation = self._begin(1)

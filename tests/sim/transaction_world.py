@@ -8,7 +8,8 @@ primary may go on for a while, but gets no acknowledgements and no lease. Nodes 
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from heapq import heappop, heappush
@@ -218,7 +219,11 @@ class Connection:
             self.world.later(1, self._at_source, returned, None)
             return
         self._awaited.append((len(requests), [], returned))
-        self._carry(0, self.target.handle, self.target.receive, self.session, [list(words) for words in requests])
+        arrival = (self.target.receive, self.session, [list(words) for words in requests])
+        if self.world.arrivals is None:
+            self._carry(0, self.target.handle, *arrival)
+        else:
+            self.world.arrivals.append(partial(*arrival))
 
     def answer(self, data: bytes) -> None:
         """Send the node's output."""
@@ -333,6 +338,7 @@ class TransactionWorld:
         self.serial = count()
         self.isolated: dict[Process | None, int] = {}  #: until when each cannot reach other nodes
         self.moves = 0
+        self.arrivals: list[Callable[[], None]] | None = None  #: see ``one_round``
         self.bundles = 0  #: of requests that lanes have forwarded
         self._events: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
         ends = [16384 * number // self.shards for number in range(self.shards + 1)]
@@ -380,6 +386,14 @@ class TransactionWorld:
     def connect(self, process: Process | None = None) -> Connection:
         """A client of a node; by default of any that is running."""
         return Connection(self, None, process or self.dice.choice([p for p in self.processes.values() if p.alive]))
+
+    @contextmanager
+    def one_round(self, process: Process) -> Iterator[None]:
+        """What new clients of a node send meanwhile reaches it in the same round."""
+        arrivals = self.arrivals = []
+        yield
+        self.arrivals = None
+        self.later(1, process.handle, lambda: [arrive() for arrive in arrivals])
 
     def ask(self, connection: Connection, *requests: str) -> list[bytes] | None:
         """Send requests and wait for their replies."""

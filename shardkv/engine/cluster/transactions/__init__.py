@@ -24,6 +24,8 @@ A key that a script has not declared is locked on demand, out of order, and a ne
 Whoever holds that key is told: it gives way if it has not written. Scripts that may do this lock a token first, so
 that only one of them runs at a time. If two that have written still wait for each other, one fails.
 
+Requests that arrive together may share one transaction (``groups``).
+
 A transaction that stays on one node and never waits leaves no trace in the ledger (``state/sharding/ledger.py``).
 
 Nothing here does I/O. ``machine`` takes requests, messages and the time, and sends through ``host.Peers``.

@@ -163,9 +163,10 @@ class Transaction:
     # ---- declared keys
 
     def acquire(
-        self, keys: Sequence[bytes], detours: dict[bytes, NodeId], waiter: bytes, *, in_order: bool
+        self, keys: Sequence[bytes], detours: dict[bytes, NodeId], waiter: bytes, patience: int, *, in_order: bool
     ) -> Waits[None]:
-        """Lock the declared keys. ``detours`` has those that live at the target of a migration; it may be extended."""
+        """Lock the declared keys. ``detours`` has those that live at the target of a migration; it may be extended.
+        It stays in no queue for longer than ``patience``, in milliseconds."""
         host, request = self.host, self.request
         view, layout = host.view, host.layout
         groups = self._by_node(keys, detours, request.whole)
@@ -182,7 +183,7 @@ class Transaction:
         slots = 0
         if in_order or len(groups) == 1:
             for node in self._ordered(groups):
-                answer = yield from self._queue(node, wish(node, self._ticket + 1), _QUEUE_MS)
+                answer = yield from self._queue(node, wish(node, self._ticket + 1), min(patience, _QUEUE_MS))
                 slots |= self._accept(answer, groups[node], detours)
         else:
             slots = self._accept(host.serve(None, wish(view.myself, 0)), groups[view.myself], detours)

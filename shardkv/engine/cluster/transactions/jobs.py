@@ -70,6 +70,8 @@ class Job:
         self._counts = counts
         self.request = request
         self.token = host.token()
+        self.patience = host.patience  #: for how many milliseconds it tries to get its locks
+        self.expects_conflict = False  #: so its first attempt already waits in the queues
         self.task: Task | None = None
         self.woken = False  #: a key that it waits for has changed
         self.cancelled: bytes | None = None  #: the reply for a client that has left or was unblocked
@@ -116,10 +118,10 @@ class Job:
     def _attempts(self, timeout_at: int | None = None) -> Waits[Outcome]:
         """Run the request once, which may take several transactions."""
         host, request = self._host, self.request
-        keys, detours, until = request.keys, dict[bytes, "NodeId"](), host.ctx.time.now + host.patience
-        in_order = self._needs_token()
-        if in_order:
-            keys = [TOKEN, *keys]
+        keys, detours, until = request.keys, dict[bytes, "NodeId"](), host.ctx.time.now + self.patience
+        in_order = self.expects_conflict
+        if self._needs_token():
+            keys, in_order = [TOKEN, *keys], True
         while self.cancelled is None:
             home = self._home()
             if home < 0:
@@ -140,7 +142,7 @@ class Job:
                 keys = [TOKEN, *keys]
             if timeout_at is not None and host.ctx.time.now >= timeout_at:
                 return Outcome(DONE, reply=self._nothing)
-            if host.ctx.time.now > until:
+            if host.ctx.time.now >= until:
                 return Outcome(DONE, reply=reply)
             if not at_once:
                 yield from host.sleep(1 + host.ctx.rng.randrange(RETRY_MS))
@@ -204,7 +206,8 @@ class Job:
         blocks = self.request.timeout is not None and not transaction.recorded
         try:
             if not transaction.recorded:
-                yield from transaction.acquire(keys, detours, self.token if blocks else b"", in_order=in_order)
+                waiter = self.token if blocks else b""
+                yield from transaction.acquire(keys, detours, waiter, self.patience, in_order=in_order)
                 self._admit(transaction)
             replies = yield from self._execute(transaction)
             if blocks and replies[0] in NULLS:

@@ -22,6 +22,7 @@ from ....values.corruption import Malformed
 from . import messages
 from .coordinator import DOWN, Transaction
 from .freeze import LOCK_ALL, Freeze
+from .groups import PATIENCE_MS, Finish, Groups
 from .host import CHANNEL, RETRY_MS, Host, Task, Waits
 from .jobs import Counts, Job, Outcome
 from .messages import DONE, FINISHED, GRANTED, LATER, QUEUED, REFUSED, UNKNOWN, WOKEN, Answer, Message, Request
@@ -69,6 +70,7 @@ class Machine:
         self.relay = Relay(host)
         self.scans = Scans(host)
         self._counts = Counts()
+        self._groups = Groups(host, self._counts, self._run_group, self._start_client)
         self._running: dict[bytes, Transaction] = {}
         self._jobs: dict[bytes, tuple[Job, Session | None]] = {}  #: by token, each with the node that submitted it
         self._clients: dict[Session, _Client] = {}
@@ -281,11 +283,21 @@ class Machine:
 
     # ---- requests of clients
 
-    def begin(self, session: Session, request: Request, done: Callable[[Outcome], None]) -> None:
-        """Run a client's request. ``done`` gets an outcome other than LATER, perhaps at once."""
-        client = self._clients[session] = _Client(request)
+    def begin(self, session: Session, request: Request, done: Finish) -> None:
+        """Run a client's request. ``done`` gets an outcome other than LATER, perhaps at once. Unless the node is idle,
+        it may share a transaction with others."""
+        if not ((self._running or self._submitted) and self._groups.join(session, request, done)):
+            self._start_client(session, request, done)
+            self.work()
+
+    def _start_client(self, session: Session, request: Request, done: Finish) -> None:
+        client = self._clients[session] = _Client(request, cancelled=False if session.closed else None)
         client.task = self.host.start(self._route(session, client, done))
-        self.work()
+
+    def _run_group(self, request: Request) -> Waits[Outcome]:
+        job = self._job(request)
+        job.patience, job.expects_conflict = PATIENCE_MS, True
+        return self._run(job, job.token, None)
 
     def cancel(self, session: Session, *, error: bool) -> bool:
         """End a client's request unless it has begun to write. Returns whether it is a blocking command."""
@@ -300,7 +312,7 @@ class Machine:
         self.host.peers.end_round_soon()
         return True
 
-    def _route(self, session: Session, client: _Client, done: Callable[[Outcome], None]) -> Waits[None]:
+    def _route(self, session: Session, client: _Client, done: Finish) -> Waits[None]:
         host, request = self.host, client.request
         began = since = self._ctx.time.now
         outcome = Outcome(UNKNOWN)

@@ -96,16 +96,29 @@ def has_effects(command: Command) -> bool:
     return command.is_write or (not command.flags & Flags.READONLY and Flags.MAY_REPLICATE in command.flags)
 
 
+@cache
+def needs_one_round(command: Command) -> bool:
+    """Whether ``round_of`` has the steps of a command, whatever its arguments are."""
+    return command.name in _EACH or _has_one_key(command)
+
+
+@cache
+def _has_one_key(command: Command) -> bool:
+    return command.simple_range and command.first == command.last == 1
+
+
 def round_of(transaction: Transaction, call: Call) -> Round | None:
     """The steps of a command that needs only one round, or None. Its keys must be locked."""
     name, places = call.command.name, transaction.places
+    if _has_one_key(call.command):
+        return Round([(places[call.words[1]], call.step())], _first)
     keys = call.keys
     if not keys:
         return None if is_for_all_shards(call.command) else Round([(transaction.home, call.step())], _first)
     if uses_patterns(call.command, call.words):
         return None
     anchor = places[keys[0]]
-    if len(keys) == 1 or all(places[key] == anchor for key in keys):
+    if all(places[key] == anchor for key in keys):
         return Round([(anchor, call.step())], _first)
     return _split(transaction, call, keys) if name in _EACH else None
 
