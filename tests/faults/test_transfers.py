@@ -23,6 +23,8 @@ pytestmark = pytest.mark.wire
 SEED = int(os.environ.get("SEED", "1"))
 ACCOUNTS = [f"account:{number}" for number in range(12)]
 TOTAL = 100 * len(ACCOUNTS)
+#: Enough for requests to share transactions.
+CLIENTS = 16
 #: Its second account is not declared.
 SCRIPT = "redis.call('decrby', KEYS[1], 7) redis.call('incrby', ARGV[1], 7) return redis.call('incr', ARGV[2])"
 WAYS = {
@@ -38,10 +40,10 @@ class Bank:
         self.cluster = cluster
         self.sums: Counter[int] = Counter()
         self.errors: Counter[str] = Counter()
-        self.acknowledged = [0] * 4
-        self.unknown = [0] * 4
+        self.acknowledged = [0] * CLIENTS
+        self.unknown = [0] * CLIENTS
         self.over = threading.Event()
-        self.threads = [threading.Thread(target=self._work, args=(number,)) for number in range(4)]
+        self.threads = [threading.Thread(target=self._work, args=(number,)) for number in range(CLIENTS)]
 
     def _work(self, number: int) -> None:
         dice = Random(f"{SEED}/{number}")
@@ -113,10 +115,12 @@ def test_transfers_keep_their_sum_through_kills(way: str, kills: int) -> None:
                 thread.join()
         wait_for(lambda: not any(fact(node, "cross_shard_locked_keys") for node in cluster.nodes), 30, "no lock stays")
         recoveries += sum(fact(node, "cross_shard_recoveries") for node in cluster.nodes)
+        grouped = sum(fact(node, "cross_shard_grouped_requests") for node in cluster.nodes)
         print(f"\nseed {SEED}, {way}: {sum(bank.acknowledged)} transfers, {kills} kills, {recoveries} recoveries")
+        print(f"{grouped} requests have shared a transaction since the last restarts")
         assert set(bank.sums) == {TOTAL}, f"seed {SEED}"
         assert sum(map(int, first.request("MGET", *ACCOUNTS))) == TOTAL, f"seed {SEED}"
         assert not [text for text in bank.errors if "nothing was changed" not in text], f"seed {SEED}"
-        for number, count in enumerate(first.request("MGET", *(f"count:{number}" for number in range(4)))):
+        for number, count in enumerate(first.request("MGET", *(f"count:{number}" for number in range(CLIENTS)))):
             assert 0 <= int(count) - bank.acknowledged[number] <= bank.unknown[number], f"seed {SEED}"
         assert "has lost a part" not in cluster.log, f"seed {SEED}"

@@ -8,6 +8,7 @@ import pytest
 
 from shardkv.engine.cluster.transactions.groups import PATIENCE_MS
 from shardkv.resp.reply_parser import parse_reply
+from tests.sim.transaction_mutations import groups_fall_apart_after_they_have_written
 from tests.sim.transaction_world import TransactionWorld
 
 #: The slots of the keys b and a.
@@ -44,7 +45,7 @@ def test_requests_for_a_hot_key_share_their_messages_and_run_in_order_of_arrival
     expected = [[number + 1, sum(range(number + 1)), b"%d" % number] for number in range(40)]
     assert [parse_reply(replies[number]) for number in range(40)] == expected
     assert messages(world) == 2 * 3
-    assert dict(world.owner(B).transactions.statistics())["cross_shard_transactions"] == 41
+    assert dict(world.owner(B).transactions.statistics())["cross_shard_grouped_requests"] == 40
 
 
 def test_requests_that_arrive_while_a_group_runs_form_the_next_one(world: TransactionWorld) -> None:
@@ -55,6 +56,17 @@ def test_requests_that_arrive_while_a_group_runs_form_the_next_one(world: Transa
     world.run(1000)
     assert messages(world) == 3 * 3
     assert world.ask(world.connect(), "MGET a b") == [b"*2\r\n$1\r\n3\r\n$1\r\n3\r\n"]
+
+
+def test_requests_through_a_node_without_their_keys_form_a_group_at_their_coordinator(world: TransactionWorld) -> None:
+    replies = []
+    world.connect(world.owner(B)).request([b"MSET {b}busy 1 {a}busy 1".split()], lambda got: None)
+    with world.one_round(entry := world.owner(7365)):
+        for _ in range(5):
+            world.connect(entry).request([[b"MULTI"], [b"INCR", b"b"], [b"INCR", b"a"], [b"EXEC"]], replies.append)
+    world.run(1000)
+    assert [parse_reply(got[-1]) for got in replies] == [[count, count] for count in range(1, 6)]
+    assert dict(world.owner(B).transactions.statistics())["cross_shard_grouped_requests"] == 5
 
 
 def test_a_group_is_limited(world: TransactionWorld) -> None:
@@ -100,12 +112,19 @@ def test_a_shard_without_memory_refuses_only_the_members_that_need_some(world: T
     assert replies[2].startswith(b"-OOM")
 
 
-@pytest.mark.parametrize("kill", [True, False])
-def test_a_group_is_completed_once_by_the_successor_of_its_coordinator(world: TransactionWorld, kill: bool) -> None:
-    replies = together(world, ["MULTI;INCR b;INCR a;EXEC"] * 5)
+@pytest.mark.parametrize(("kill", "mutated"), [(True, False), (False, False), (False, True)])
+def test_a_group_is_completed_once_by_the_successor_of_its_coordinator(
+    world: TransactionWorld, kill: bool, mutated: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if mutated:
+        groups_fall_apart_after_they_have_written(monkeypatch)
+    old, replies = world.owner(B), together(world, ["MULTI;INCR b;INCR a;EXEC"] * 5)
     world.run(1000, lambda: world.owner(A).engine.keys.databases.open(0).size)
-    world.isolate(0, 1000)
+    if not kill:
+        monkeypatch.setattr(old, "kill", lambda: None)  # it stays, as a replica
     world.fail_over(0, kill=kill)
+    world.later(1, old.handle, old.learn)
     world.run(5000)
-    assert list(replies.values()) == [None] * 5
-    assert world.ask(world.connect(world.owner(A)), "MGET a b") == [b"*2\r\n$1\r\n5\r\n$1\r\n5\r\n"]
+    assert list(replies.values()) == [None] * 5 or mutated
+    count = b"10" if mutated else b"5"
+    assert parse_reply(world.ask(world.connect(world.owner(A)), "MGET a b")[0]) == [count, count]

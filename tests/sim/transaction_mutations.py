@@ -8,7 +8,8 @@ from typing import Any, TypeAlias
 import pytest
 
 from shardkv.engine.cluster.transactions.coordinator import Transaction
-from shardkv.engine.cluster.transactions.jobs import Job
+from shardkv.engine.cluster.transactions.groups import Groups
+from shardkv.engine.cluster.transactions.jobs import Job, Outcome
 from shardkv.engine.cluster.transactions.machine import Machine
 from shardkv.engine.cluster.transactions.participant import Participant
 from shardkv.state.sharding.ledger import Ledger
@@ -84,7 +85,20 @@ def slots_move_with_their_locks(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Locks, "obstacles", lambda locks, claim: obstacles(locks, claim) if claim.keys else [])
 
 
-#: Each with whether only rare histories detect it. ``grants_on_demand_are_not_logged`` has a scenario of its own.
+def groups_fall_apart_after_they_have_written(patch: pytest.MonkeyPatch) -> None:
+    share = Groups._finish
+
+    def finish(groups: Groups, group: Any, outcome: Outcome) -> None:
+        if outcome.replies is not None:
+            share(groups, group, outcome)
+            return
+        for _, own, alone in group.members:
+            alone(own)
+
+    patch.setattr(Groups, "_finish", finish)
+
+
+#: Each with whether only rare histories detect it. The others have scenarios of their own.
 MUTATIONS: dict[Mutation, bool] = {
     locks_are_not_logged: False,
     steps_leave_before_the_record_is_logged: False,

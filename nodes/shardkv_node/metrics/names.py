@@ -170,6 +170,7 @@ COUNTERS: Final = {
     "acl_access_denied_channel": "acl_access_denied_channel_total",
     "cross_shard_transactions": "cross_shard_transactions_total",
     "cross_shard_messages": "cross_shard_messages_total",
+    "cross_shard_grouped_requests": "cross_shard_grouped_requests_total",
     "cross_shard_conflicts": "cross_shard_conflicts_total",
     "cross_shard_recoveries": "cross_shard_recoveries_total",
     "cross_shard_losses": "cross_shard_losses_total",

@@ -53,6 +53,7 @@ class Counts:
     """For INFO."""
 
     transactions: int = 0
+    grouped: int = 0
     conflicts: int = 0
     recoveries: int = 0
     losses: int = 0

@@ -70,7 +70,7 @@ class Machine:
         self.relay = Relay(host)
         self.scans = Scans(host)
         self._counts = Counts()
-        self._groups = Groups(host, self._counts, self._run_group, self._start_client)
+        self._groups = Groups(host, self._counts, self._run_group)
         self._running: dict[bytes, Transaction] = {}
         self._jobs: dict[bytes, tuple[Job, Session | None]] = {}  #: by token, each with the node that submitted it
         self._clients: dict[Session, _Client] = {}
@@ -286,8 +286,9 @@ class Machine:
     def begin(self, session: Session, request: Request, done: Finish) -> None:
         """Run a client's request. ``done`` gets an outcome other than LATER, perhaps at once. Unless the node is idle,
         it may share a transaction with others."""
-        if not ((self._running or self._submitted) and self._groups.join(session, request, done)):
-            self._start_client(session, request, done)
+        alone = partial(self._start_client, session, request)
+        if not (self._running and self._groups.join(request, done, alone)):
+            alone(done)
             self.work()
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
@@ -394,19 +395,31 @@ class Machine:
 
     def _submit(self, session: Session | None, token: bytes, fields: Sequence[Any]) -> Answer:
         """Coordinate the request of another node's client. Its outcome is a notice."""
-        job = self._job(Request._make(fields))
+        request = Request._make(fields)
+        alone = partial(self._start_submitted, session, token, request)
+
+        def finish(outcome: Outcome) -> None:
+            self.host.notify(session, (FINISHED, token, outcome))
+
+        if not (self._running and self._groups.join(request, finish, alone)):
+            alone(finish)
+        return (QUEUED,)
+
+    def _start_submitted(self, session: Session | None, token: bytes, request: Request, finish: Finish) -> None:
+        job = self._job(request)
         job.token = token
+        if session is not None and session.closed:
+            job.cancel(error=False)
 
         def run() -> Waits[None]:
             outcome = Outcome(UNKNOWN)
             try:
                 outcome = yield from self._run(job, token, session)
             finally:
-                self.host.notify(session, (FINISHED, token, outcome))
+                finish(outcome)
 
         self._jobs[token] = (job, session)
         self.host.start(run())
-        return (QUEUED,)
 
     def _cancel(self, session: Session | None, token: bytes, error: bool) -> Answer:
         """The client of a submitted request has left, or was unblocked."""
@@ -463,6 +476,7 @@ class Machine:
         """See ``TransactionsPort``."""
         counts, locks, now = self._counts, self.host.locks, self._ctx.time.now
         yield "cross_shard_transactions", counts.transactions
+        yield "cross_shard_grouped_requests", counts.grouped
         yield "cross_shard_conflicts", counts.conflicts
         yield "cross_shard_recoveries", counts.recoveries
         yield "cross_shard_losses", counts.losses
