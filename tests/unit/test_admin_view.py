@@ -94,10 +94,13 @@ def found(nodes: list[NodeReport]) -> dict[str, Finding]:
     return {finding.kind: finding for finding in examine(Survey(Address("10.0.0.1", 7000), tuple(nodes)))}
 
 
-def test_a_whole_cluster_has_nothing_but_a_warning_about_the_bare_primary() -> None:
+def test_a_whole_cluster_has_nothing_but_warnings_about_what_cannot_fail_over() -> None:
     findings = found(healthy())
-    assert list(findings) == ["no-replica"]
-    assert not findings["no-replica"].serious
+    assert list(findings) == ["no-replica", "no-majority"]
+    assert not any(finding.serious for finding in findings.values())
+    assert findings["no-majority"].text.endswith("needs 3 primaries with slots, not 2")
+    three = (line("a", 0, 0), line("b", 1, 1), line("c", 2, 16383), line("d", 0, 0, primary=A))
+    assert list(found([node(one, three) for one in three])) == ["no-replica"]
 
 
 def test_a_spare_is_not_counted_among_the_primaries_that_serve_slots() -> None:

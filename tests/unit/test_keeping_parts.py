@@ -90,6 +90,7 @@ def test_a_node_that_has_left_or_was_forgotten_is_not_believed(monkeypatch: pyte
 
 def test_a_cluster_that_is_not_whole_or_moves_slots_is_in_doubt() -> None:
     assert model_of(seen(A, B, C)).is_sound
+    assert model_of(seen(line("a", (0, 16383)), line("b", primary="a"))).is_sound  # although it cannot fail over
     assert "slots are not covered" in model_of(seen(A, B)).doubts[0]
     moving = replace(A, migrating=((5, "b"),))
     assert "open slots, migrating" in model_of(seen(moving, B, C)).doubts[0]

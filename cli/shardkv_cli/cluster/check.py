@@ -45,6 +45,7 @@ def examine(seen: Survey) -> list[Finding]:
         *stuck_transactions(seen),
         *missing_modules(seen),
         *shards_without_replicas(seen),
+        *too_few_voters(seen),
     ]
 
 
@@ -171,6 +172,14 @@ def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
     bare = tuple(str(n.address) for n in seen.nodes if n.line.slots and not copies[n.line.id])
     if bare and any(copies.values()):
         yield Finding("no-replica", f"primaries without a replica: {', '.join(bare)}", bare, serious=False)
+
+
+def too_few_voters(seen: Survey) -> Iterator[Finding]:
+    """Replicas that could not be elected. A reshard can leave a cluster so, by taking a primary's last slot."""
+    voters = tuple(str(node.address) for node in seen.nodes if node.line.slots)
+    if 0 < len(voters) < 3 and replicas_of(seen):
+        text = f"no replica can take over by itself: an election needs 3 primaries with slots, not {len(voters)}"
+        yield Finding("no-majority", text, voters, serious=False)
 
 
 def replicas_of(seen: Survey) -> Counter[str]:

@@ -10,8 +10,8 @@ from ..cluster.moves import slots_of
 from ..cluster.survey import NodeReport, Survey
 from .model import ClusterModel, Member
 
-#: Findings of ``check`` that are no reason to wait: too few replicas is what a keeper is for.
-HARMLESS = frozenset({"no-replica"})
+#: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.
+HARMLESS = frozenset({"no-replica", "no-majority"})
 
 
 class Silence:
