@@ -145,25 +145,6 @@ class TransactionsPort(Protocol):
         """Fields for INFO."""
 
 
-class Fiber(Protocol):
-    """A stack on which a function can be suspended. It never runs at the same time as its caller."""
-
-    done: bool  #: the function has ended, and another may start
-    value: Any  #: what it has passed to ``suspend``, or has returned
-
-    def start(self, body: Callable[[], Any]) -> None:
-        """Run a function until it suspends itself or ends. Raises what it raises."""
-
-    def resume(self, value: Any) -> None:
-        """Continue in the same way, with the result of ``suspend``."""
-
-    def suspend(self, value: Any) -> Any:
-        """From inside the function: return to the caller."""
-
-    def close(self) -> None:
-        """Free the stack."""
-
-
 class Peers(Protocol):
     """What the machine for transactions needs from its node."""
 
@@ -173,9 +154,6 @@ class Peers(Protocol):
 
     def end_round_soon(self) -> None:
         """Have the machine's ``send`` and ``after_round`` called."""
-
-    def fiber(self) -> Fiber:
-        """A new stack. Raises ReplyError."""
 
 
 class ModulesPort(Protocol):

@@ -19,8 +19,6 @@ from random import Random
 from types import SimpleNamespace
 from typing import Any
 
-from shardkv_node.process.fibers import ThreadFiber
-
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge
 from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
@@ -68,7 +66,6 @@ class Process(NoWorld):
         self.connections: dict[Session, Connection] = {}
         self.links: dict[object, Connection] = {}
         self.held: deque[tuple[int, float, Connection, bytes]] = deque()
-        self.fibers: list[ThreadFiber] = []
         self.tick_at = inf
         self.view = ClusterView.alone(Node(self.id))
         config = load_config(cmdline.parse(OPTIONS.split()).lines)
@@ -91,10 +88,6 @@ class Process(NoWorld):
 
     def log(self, level: str, text: str) -> None:
         self.world.lines.append(f"{self.id}: {text}")
-
-    def fiber(self) -> ThreadFiber:
-        self.fibers.append(ThreadFiber())
-        return self.fibers[-1]
 
     def end_round_soon(self) -> None:
         """Every event is followed by the end of a round."""
@@ -352,14 +345,11 @@ class TransactionWorld:
         return self
 
     def __exit__(self, *error: object) -> None:
-        """End the scripts that are suspended, and their threads."""
+        """End the scripts that are suspended."""
         for process in self.processes.values():
             for transaction in list(process.transactions._running.values()):
                 if transaction.task.steps is not None:
                     transaction.task.steps.close()
-            for fiber in process.fibers:
-                if fiber.done:
-                    fiber.close()
 
     # ---- time
 

@@ -211,6 +211,21 @@ def test_scripts_and_functions_use_keys_that_they_do_not_declare(connect: Connec
     assert client("EVAL", scan, 0) == 9
 
 
+def test_scripts_wait_for_other_shards_side_by_side_and_at_any_depth(connect: Connect) -> None:
+    code = """local function add() return redis.call('incr', KEYS[2]) end
+        local inside = coroutine.wrap(function() coroutine.yield(add()) end)()
+        local _, refused = pcall(function() add() redis.call('lpop', KEYS[2]) end)
+        return {inside, (string.gsub('x', '.', add)), type(refused) == 'table' and refused.err or refused}"""
+    clients = [connect(0) for _ in range(12)]
+    for _ in range(3):  # from its 17th run on, it takes no token
+        for number, client in enumerate(clients):
+            client.send("EVAL", code, 2, f"{{b}}{number}", f"{{a}}{number}")
+        for number, client in enumerate(clients):
+            first, last, error = client.reply()
+            assert (first, last, error[:9]) == (1, b"3", b"WRONGTYPE")
+            client.must("DEL", f"{{a}}{number}")
+
+
 def test_a_script_that_does_not_end_leaves_other_keys_alone_and_can_be_killed(
     cluster: Cluster, connect: Connect
 ) -> None:

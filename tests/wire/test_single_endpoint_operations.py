@@ -156,3 +156,16 @@ def test_a_sentinel_client_finds_another_node_when_its_own_dies() -> None:
         witness.request("CONFIG", "SET", "cluster-proxy", "no")
         with Client(witness.host, witness.port) as plain:
             assert text_of(plain("SENTINEL", "masters")).startswith("ERR unknown command 'SENTINEL'")
+
+
+def test_a_node_saves_and_stops_while_a_script_is_suspended() -> None:
+    with Cluster(shards=2, replicas=0, single_endpoint=True) as cluster:
+        here, there = cluster.primary_of("b"), cluster.primary_of("a")
+        with Client(here.host, here.port) as client:
+            client.send("EVAL", "while true do redis.call('get', KEYS[2]) end", 2, "b", "a")
+            wait_for(lambda: "cross_shard_locked_keys:1" in there.request("INFO"))
+            here.request("SET", "{b}other", 1)
+            here.request("BGSAVE")
+            wait_for(lambda: "rdb_changes_since_last_save:0" in here.request("INFO"))
+            assert here.terminate() == 0
+        assert "Traceback" not in here.log

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
 
-from ..process.fibers import ThreadFiber
 from .proxy import connection_refused
 from .proxy_links import Delivery, Link, LinkProtocol
 
@@ -25,8 +24,6 @@ _UNSENT: Final = b"-CLUSTERDOWN The node cannot be reached\r\n"
 
 class TransactionLinks:
     """Implements ``shardkv.state.ports.Peers``."""
-
-    fiber = ThreadFiber
 
     def __init__(self, reactor: Reactor, pool: Pool, views: Callable[[], ClusterView]) -> None:
         self._reactor = reactor

@@ -1,9 +1,16 @@
-"""Lua interpreters for the scripts of transactions. A script that waits for a shard keeps one to itself."""
+"""Lua interpreters for the scripts of transactions. A script that waits for a shard keeps one to itself.
+
+Lua 5.1 cannot yield across ``pcall``, so each interpreter runs in a greenlet. It switches out for every command, and
+the engine only ever runs on the node's own stack.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final, NoReturn
+
+from greenlet import getcurrent, greenlet
 
 from ....errors import ReplyError
 from ....scripting import sandbox_class
@@ -20,13 +27,14 @@ _LEVELS: Final = ("debug", "verbose", "notice", "warning")
 _STOPPED: Final = ReplyError("ERR the script was stopped")
 
 
-class Stop(Exception):
-    """Raised by the callbacks of ``Interpreter.run`` to end the script at once."""
+def _work(caller: greenlet) -> NoReturn:
+    """Call each function that is switched in. In between it refers to nothing, so its interpreter can be freed."""
+    while True:
+        caller.switch()()
 
 
 class Interpreter:
-    """Implements ``shardkv.scripting.port.ScriptPort``. It uses the engine only through the callbacks of ``run``, since
-    that may be called on another stack."""
+    """Implements ``shardkv.scripting.port.ScriptPort``."""
 
     def __init__(self, ctx: Context, *, functions: bool) -> None:
         self._config = ctx.config
@@ -34,38 +42,57 @@ class Interpreter:
         self.resp3 = False  #: the script's protocol
         self.lines: list[tuple[str, str]] = []  #: for the log
         self.may_call: Callable[[Words], bool] = lambda words: False
-        self._call: Callable[[Words], Any] = lambda words: _STOPPED
-        self._pause: Callable[[], None] = lambda: None
-        self._stopped = False
+        self.suspended = False  #: a script waits for ``resume`` or ``stop``
+        self._greenlet = greenlet()  #: kept between scripts, since a new one costs more than a short script
+        self._switch_out = getcurrent().switch
+        self._loading = self._stopped = False
+        self._result: Any = None
         self._compiled: dict[bytes, Any] = {}  #: a script's function, or a library's functions by name
         self._registered: dict[str, Any] = {}
         limit = ctx.config.lua_memory_limit
         self._sandbox = sandbox_class()(self, functions=functions, limit=limit, versions=script_versions())
 
-    def run(
-        self,
-        source: Source,
-        words: Words,
-        resp3: bool,
-        seed: int,
-        call: Callable[[Words], Any],
-        pause: Callable[[], None],
-    ) -> Any:
-        """Run a request's script. ``call`` answers its commands, and ``pause`` is called every few milliseconds.
-        Returns what ``Sandbox.run`` does. Raises Stop and ReplyError."""
+    def start(self, source: Source, words: Words, resp3: bool, seed: int) -> Words:
+        """Run a request's script until it ends or is ``suspended``: for a command, whose words are returned, or, with
+        no words, after a few milliseconds. Raises ReplyError."""
+        if not self._greenlet:  # there is none yet, or an error has ended it
+            self._greenlet = greenlet(_work)
+            self._greenlet.switch(getcurrent())
+        return self.resume(partial(self._run, source, words, resp3, seed))
+
+    def resume(self, reply: Any) -> Words:
+        """Go on as in ``start``, with the reply to the command."""
+        self.suspended = False
+        words: Words = self._greenlet.switch(reply)
+        return words
+
+    def stop(self) -> None:
+        """End a suspended script at once."""
+        if self.suspended:
+            self._stopped = True
+            self.resume(None)
+
+    def take_result(self) -> Any:
+        """What ``Sandbox.run`` has returned."""
+        result, self._result = self._result, None
+        return result
+
+    def _run(self, source: Source, words: Words, resp3: bool, seed: int) -> None:
         sandbox = self._sandbox
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
-        self.resp3 = self._stopped = False
-        self._call, self._pause = (lambda words: _STOPPED), (lambda: None)
+        self.resp3, self._stopped, self._loading = False, False, True
         function = self._function(source)
         if b"random" in source.code:  # a recovery has to draw the same numbers
             sandbox.run(sandbox.compile(b"math.randomseed(%d)" % seed, b"@user_script", "ERR "), "", [], 0, False)
-        self._call, self._pause = call, pause
-        result = sandbox.run(function, source.name, words[3:], int(words[2]), resp3)
-        if self._stopped:
-            raise Stop
-        return result
+        self._loading = False
+        self._result = sandbox.run(function, source.name, words[3:], int(words[2]), resp3)
+
+    def _suspend(self, words: Words) -> Any:
+        if self._loading or self._stopped:
+            return _STOPPED
+        self.suspended = True
+        return self._switch_out(words)
 
     def _function(self, source: Source) -> Any:
         compiled = self._compiled.get(source.code)
@@ -85,21 +112,15 @@ class Interpreter:
 
     def call(self, words: Words) -> Any:
         """See ``ScriptPort``, as for those that follow."""
+        reply = self._suspend(words)
         if not self._stopped:
-            try:
-                return self._call(words)
-            except Stop:
-                self._stopped = True
+            return reply
         self._sandbox.urge()
         return _STOPPED
 
     def look(self) -> bytes | None:
         """See ``ScriptPort``."""
-        if not self._stopped:
-            try:
-                self._pause()
-            except Stop:
-                self._stopped = True
+        self._suspend([])
         return _STOPPED.text.encode() if self._stopped else None
 
     def speak(self, resp3: bool) -> None:
@@ -115,7 +136,7 @@ class Interpreter:
         """Each command has to become a step."""
 
     def mind_the_time(self) -> None:
-        """The callbacks do."""
+        """The caller of ``resume`` does."""
 
     def set_audience(self, flags: int) -> None:
         """All writes of a transaction are propagated, since its recovery relies on them."""

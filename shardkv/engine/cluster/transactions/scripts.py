@@ -1,14 +1,9 @@
-"""Scripts and functions as plans: Lua runs at the coordinator, and each ``redis.call`` becomes steps.
-
-A script first runs on the node's own stack. Once it has to wait, for another shard or because it takes long, it is
-stopped and run again on a stack of its own, where it can be suspended. The commands that it has called already get
-their earlier replies, so each runs once.
-"""
+"""Scripts and functions as plans: Lua runs at the coordinator, and each ``redis.call`` becomes steps."""
 
 from __future__ import annotations
 
 from collections import OrderedDict
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from ....errors import OutOfMemory, ReplyError
 from ....keyspace.slots import key_slot
@@ -22,13 +17,10 @@ from ....state.session import Session
 from ....state.sharding.routing import EXCLUDED, ONE_SLOT
 from .coordinator import Failed, Transaction
 from .host import Deposed, Host, Waits
-from .interpreters import Interpreter, Stop
+from .interpreters import Interpreter
 from .messages import Source, Words
 from .plans import Call, Plan, plan_of
 from .steps import Steps
-
-if TYPE_CHECKING:
-    from ....state.ports import Fiber
 
 #: A script runs without the token after it has kept to its declared keys this often.
 _TRUSTED_AFTER: Final = 16
@@ -47,7 +39,6 @@ class Scripts:
         self._host = host
         self._steps = steps
         self._idle: dict[bool, list[Interpreter]] = {False: [], True: []}  #: by whether they run functions
-        self._fibers: list[Fiber] = []
         self._runs: OrderedDict[str, int] = OrderedDict()  #: how often each kept to its keys; -1 once it has not
 
     def needs_token(self, name: str) -> bool:
@@ -58,23 +49,19 @@ class Scripts:
         """Run EVAL, FCALL or one of their variants."""
         host, functions = self._host, call.command.name.startswith("fcall")
         session = Session(id=0, db=host.ctx.db, created=0, user=self._steps.user_of(transaction.request.user))
-        idle, interpreter, fiber = self._idle[functions], None, None
+        idle, interpreter = self._idle[functions], None
         transaction.script_since = host.ctx.time.now
         try:
             interpreter = idle.pop() if idle else Interpreter(host.ctx, functions=functions)
-            run = _Run(transaction, call, source, session, interpreter)
-            try:
-                result = run.at_once()
-            except Stop:
-                fiber = self._fibers.pop() if self._fibers else host.peers.fiber()
-                result = yield from run.in_slices(fiber)
+            result = yield from _Run(transaction, call, source, session, interpreter).run()
             return result[1] if type(result) is tuple else encode(result, call.resp3)
         except ReplyError as error:
             return encode_error(error.text)
         finally:
             transaction.script_since = None
             self._learn(source.name, transaction.roamed)
-            self._put_back(interpreter, fiber)
+            if interpreter is not None:
+                self._put_back(interpreter)
 
     def _learn(self, name: str, roamed: bool) -> None:
         runs = self._runs.pop(name, 0)
@@ -82,16 +69,11 @@ class Scripts:
         if len(self._runs) > _REMEMBERED_MAX:
             self._runs.popitem(last=False)
 
-    def _put_back(self, interpreter: Interpreter | None, fiber: Fiber | None) -> None:
-        if interpreter is not None:
-            while interpreter.lines:
-                self._host.ctx.world.log(*interpreter.lines.pop(0))
-            if len(self._idle[interpreter.functions]) < _IDLE_MAX:
-                self._idle[interpreter.functions].append(interpreter)
-        if fiber is not None and len(self._fibers) < _IDLE_MAX:
-            self._fibers.append(fiber)
-        elif fiber is not None:
-            fiber.close()
+    def _put_back(self, interpreter: Interpreter) -> None:
+        while interpreter.lines:
+            self._host.ctx.world.log(*interpreter.lines.pop(0))
+        if len(self._idle[interpreter.functions]) < _IDLE_MAX:
+            self._idle[interpreter.functions].append(interpreter)
 
 
 class _Run:
@@ -109,9 +91,6 @@ class _Run:
         flags = ScriptFlags(source.flags)
         self._running = Running(source.name, call.words, session, 0.0, flags, call.command.name.endswith("_ro"))
         self._running.starved = transaction.starved and not flags & ScriptFlags.ALLOW_OOM
-        self._replies: list[Any] = []  #: to its commands so far
-        self._unfinished: Waits[Any] | None = None  #: the command that had to wait
-        self._error: Exception | None = None  #: what ended that command instead
         self._slice_ends = ctx.time.stopwatch() + _SLICE_SECONDS
         interpreter.may_call = lambda words: ctx.scripts.permits(session, words)
         if not flags & ScriptFlags.COMPATIBLE:
@@ -128,69 +107,18 @@ class _Run:
         elif self._running.starved:
             raise ReplyError(_OUT_OF_MEMORY)
 
-    def _lua(self, call: Any, pause: Any) -> Any:
+    def run(self) -> Waits[Any]:
+        """Run the script to its end. Returns what ``Sandbox.run`` does."""
+        call, interpreter = self._call, self._interpreter
         seed = int.from_bytes(self._transaction.id) * 2654435761 % 2**31
-        return self._interpreter.run(self._source, self._call.words, self._call.resp3, seed, call, pause)
-
-    # ---- on the node's stack
-
-    def at_once(self) -> Any:
-        """Run the script without waiting. Raises Stop if that is not possible."""
         try:
-            return self._lua(self._call_at_once, self._stop_if_slow)
-        except Stop:
-            if self._error is not None:
-                raise self._error from None
-            raise
-
-    def _call_at_once(self, words: Words) -> Any:
-        self._stop_if_slow()
-        command = self._command(words)
-        try:
-            next(command)
-        except StopIteration as done:
-            self._replies.append(done.value)
-            return done.value
-        except Exception as error:  # it must not pass through Lua
-            self._error = error
-        self._unfinished = command
-        raise Stop
-
-    def _stop_if_slow(self) -> None:
-        if self._ctx.time.stopwatch() > self._slice_ends:
-            raise Stop
-
-    # ---- on a stack of its own
-
-    def in_slices(self, fiber: Fiber) -> Waits[Any]:
-        """Run the script again after ``at_once`` was stopped."""
-        if self._unfinished is not None:
-            yield  # as the command has done
-            self._replies.append((yield from self._unfinished))
-        earlier = iter(self._replies)
-
-        def call(words: Words) -> Any:
-            reply = next(earlier, earlier)
-            return suspend(words) if reply is earlier else reply
-
-        def suspend(words: Words | None = None) -> Any:
-            reply = fiber.suspend(words)
-            if reply is Stop:
-                raise Stop
-            return reply
-
-        try:
-            fiber.start(lambda: self._lua(call, suspend))
-            while not fiber.done:
+            words = interpreter.start(self._source, call.words, call.resp3, seed)
+            while interpreter.suspended:
                 yield from self._take_turns()
-                fiber.resume(None if fiber.value is None else (yield from self._command(fiber.value)))
-            return fiber.value
+                words = interpreter.resume((yield from self._command(words)) if words else None)
+            return interpreter.take_result()
         finally:
-            while not fiber.done:
-                try:
-                    fiber.resume(Stop)
-                except Stop:
-                    pass
+            interpreter.stop()
 
     def _take_turns(self) -> Waits[None]:
         transaction, stopwatch = self._transaction, self._ctx.time.stopwatch
