@@ -85,7 +85,8 @@ def _run_isolated(target: str, source: str, report: str, python: str, *words: st
     with ExitStack() as running:
         if target == "cluster":
             cluster = Cluster(shards=3, replicas=0, single_endpoint=True, save="", cluster_node_timeout=15_000)
-            cluster.nodes[0].move(PORT)
+            for number, node in enumerate(cluster.nodes):  # random ports can collide, and then all nodes get others
+                node.move(PORT + 1000 * number)
             running.enter_context(cluster)
             assert cluster.nodes[0].port == PORT
         elif target != "in-process":
