@@ -28,7 +28,7 @@ _STOPPED: Final = ReplyError("ERR the script was stopped")
 
 
 def _work(caller: greenlet) -> NoReturn:
-    """Call each function that is switched in. In between it refers to nothing, so its interpreter can be freed."""
+    """Call each function that is switched in. In between it refers to nothing, so it keeps no engine alive."""
     while True:
         caller.switch()()
 

@@ -17,6 +17,7 @@ from ....state.session import Session
 from ....state.sharding.routing import EXCLUDED, ONE_SLOT
 from .coordinator import Failed, Transaction
 from .host import Deposed, Host, Waits
+from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter
 from .messages import Source, Words
 from .plans import Call, Plan, plan_of
@@ -25,7 +26,6 @@ from .steps import Steps
 #: A script runs without the token after it has kept to its declared keys this often.
 _TRUSTED_AFTER: Final = 16
 _REMEMBERED_MAX: Final = 4096
-_IDLE_MAX: Final = 8
 #: How long a script runs before other clients are served.
 _SLICE_SECONDS: Final = 0.01
 _CROSS_SLOT: Final = ReplyError("ERR Script attempted to access keys that do not hash to the same slot")
@@ -38,7 +38,7 @@ class Scripts:
     def __init__(self, host: Host, steps: Steps) -> None:
         self._host = host
         self._steps = steps
-        self._idle: dict[bool, list[Interpreter]] = {False: [], True: []}  #: by whether they run functions
+        self._pools = {functions: InterpreterPool(host, functions=functions) for functions in (False, True)}
         self._runs: OrderedDict[str, int] = OrderedDict()  #: how often each kept to its keys; -1 once it has not
 
     def needs_token(self, name: str) -> bool:
@@ -47,33 +47,30 @@ class Scripts:
 
     def plan(self, transaction: Transaction, call: Call, source: Source) -> Plan:
         """Run EVAL, FCALL or one of their variants."""
-        host, functions = self._host, call.command.name.startswith("fcall")
+        host, pool, interpreter = self._host, self._pools[call.command.name.startswith("fcall")], None
         session = Session(id=0, db=host.ctx.db, created=0, user=self._steps.user_of(transaction.request.user))
-        idle, interpreter = self._idle[functions], None
-        transaction.script_since = host.ctx.time.now
         try:
-            interpreter = idle.pop() if idle else Interpreter(host.ctx, functions=functions)
+            interpreter = yield from pool.take()
+            if host.term != transaction.term:
+                raise Deposed
+            transaction.script_since = host.ctx.time.now
             result = yield from _Run(transaction, call, source, session, interpreter).run()
             return result[1] if type(result) is tuple else encode(result, call.resp3)
         except ReplyError as error:
             return encode_error(error.text)
         finally:
             transaction.script_since = None
-            self._learn(source.name, transaction.roamed)
             if interpreter is not None:
-                self._put_back(interpreter)
+                self._learn(source.name, transaction.roamed)
+                pool.put_back(interpreter)
+                while interpreter.lines:
+                    host.ctx.world.log(*interpreter.lines.pop(0))
 
     def _learn(self, name: str, roamed: bool) -> None:
         runs = self._runs.pop(name, 0)
         self._runs[name] = -1 if roamed or runs < 0 else runs + 1
         if len(self._runs) > _REMEMBERED_MAX:
             self._runs.popitem(last=False)
-
-    def _put_back(self, interpreter: Interpreter) -> None:
-        while interpreter.lines:
-            self._host.ctx.world.log(*interpreter.lines.pop(0))
-        if len(self._idle[interpreter.functions]) < _IDLE_MAX:
-            self._idle[interpreter.functions].append(interpreter)
 
 
 class _Run:

@@ -1,0 +1,65 @@
+"""The interpreters that the scripts of transactions share.
+
+A new one takes about 15 ms and a megabyte, so scripts queue for those that exist, and the pool grows slowly. It never
+shrinks: an interpreter is full of reference cycles, and a node runs no full garbage collection.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import Final
+
+from .host import Host, Task, Waits
+from .interpreters import Interpreter
+
+#: Milliseconds between two new interpreters.
+GROWTH_MS: Final = 50
+#: Beyond this size it grows only while no script ends: those that run may be waiting for one in the queue.
+ENOUGH: Final = 32
+
+
+class InterpreterPool:
+    """For EVAL, or for ``functions``."""
+
+    def __init__(self, host: Host, *, functions: bool) -> None:
+        self._host = host
+        self._functions = functions
+        self._idle: list[Interpreter] = []
+        self._queue: deque[Task] = deque()
+        self._grows_at = 0
+        self.size = 0
+
+    def take(self) -> Waits[Interpreter]:
+        """An interpreter, in order of arrival. Raises ReplyError."""
+        host, queue, task = self._host, self._queue, self._host.task
+        queue.append(task)
+        try:
+            while queue[0] is not task:
+                yield
+            while not self._idle:
+                delay = self._grows_at - host.ctx.time.now
+                if not 0 < delay <= GROWTH_MS:  # more, if the clock was set back
+                    return self._grow()
+                host.alarm(delay)
+                yield
+            return self._idle.pop()
+        finally:
+            queue.remove(task)
+            self._wake_first()
+
+    def put_back(self, interpreter: Interpreter) -> None:
+        """Its script has ended."""
+        self._idle.append(interpreter)
+        if self.size >= ENOUGH:
+            self._grows_at = self._host.ctx.time.now + GROWTH_MS
+        self._wake_first()
+
+    def _grow(self) -> Interpreter:
+        interpreter = Interpreter(self._host.ctx, functions=self._functions)
+        self.size += 1
+        self._grows_at = self._host.ctx.time.now + GROWTH_MS
+        return interpreter
+
+    def _wake_first(self) -> None:
+        if self._queue:
+            self._host.wake(self._queue[0])
