@@ -152,13 +152,14 @@ class Transaction:
         for node in nodes:
             host.tell(node, (RELEASE, self.id))
 
-    def _check_term(self) -> None:
+    def check_term(self) -> None:
+        """Call after each wait. Raises Deposed."""
         if self.host.term != self.term:
             raise Deposed
 
     def _sleep(self) -> Waits[None]:
         yield from self.host.sleep(RETRY_MS)
-        self._check_term()
+        self.check_term()
 
     # ---- declared keys
 
@@ -189,7 +190,7 @@ class Transaction:
             slots = self._accept(host.serve(None, wish(view.myself, 0)), groups[view.myself], detours)
             others = [node for node in groups if node != view.myself]
             answers = yield from host.ask([(node, wish(node, 0)) for node in others], within=_ANSWER_MS)
-            self._check_term()
+            self.check_term()
             for node, answer in zip(others, answers, strict=True):
                 slots |= self._accept(answer, groups[node], detours)
         if host.layout != layout or (request.whole and slots != view.assigned):
@@ -251,7 +252,7 @@ class Transaction:
         self._ticket += 1
         self._granted = None
         (answer,) = yield from host.ask([(node, wish)], within=0 if self.recorded else _ANSWER_MS)
-        self._check_term()
+        self.check_term()
         if answer[0] == QUEUED:
             until, layout, on_demand = host.alarm(milliseconds), host.layout, bool(self.now)
             if on_demand:
@@ -263,7 +264,7 @@ class Transaction:
                 if self._deadlocked:
                     raise Failed(_DEADLOCK)
                 yield
-                self._check_term()
+                self.check_term()
         return self._granted or answer
 
     def granted(self, ticket: int, answer: Answer) -> None:
@@ -374,7 +375,7 @@ class Transaction:
                     self._asked.pop(owners[anchor], None)
                     del self.grants[anchor]
             answers = yield from host.ask(messages)
-            self._check_term()
+            self.check_term()
             for anchor, answer in zip(anchors, answers, strict=False):
                 self._take(anchor, answer, groups, replies, first)
             if groups:

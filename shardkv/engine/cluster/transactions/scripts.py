@@ -16,7 +16,7 @@ from ....state.scripting.running import Running
 from ....state.session import Session
 from ....state.sharding.routing import EXCLUDED, ONE_SLOT
 from .coordinator import Failed, Transaction
-from .host import Deposed, Host, Waits
+from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter
 from .messages import Source, Words
@@ -51,8 +51,7 @@ class Scripts:
         session = Session(id=0, db=host.ctx.db, created=0, user=self._steps.user_of(transaction.request.user))
         try:
             interpreter = yield from pool.take()
-            if host.term != transaction.term:
-                raise Deposed
+            transaction.check_term()
             transaction.script_since = host.ctx.time.now
             result = yield from _Run(transaction, call, source, session, interpreter).run()
             return result[1] if type(result) is tuple else encode(result, call.resp3)
@@ -121,8 +120,7 @@ class _Run:
         transaction, stopwatch = self._transaction, self._ctx.time.stopwatch
         if stopwatch() > self._slice_ends:
             yield from transaction.host.sleep(0)
-            if transaction.host.term != transaction.term:
-                raise Deposed
+            transaction.check_term()
             self._slice_ends = stopwatch() + _SLICE_SECONDS
         if transaction.killed:
             kind = "FUNCTION" if self._interpreter.functions else "SCRIPT"
