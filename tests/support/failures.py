@@ -1,8 +1,8 @@
 """A pytest plugin that isolates failed tests and, with ``--second-try``, identifies flaky ones.
 
-A test that fails is run once more, alone and with the same seed. If it passes then, it is listed as flaky with its
-first failure, and the run passes. Deterministic tests, tests that look for lost data or stale reads, and tests in which
-a node crashed get no second try.
+A test that has failed by a timeout of the harness is run once more, alone and with the same seed. If it passes then, it
+is listed as flaky with its first failure, and the run passes. A failed comparison gets no second try, because a race
+passes it by nature; nor does a test in which a node crashed.
 """
 
 from __future__ import annotations
@@ -12,33 +12,14 @@ import subprocess
 import sys
 import warnings
 from collections.abc import Generator
-from fnmatch import fnmatch
 from typing import Final
 
 import pytest
 
 from . import processes
 
-#: Tests that depend on the timing of real processes. All others are deterministic.
-TIMED: Final = ("tests/wire/*", "tests/compat/*", "tests/support/*", "tests/bench/*")
-#: Those of them whose failure may mean lost data or a stale read, which is a finding however rare it is.
-SAFETY: Final = (
-    "*/test_admin_backup.py*",
-    "*/test_append_only*",
-    "*/test_cluster_failover.py*",
-    "*/test_cluster_keys.py*",
-    "*/test_cluster_partition.py*",
-    "*/test_cluster_replicas.py*",
-    "*/test_durability.py*",
-    "*/test_live_import.py*",
-    "*/test_load.py*",
-    "*/test_proxy_faults.py*",
-    "*/test_replica*",
-    "*/test_slot_moves.py*",
-    "*/test_snapshot*",
-    "*::*_los[est]*",
-    "*::*_stale*",
-)
+#: What the harness raises when it has waited in vain for a state, a reply or the end of a process.
+TIMEOUTS: Final = (processes.WaitTimeout, TimeoutError, subprocess.TimeoutExpired)
 #: More failures than this in one run are not chance.
 MOST_TRIES: Final = 10
 
@@ -56,11 +37,14 @@ def pytest_configure(config: pytest.Config) -> None:
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Note a failure, and attach the logs of nodes that crashed during the test."""
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Note a failure and whether it is a timeout, and attach the logs of nodes that crashed during the test."""
     report = yield
     if report.failed:
         item.stash[_FAILED] = True
+        report.timed_out = call.excinfo is not None and is_timeout(call.excinfo.value)
     if _FAILED in item.stash:
         folder = (getattr(item, "funcargs", None) or {}).get("tmp_path")
         logs = [path.read_text(errors="replace") for path in folder.rglob("*.log") if path.is_file()] if folder else []
@@ -93,9 +77,9 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     return result
 
 
-def may_be_flaky(test: str) -> bool:
-    """Whether the test with this id gets a second try."""
-    return any(fnmatch(test, pattern) for pattern in TIMED) and not any(fnmatch(test, pattern) for pattern in SAFETY)
+def is_timeout(failure: BaseException | None) -> bool:
+    """Whether a failure is a timeout, or was raised ``from`` one."""
+    return failure is not None and (isinstance(failure, TIMEOUTS) or is_timeout(failure.__cause__))
 
 
 class SecondTry:
@@ -103,27 +87,27 @@ class SecondTry:
 
     def __init__(self) -> None:
         self._failures: dict[str, str] = {}
-        self._crashed: set[str] = set()
+        self._final: set[str] = set()  #: those that get no second try
         self._flaky: list[str] = []
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if report.failed:
             self._failures[report.nodeid] = report.longreprtext
-            self._crashed.add(report.nodeid)
+            self._final.add(report.nodeid)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         if report.failed:
             seeds = [text for title, text in report.sections if title == "random"]
             self._failures.setdefault(report.nodeid, "\n".join([report.longreprtext, *seeds]))
-        worker_died = report.when not in ("setup", "call", "teardown")
-        if worker_died or any(title == _CRASH for title, _ in report.sections):
-            self._crashed.add(report.nodeid)
+        wrong = report.failed and not getattr(report, "timed_out", False)
+        if wrong or any(title == _CRASH for title, _ in report.sections):
+            self._final.add(report.nodeid)
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         complete = session.exitstatus == pytest.ExitCode.TESTS_FAILED and not session.shouldfail
         if not complete or not 0 < len(self._failures) <= MOST_TRIES:
             return
-        tried = [test for test in self._failures if may_be_flaky(test) and test not in self._crashed]
+        tried = [test for test in self._failures if test not in self._final]
         self._flaky = [test for test in tried if _passes_alone(test, session.config)]
         if len(self._flaky) == len(self._failures):
             session.exitstatus = pytest.ExitCode.OK

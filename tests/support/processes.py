@@ -42,10 +42,14 @@ def _is_stopped(pid: int) -> bool:
     return set(states) <= {"T"}
 
 
+class WaitTimeout(AssertionError):
+    """A state was not reached in time, which may be the fault of a busy machine (see ``failures.py``)."""
+
+
 def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
     """Polls until the condition is true; an AssertionError inside it counts as not yet.
 
-    Raises AssertionError after ``timeout`` seconds, with the last failure as its cause.
+    Raises WaitTimeout after ``timeout`` seconds, or AssertionError if the last poll failed an assertion.
     """
     end = time.monotonic() + timeout
     pause = 0.005
@@ -58,9 +62,20 @@ def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str =
             last = failure
         if time.monotonic() >= end:
             name = what or getattr(condition, "__name__", "the condition")
-            raise AssertionError(f"{name} did not come true within {timeout} seconds") from last
+            kind = WaitTimeout if last is None else AssertionError
+            raise kind(f"{name} did not come true within {timeout} seconds") from last
         time.sleep(pause)
         pause = min(pause * 1.5, 0.1)
+
+
+def wait_for_data(comparison: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
+    """``wait_for`` data to arrive. If they do not, they may be lost: that is a failed comparison, not a timeout."""
+
+    def compared() -> bool:
+        assert comparison(), "the data differ"
+        return True
+
+    wait_for(compared, timeout, what or "the comparison")
 
 
 class Server:

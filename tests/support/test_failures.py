@@ -10,11 +10,10 @@ from pathlib import Path
 import pytest
 
 from tests.house.sources import ROOT
-from tests.support.failures import may_be_flaky
 
 HEAD = """
 import gc, pathlib, signal, socket, pytest
-from tests.support.processes import Node
+from tests.support.processes import Node, wait_for, wait_for_data
 
 def first_try(name):
     mark = pathlib.Path(name)
@@ -31,7 +30,7 @@ def test_flaky(shared):
     left_open = [socket.socket()]
     left_open.append(left_open)
     shared.append("changed")
-    assert not first_try("flaky"), "bad luck"
+    wait_for(lambda: not first_try("flaky"), 0, "bad luck")
     left_open[0].close()
 
 def test_innocent(shared):
@@ -40,7 +39,33 @@ def test_innocent(shared):
 """
 BROKEN = """
 def test_broken():
-    assert False
+    wait_for(lambda: False, 0)
+
+def test_comparison():
+    assert not first_try("comparison")
+
+def test_comparison_in_a_wait():
+    def compare():
+        assert not first_try("in a wait")
+        return True
+    wait_for(compare, 0)
+
+def test_data_that_never_arrive():
+    wait_for_data(lambda: not first_try("data"), 0)
+
+def test_comparison_after_a_timeout():
+    try:
+        wait_for(lambda: False, 0)
+    except AssertionError:
+        assert not first_try("after")
+
+@pytest.fixture
+def checked_afterwards():
+    yield
+    assert not first_try("afterwards")
+
+def test_timeout_and_comparison(checked_afterwards):
+    wait_for(lambda: not first_try("both"), 0)
 
 @pytest.fixture(scope="module")
 def node():
@@ -51,7 +76,7 @@ def test_crash(node):
     if first_try("crash"):
         node.signal(signal.SIGSEGV)
         node.process.wait()
-    assert node.answers()
+    wait_for(node.answers, 0)
 """
 
 
@@ -72,15 +97,8 @@ def test_a_flaky_test_is_listed_and_takes_no_other_with_it(tmp_path: Path, optio
     assert "bad luck" in done.stdout.partition("FLAKY tests/wire/test_it.py::test_flaky")[2]
 
 
-def test_a_broken_test_and_a_crashed_node_fail_the_run(tmp_path: Path) -> None:
+def test_a_lasting_timeout_a_failed_comparison_and_a_crashed_node_fail_the_run(tmp_path: Path) -> None:
     done = run_suite(tmp_path, BROKEN)
     assert done.returncode == 1
-    assert "2 failed" in done.stdout
+    assert "7 failed" in done.stdout
     assert "FLAKY" not in done.stdout
-
-
-def test_deterministic_tests_and_tests_of_safety_get_no_second_try() -> None:
-    assert may_be_flaky("tests/wire/test_tls.py::test_a_connection_is_closed")
-    assert not may_be_flaky("tests/wire/test_tls.py::test_no_write_is_lost")
-    for path in ("unit/test_a", "spec/test_a", "laws/test_a", "sim/test_a", "faults/test_a", "wire/test_durability"):
-        assert not may_be_flaky(f"tests/{path}.py::test_it")

@@ -10,7 +10,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from shardkv_cli.launcher.processes import RECORD, read_record
 from shardkv_cli.launcher.supervise import OUTPUT
 
 from tests.support.ports import free_run_of_ports
+from tests.support.processes import wait_for
 
 pytestmark = [
     pytest.mark.wire,
@@ -31,13 +31,6 @@ import os, sys
 os.execvp("redis-server", ["redis-server", *sys.argv[2:], "--save", "", "--cluster-node-timeout", "2000"])
 """
 NODE_COMMAND = shlex.join([sys.executable, "-c", NODE])
-
-
-def eventually(seen: Callable[[], object], seconds: float = 10) -> None:
-    deadline = time.monotonic() + seconds
-    while not seen():
-        assert time.monotonic() < deadline, "it never happened"
-        time.sleep(0.05)
 
 
 Launch = Callable[..., "subprocess.Popen[str]"]
@@ -129,7 +122,7 @@ def test_the_nodes_outlive_what_the_launcher_writes_to(tmp_path: Path, launch: L
         except OSError:
             return False
 
-    eventually(is_back, 20)
+    wait_for(is_back, 20)
     os.kill(second, 0)
     assert launcher.poll() is None
 
@@ -225,7 +218,7 @@ def test_a_local_cluster_whose_launcher_was_killed_is_still_stopped(tmp_path: Pa
         record = read_record(tmp_path)
         assert record is not None
         record.launcher.send(signal.SIGKILL)
-        eventually(lambda: not record.launcher.alive)
+        wait_for(lambda: not record.launcher.alive)
         assert len(record.living) == 6
         refused = local("start", tmp_path, "--port", base, "--node-command", NODE_COMMAND)
         assert refused.returncode == 1
