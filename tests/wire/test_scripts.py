@@ -40,6 +40,17 @@ def test_a_long_script_lets_others_in_and_is_ended_by_one_of_them() -> None:
         assert "Slow script detected: still in execution after" in node.log()
 
 
+def test_the_rest_of_a_pipeline_waits_for_its_busy_script() -> None:
+    """The large replies are sent in the middle of the pipeline, which wakes its client."""
+    with Node(busy_reply_threshold=1) as node, node.client() as client:
+        client.must("SET", "large", "x" * 40_000)
+        echoes = [("ECHO", number) for number in range(100)]
+        for reads in range(12, 24):
+            slow = ("EVAL", "local at = os.clock() while os.clock() < at + 0.02 do end return 'script'", 0)
+            replies = client.pipeline([*[("GET", "large")] * reads, slow, *echoes])
+            assert replies[reads:] == [b"script", *(b"%d" % number for number in range(100))]
+
+
 def test_a_script_that_has_written_ends_with_the_node() -> None:
     with Node(lua_time_limit=50) as node, node.client() as runner, node.client() as other:
         runner.send("EVAL", f"redis.call('set', KEYS[1], 'v') {LOOP}", 1, "key")

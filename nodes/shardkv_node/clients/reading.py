@@ -199,7 +199,12 @@ class Reader:
             session = next(iter(woken))
             del woken[session]
             connection = self._connections.by_session.get(session.id)
-            if connection is not None:
+            running = self._engine.scripts.running
+            if connection is not None and running is not None and running.session is session:
+                self._connections.answered.append(
+                    connection
+                )  # its other requests follow when its busy script has ended
+            elif connection is not None:
                 if session.waiting:
                     self._run_waiting(connection)
                 self._finish(connection)
