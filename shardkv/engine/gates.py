@@ -17,7 +17,7 @@ from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..state.context import Context
 from ..state.session import Session
-from ..state.sharding.routing import MOVES_SLOTS
+from ..state.sharding.routing import NAMES_A_SLOT
 from . import gate_checks as checks
 
 Gate: TypeAlias = Callable[[Context, Session, Command, list[bytes]], Any]
@@ -88,7 +88,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
         without |= {checks.enough_replicas, checks.writable_here, checks.not_migrating}
     if not may_write and not command.flags & Flags.READONLY:
         without.add(checks.has_quorum)
-    if not (may_write or command.keys or command.name in MOVES_SLOTS):
+    if not (may_write or command.keys or command.name in NAMES_A_SLOT):
         without.add(checks.not_locked)
     if command.flags & Flags.STALE and command.name != "exec":
         without.add(checks.fresh_enough)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from contextlib import closing
+from contextlib import ExitStack, closing
 from pathlib import Path
 
 import pytest
@@ -52,6 +52,27 @@ def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_m
         hears_each_once()
         assert listener("SUNSUBSCRIBE", A) == [b"sunsubscribe", b"a", 1]
         wait_for(lambda: client("SPUBLISH", A, 1) == 0)
+
+
+def test_a_migration_by_keys_waits_for_a_key_that_a_script_has_deleted_and_will_create() -> None:
+    code = """redis.call('del', KEYS[2])
+        while redis.call('pubsub', 'numsub', 'go')[2] == 0 do for i = 1, 100000 do end end
+        return redis.call('rpush', KEYS[2], 'new')"""
+    with Cluster(shards=3, replicas=0, single_endpoint=True) as cluster, ExitStack() as stack:
+        source, target, third = map(cluster.primary_of, (B, C, A))
+        lister, counter, runner, gate = (
+            stack.enter_context(Client(node.host, node.port)) for node in (source, source, third, third)
+        )
+        lister.must("RPUSH", B, "old")
+        target.request("CLUSTER", "SETSLOT", 3300, "IMPORTING", source.id)
+        source.request("CLUSTER", "SETSLOT", 3300, "MIGRATING", target.id)
+        runner.send("EVAL", code, 2, A, B)
+        wait_for(lambda: "db0" not in source.request("INFO", "keyspace"))
+        lister.send("CLUSTER", "GETKEYSINSLOT", 3300, 10)
+        counter.send("CLUSTER", "COUNTKEYSINSLOT", 3300)
+        wait_for(lambda: source.request("CLIENT", "LIST").count("keysinslot") == 2)
+        gate.must("SUBSCRIBE", "go")
+        assert (runner.reply(), lister.reply(), counter.reply()) == (1, [b"b"], 1)
 
 
 def test_a_backup_has_no_half_of_a_transaction(tmp_path: Path) -> None:

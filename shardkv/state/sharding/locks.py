@@ -129,6 +129,10 @@ class Locks:
         """Whether only a transaction's steps may use a key."""
         return (key in self.keys or self.whole is not None) and not self.stepping and not self._readiness.is_replica
 
+    def is_held(self, key: bytes) -> bool:
+        """Whether a transaction has locked a key by name."""
+        return self.keys.get(key, _RESERVED) is not _RESERVED
+
     def obstacles(self, claim: Claim) -> list[Hold]:
         """The locks of other transactions that a claim has to wait for."""
         table, slots = self.keys, claim.slots

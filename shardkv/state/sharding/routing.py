@@ -32,7 +32,10 @@ EXCLUDED: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubs
 ONE_SLOT: Final = frozenset({"ts.createrule", "ts.deleterule"})
 _QUEUED_WITH_CARE: Final = EXCLUDED | ONE_SLOT
 #: Commands that give a slot away or open it, which waits until the slot has no locks.
-MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
+_MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
+#: Commands that tell a migration whether keys are left. They wait likewise: a locked key may be about to be created.
+_LISTS_SLOTS: Final = frozenset({"cluster|countkeysinslot", "cluster|getkeysinslot"})
+NAMES_A_SLOT: Final = _MOVES_SLOTS | _LISTS_SLOTS
 
 
 class Elsewhere(Enum):
@@ -170,11 +173,18 @@ class Routes:
             keys += named
             if named and (each.runs_script or each.name in ("sort", "sort_ro")):
                 slots |= 1 << key_slot(named[0])
-            elif each.name in MOVES_SLOTS:
-                slots |= 1 << int(request[2]) if request[2].isdigit() and len(request[2]) <= 5 else 0
+            elif each.name in NAMES_A_SLOT:
+                slots |= self._slot_to_drain(each, request[2])
             elif not named and each.is_write and each.group != "cluster" and each.parent != "function":
                 slots = EVERYTHING
         return Claim(dict.fromkeys(keys), slots)
+
+    def _slot_to_drain(self, command: Command, word: bytes) -> int:
+        """The set of slots for one of ``NAMES_A_SLOT``."""
+        cluster = self._sharding.cluster
+        if cluster is None or not word.isdigit() or len(word) > 5:
+            return 0
+        return 1 << int(word) if command.name in _MOVES_SLOTS or int(word) in cluster.view.migrating else 0
 
     def _is_for_primaries(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether this is a module's write without keys, and this node a replica. Where it stands for one server, so is

@@ -89,7 +89,8 @@ class Participant:
         )
 
     def _refusal_while_moving(self, wish: Lock, keys: list[bytes]) -> Answer | None:
-        """In a slot that moves key by key, a key is locked where a request for it would be served."""
+        """In a slot that moves key by key, a key is locked where a request for it would be served. So a slot that has
+        neither keys nor locks here gets no new ones."""
         view, held = self._host.view, self._locks.holds.get(wish.id)
         gone: list[tuple[bytes, str]] = []
         for key in keys:
@@ -99,7 +100,7 @@ class Participant:
             if not (self._owns(slot) or (wish.asking and slot in view.importing)):
                 return _LATER
             exists = any(database.get(key) is not None for database in self._ctx.keys.databases.opened)
-            if slot in view.migrating and not exists and key not in self._locks.keys:
+            if slot in view.migrating and not exists and not self._locks.is_held(key):
                 gone.append((key, view.migrating[slot]))
         return (ASK, gone) if gone else None
 
