@@ -12,7 +12,7 @@ from shardkv.cluster.proxy.division import Division, divide, divided
 from shardkv.cluster.proxy.earlier_releases import Move, move, split_transaction
 from shardkv.cluster.proxy.pipelines import Piped, pipeline
 from shardkv.cluster.proxy.plans import by_body, count_all, keys, random_key
-from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge, node_named
+from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, enclose, judge, node_named
 from shardkv.cluster.proxy.scan import scan
 from shardkv.cluster.proxy.transactions import watch, watched_transaction
 from shardkv.cluster.proxy.waiting import Timeout, at_the_owner, first_of
@@ -134,11 +134,18 @@ def test_one_slot_of_each_shard_is_asked_for_all_keys() -> None:
     assert both[0] == array(b"x", b"moving", b"y")
 
 
-def test_a_script_that_the_owner_has_not_is_sent_there() -> None:
-    reply, steps = carry_out(
-        by_body([b"EVALSHA", b"f00", b"1", b"a"], A, b"return 1"), answers(b"-NOSCRIPT\r\n", b":1\r\n")
-    )
-    assert (reply, steps) == (b":1\r\n", [["a: EVALSHA f00 1 a"], ["a: EVAL return 1 1 a"]])
+@pytest.mark.parametrize("first", [b"*2\r\n*1\r\n:0\r\n-NOSCRIPT\r\n", b"-NOPERM\r\n"])
+def test_a_script_that_the_owner_has_not_is_sent_there(first: bytes) -> None:
+    reply, steps = carry_out(by_body([b"EVALSHA", b"f00", b"1", b"a"], A, b"return 1"), answers(first, array(1)))
+    assert reply == b":1\r\n"
+    assert steps == [["a: MULTI; SCRIPT EXISTS f00; EVALSHA f00 1 a; EXEC"], ["a: MULTI; EVAL return 1 1 a; EXEC"]]
+
+
+def test_enclosed_requests_have_their_replies_or_the_reason_why_none_has_run() -> None:
+    remote, ok, queued = enclose([[b"INCR", b"a"]] * 2, A), b"+OK\r\n", b"+QUEUED\r\n"
+    assert judge(remote, [ok, queued, b"-OOM\r\n", b"-EXECABORT\r\n"]) == (Verdict.DONE, b"-OOM\r\n")
+    assert judge(remote, [b"-NOPERM\r\n", b":1\r\n", b":2\r\n", b"-NOPERM\r\n"]) == (Verdict.DONE, array(1, 2))
+    assert judge(remote, [ok, MOVED, MOVED, b"-EXECABORT\r\n"]) == (Verdict.ELSEWHERE, MOVED)
 
 
 # ---- pipelines

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 import threading
 import time
@@ -14,6 +15,7 @@ import redis
 from shardkv_testing.cluster import Cluster, ClusterServer
 from shardkv_testing.keys import slot_of
 
+from shardkv.cluster.proxy.remote_requests import LOCKED
 from shardkv.resp.request_bytes import pack_request
 from tests.support.differential import requests_of
 from tests.support.oracle import SETTINGS, Redis, RedisOfWheel
@@ -514,6 +516,54 @@ def test_a_node_that_is_full_is_reported_as_full(cluster: Cluster) -> None:
         assert isinstance(refusal, Refusal)
         assert "accepts no more connections: ERR max number of clients" in refusal.text
         assert client("BLPOP", key, 0.01) is NULL_ARRAY
+
+
+@pytest.mark.parametrize("verb", ["INCR", "STRLEN"])
+@pytest.mark.parametrize("first", [(), ("OBJECT", "REFCOUNT", "{a}none")], ids=["fast path", "Python"])
+def test_each_request_of_a_pipeline_gets_a_reply_when_a_node_is_full(
+    cluster: Cluster, client: Client, verb: str, first: tuple[str, ...]
+) -> None:
+    full = cluster.primary_of(C)
+    requests = [*filter(None, [first]), *((verb, key) for key in (C, "{c}2", A, B, C)), ("ECHO", "last")]
+    with Client(full.host, full.port) as inside:
+        most = inside.must("CONFIG", "GET", "maxclients")[1]
+        inside.must("CONFIG", "SET", "maxclients", 1)
+        try:
+            for link in re.findall(rb"(?m)^id=(\d+) .* name=cluster-proxy ", inside.raw("CLIENT", "LIST")):
+                inside.must("CLIENT", "KILL", "ID", link)
+            wait_for(lambda: isinstance(client("GET", C), Refusal))
+            replies = client.pipeline(requests)[-6:]
+        finally:
+            inside.must("CONFIG", "SET", "maxclients", most)
+    count = int(verb == "INCR")
+    assert [isinstance(reply, Refusal) or reply for reply in replies] == [True, True, count, count, True, b"last"]
+
+
+@pytest.mark.parametrize(
+    "error",
+    ["MOVED 1 127.0.0.1:1", "ASK 1 :1", "CLUSTERDOWN The cluster is down", "NOSCRIPT No matching script", LOCKED],
+)
+def test_the_error_of_a_script_is_its_reply_and_no_reason_to_run_it_again(client: Client, error: str) -> None:
+    code = "redis.call('incr', KEYS[1]) return redis.error_reply(ARGV[1])"
+    assert client("EVAL", code, 1, A, error) == Refusal(error)
+    assert client("EVALSHA", client.must("SCRIPT", "LOAD", code), 1, A, error) == Refusal(error)
+    assert client("GET", A) == b"2"
+
+
+@pytest.mark.parametrize(
+    "words", [("SELECT", 1), ("HELLO", 3), ("UNSUBSCRIBE", "x", "y"), ("CLIENT", "REPLY", "OFF")], ids=lambda w: w[0]
+)
+def test_a_forwarded_transaction_cannot_change_the_connection_that_all_clients_share(
+    client: Client, words: tuple[str, ...]
+) -> None:
+    refusal = client.pipeline([("MULTI",), words, ("INCR", A), ("EXEC",)])[-1]
+    assert isinstance(refusal, Refusal)
+    assert "cannot forward" in refusal.text
+    assert client.pipeline([("MULTI",), ("SELECT", 0), ("INCR", A), ("HGETALL", "{a}none"), ("EXEC",)])[-1] == [
+        "OK",
+        1,
+        [],
+    ]
 
 
 def test_a_slot_that_moves_key_by_key_is_served_all_the_while(cluster: Cluster, client: Client) -> None:

@@ -190,11 +190,10 @@ class DefinitionSync:
         session = Session(id=0, db=self._engine.keys.databases.open(0), created=self._engine.time.now)
         self._forwarder.carry(session, plan(), send.send_nowait)
         self._flush()
-        refusal = None  # of the connection, if a node rejects this one's login
         with trio.move_on_after(_ANSWER_SECONDS):
-            refusal = await receive.receive()
+            await receive.receive()
         self._forwarder.disconnect(session)
-        return [_decoded(data) for data in received or [refusal or b""] * len(nodes)]
+        return [_decoded(data) for data in received or [b""] * len(nodes)]
 
 
 def _decoded(data: bytes) -> Any:

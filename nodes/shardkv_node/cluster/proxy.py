@@ -3,6 +3,9 @@
 A request that no node can serve, during a migration or failover, is retried for up to two node timeouts plus ten
 seconds. A write that a failed node may have executed is not resent; the client is disconnected, as if it had been
 connected to that node.
+
+A plan may stand for several requests of a pipeline, so an error for one of its remote requests goes to the plan, never
+straight to the client.
 """
 
 from __future__ import annotations
@@ -36,7 +39,6 @@ BACKLOG_MAX: Final = 64 * 1024 * 1024
 ELECTIONS_SECONDS: Final = 10.0
 #: Redirections that are followed at once; then the cluster gets time to agree.
 AT_ONCE: Final = 3
-_NOT_UNDERSTOOD: Final = b"-ERR cluster-proxy: unexpected reply from another node\r\n"
 _UNBLOCKED: Final = b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 _DOWN: Final = b"-CLUSTERDOWN The cluster is down\r\n"
 #: What stands for requests that are encoded already, by whether they are repeatable.
@@ -180,7 +182,7 @@ class RequestForwarder:
             return
         except Exception as fault:  # a bad reply must only affect the requesting client
             self._log("warning", f"{job.session.last_command} by cluster-proxy: {type(fault).__name__}: {fault}")
-            self._end(job, _NOT_UNDERSTOOD)
+            self._end(job, None)
             return
         if isinstance(step, Pause):
             self._pause(job, step)
@@ -259,7 +261,7 @@ class RequestForwarder:
         asked, delivery.to, delivery.asking = delivery.to, "", False
         if replies is None:
             if delivery.refused_for:
-                self._end(job, connection_refused(delivery.refused_for))
+                self._answered(delivery, connection_refused(delivery.refused_for))
             elif delivery.left and not remote.repeatable:
                 self._end(job, None)
             else:

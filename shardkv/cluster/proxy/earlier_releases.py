@@ -13,8 +13,7 @@ from typing import Final
 from ...resp.reply_cutter import elements, text_of
 from ..nodes import NodeId
 from .division import Division, Words, first_error, join_array
-from .remote_requests import Pause, Plan, RemoteRequest
-from .transactions import whole
+from .remote_requests import Pause, Plan, RemoteRequest, whole
 from .waiting import Timeout, pauses
 
 _INTACT: Final = b"*0\r\n"

@@ -12,8 +12,7 @@ from typing import NamedTuple
 from ...resp.reply_cutter import ReplyCutter, elements
 from ..nodes import NodeId
 from .division import Words
-from .remote_requests import Plan, RemoteRequest, is_refusal
-from .transactions import whole
+from .remote_requests import Plan, RemoteRequest, enclose
 
 
 class Piped(NamedTuple):
@@ -34,7 +33,7 @@ def reads(groups: Mapping[int, Sequence[Piped]], replies: list[bytes], owners: S
             RemoteRequest([piped.words for piped in group], node=node, repeatable=True, all_replies=True)
             for node, group in by_node.items()
         ]
-        if not any(map(is_refusal, answers)):
+        if not any(answer[:1] in (b"", b"-") for answer in answers):  # one error may stand for all requests of a node
             if len(answers) == 1 and len(groups) == len(replies):  # one for each slot, so all are in their order
                 return answers[0]
             for group, answer in zip(by_node.values(), answers, strict=True):
@@ -47,11 +46,9 @@ def reads(groups: Mapping[int, Sequence[Piped]], replies: list[bytes], owners: S
 def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Plan:
     """Send the requests to the slots' owners and fill in the missing ``replies``."""
     answers = yield [
-        RemoteRequest(
-            (group[0].words,) if len(group) == 1 else whole([piped.words for piped in group]),
-            slot,
-            repeatable=all(piped.repeatable for piped in group),
-        )
+        RemoteRequest((group[0].words,), slot, repeatable=group[0].repeatable)
+        if len(group) == 1
+        else enclose([piped.words for piped in group], slot, repeatable=all(piped.repeatable for piped in group))
         for slot, group in groups.items()
     ]
     for (slot, group), answer in zip(groups.items(), answers, strict=True):

@@ -14,7 +14,7 @@ from ...resp.reply_cutter import ReplyCutter, elements, text_of
 from ..nodes import FAILING, UNKNOWN_YET
 from ..view import ClusterView
 from .division import Words, first_error, join_array, join_counts
-from .remote_requests import Plan, RemoteRequest
+from .remote_requests import Plan, RemoteRequest, enclose
 
 if TYPE_CHECKING:
     from random import Random
@@ -58,6 +58,7 @@ OF_ALL_SHARDS: Final = ONLY_CROSS_SLOT | frozenset(
 )
 _ERROR: Final = ord("-")
 _NO_SCRIPT: Final = b"-NOSCRIPT"
+_CACHED: Final = b"*1\r\n:1\r\n"
 _BY_BODY: Final = {b"EVALSHA": b"EVAL", b"EVALSHA_RO": b"EVAL_RO"}
 
 
@@ -67,12 +68,22 @@ def one_slot(words: Words, slot: int, *, repeatable: bool = False, private: bool
     return reply
 
 
+def script(words: Words, slot: int) -> Plan:
+    """``one_slot`` for a script, which chooses its own errors."""
+    (result,) = yield (enclose((words,), slot),)
+    return result if result[0] == _ERROR else result[result.index(b"\n") + 1 :]
+
+
 def by_body(words: Words, slot: int, body: bytes) -> Plan:
     """Forward EVALSHA of a script that is cached here. The owner may lack it, especially after a failover."""
-    reply = yield from one_slot(words, slot)
-    if reply.startswith(_NO_SCRIPT):
-        reply = yield from one_slot((_BY_BODY[words[0].upper()], body, *words[2:]), slot)
-    return reply
+    (result,) = yield (enclose(((b"SCRIPT", b"EXISTS", words[1]), words), slot),)
+    if result[0] != _ERROR:
+        cached, reply = elements(result)
+        if cached == _CACHED or not reply.startswith(_NO_SCRIPT):
+            return reply
+    elif not result.startswith(b"-NOPERM"):  # that may be for SCRIPT EXISTS
+        return result
+    return (yield from script((_BY_BODY[words[0].upper()], body, *words[2:]), slot))
 
 
 # ---- all shards

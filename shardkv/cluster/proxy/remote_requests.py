@@ -27,6 +27,8 @@ class RemoteRequest(NamedTuple):
     result is its error, or empty. ``repeatable``: they are read-only. ``private``: they need a connection dedicated to
     this client, because they block or set connection state. ``divided``: the plan itself queries both sides of a
     migrating slot. ``owed``: they complete a change, and are sent even if the client has disconnected.
+
+    If none of them was executed, the result is one error, whatever ``all_replies`` and ``enclosed`` say.
     """
 
     requests: Sequence[Sequence[bytes]]
@@ -37,6 +39,18 @@ class RemoteRequest(NamedTuple):
     divided: bool = False
     owed: bool = False
     all_replies: bool = False  #: the result is all replies, concatenated
+    enclosed: bool = False  #: see ``enclose``
+
+
+def whole(requests: Sequence[Sequence[bytes]]) -> Sequence[Sequence[bytes]]:
+    """The requests of a transaction."""
+    return ((b"MULTI",), *requests, (b"EXEC",))
+
+
+def enclose(requests: Sequence[Sequence[bytes]], slot: int, *, repeatable: bool = False) -> RemoteRequest:
+    """Requests inside MULTI and EXEC, whose result is the array of their replies. They are refused together or not at
+    all, and an error in that array is never taken for a refusal."""
+    return RemoteRequest(whole(requests), slot, repeatable=repeatable, enclosed=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +79,7 @@ class Verdict(Enum):
 LOCKED: Final = "TRYAGAIN A key is locked by a transaction across shards"
 
 
-#: Errors that mean a request was not executed. Matched exactly, since a script may return similar ones.
+#: Errors that mean a request was not executed. A script may return any of them, so scripts are enclosed.
 _REFUSALS: Final = (
     (b"-MOVED ", Verdict.ELSEWHERE),
     (b"-ASK ", Verdict.ASK),
@@ -96,7 +110,16 @@ def judge(remote: RemoteRequest, replies: Sequence[bytes]) -> tuple[Verdict, byt
         if reply[0] == _ERROR and (verdict := _verdict(reply)) is not Verdict.DONE:
             final = remote.node is not None or (remote.divided and verdict is Verdict.ASK)
             return Verdict.DONE if final and verdict is not Verdict.ALONE else verdict, reply
+    if remote.enclosed and replies[-1][0] == _ERROR:
+        return Verdict.DONE, _without_exec(replies)
     return Verdict.DONE, b"".join(replies) if remote.all_replies else replies[-1]
+
+
+def _without_exec(replies: Sequence[bytes]) -> bytes:
+    """The result of enclosed requests whose EXEC has failed."""
+    if replies[0][0] == _ERROR:  # MULTI is not allowed, so each has run by itself
+        return b"*%d\r\n%b" % (len(replies) - 2, b"".join(replies[1:-1]))
+    return next(reply for reply in replies if reply[0] == _ERROR)
 
 
 def is_refusal(reply: bytes) -> bool:

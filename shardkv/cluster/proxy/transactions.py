@@ -13,15 +13,10 @@ from ...keyspace.slots import key_slot
 from ..nodes import NodeId
 from .division import Words
 from .plans import Views
-from .remote_requests import Pause, Plan, RemoteRequest, is_refusal
+from .remote_requests import Pause, Plan, RemoteRequest, is_refusal, whole
 
 _AGAIN_SECONDS: Final = 0.02
 _OK: Final = b"+OK\r\n"
-
-
-def whole(requests: Sequence[Words]) -> Sequence[Words]:
-    """The requests of a transaction."""
-    return ((b"MULTI",), *requests, (b"EXEC",))
 
 
 def transaction(requests: Sequence[Words], slot: int) -> Plan:

@@ -33,6 +33,11 @@ if TYPE_CHECKING:
 
 #: Commands that move an element between two lists.
 _MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
+#: Commands that concern their connection, besides those of the group "connection".
+_OF_A_CONNECTION: Final = frozenset(
+    {"asking", "monitor", "readonly", "readwrite", "script|debug", "replconf"}
+    | {f"{kind}{verb}" for kind in ("", "p", "s") for verb in ("subscribe", "unsubscribe")}
+)
 
 
 class Planner:
@@ -72,13 +77,15 @@ class Planner:
             return watch(keys, self.view, watched)
         if name == "himport|set":
             words = as_script(session, words, self._ctx.config)
-        repeatable = bool(command.flags & Flags.READONLY) and not command.runs_script
+        if name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
+            return plans.by_body(words, slot, self._ctx.scripts.body(words[1]))
+        if command.runs_script:
+            return plans.script(words, slot)
+        repeatable = bool(command.flags & Flags.READONLY)
         if command.flags & Flags.BLOCKING:
             timeout = Timeout(name, words, self._ctx.time.stopwatch)
             if timeout.waits:
                 return at_the_owner(timeout, slot, self.view, _nothing(session), repeatable=repeatable)
-        if name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
-            return plans.by_body(words, slot, self._ctx.scripts.body(words[1]))
         return plans.one_slot(words, slot, repeatable=repeatable)
 
     def _to_primaries(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
@@ -189,6 +196,17 @@ class Planner:
             parts.append(division)
             last = division.parts[-1][0]
         return split_transaction(parts, watched, _nothing(session))
+
+    @staticmethod
+    def unfit(session: Session, queue: list[tuple[Command, list[bytes]]]) -> ReplyError | None:
+        """The error for a transaction that would use the connection between the nodes as if it were the client's."""
+        selects = [words[1] for command, words in queue if command.name == "select"]
+        harmless = {"ping", "echo", *(["select"] if selects[-1:] == [b"%d" % session.db.index] else [])}
+        for command, _ in queue:
+            own = command.group == "connection" or command.name in _OF_A_CONNECTION or command.parent == "himport"
+            if own and command.name not in harmless:
+                return ReplyError(f"ERR cluster-proxy cannot forward '{command.name}' inside MULTI")
+        return None
 
     def _self_contained(self, command: Command, words: list[bytes]) -> list[bytes]:
         """A queued request in a form that does not depend on the owner's script cache."""

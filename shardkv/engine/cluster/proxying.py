@@ -321,8 +321,8 @@ class Proxying:
         if ctx.sharding.spanning and (watched or session.watching or needs_transaction(ctx, session, queue)):
             return self._transact(session, command, words, queue)
         plan = self._plan_of_exec(session, queue)
-        if plan is None:
-            return _CROSS_SLOT
+        if isinstance(plan, ReplyError):
+            return plan
         self._forward(session, command, words, plan, queue)
         return NO_REPLY
 
@@ -335,11 +335,11 @@ class Proxying:
         except ReplyError as error:
             return Encoded(encode(error, session.resp3))
 
-    def _plan_of_exec(self, session: Session, queue: list[Queued]) -> Plan | None:
-        """End MULTI, and return the plan that forwards it, if there is one."""
+    def _plan_of_exec(self, session: Session, queue: list[Queued]) -> Plan | ReplyError:
+        """End MULTI, and return the plan that forwards it, or why there is none."""
         watched = list(self.forwarder.watching.pop(session, ()))  # the remote EXEC removes the watches
-        plan = self._planner.transaction(session, queue, watched)
-        if plan is None:
+        plan = self._planner.unfit(session, queue) or self._planner.transaction(session, queue, watched) or _CROSS_SLOT
+        if isinstance(plan, ReplyError):
             self._forget(session, watched)
         self._ctx.clients.transactions.end(session)
         return plan
@@ -355,8 +355,8 @@ class Proxying:
 
         def instead(done: Done) -> None:
             plan = self._plan_of_exec(session, queue)
-            if plan is None:
-                done(encode(_CROSS_SLOT, session.resp3))
+            if isinstance(plan, ReplyError):
+                done(encode(plan, session.resp3))
             else:
                 self.forwarder.carry(session, plan, done)
 
