@@ -124,7 +124,7 @@ def assemble(
 
     checks = ScriptChecks(config, readiness, sharding, access, routes, replication)
     calls = ScriptCalls(config, call, time, stats, access, commands, checks)
-    overtime = Overtime(config, world, call, readiness, time, propagation, waiting, calls)
+    overtime = Overtime(config, world, call, readiness, time, propagation, waiting, observers.messages, calls)
     ctx.scripts = Scripts(
         config,
         world,

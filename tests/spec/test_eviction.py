@@ -13,6 +13,7 @@ from shardkv.extensions import PURE
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
 from tests.support.engine_client import EngineClient, LaneClient, decode_all, refused
+from tests.support.wire_replies import Push
 
 OUT = "OOM command not allowed when used memory > 'maxmemory'."
 #: More than an empty node uses.
@@ -537,3 +538,29 @@ def test_a_limit_in_the_configuration_file_is_obeyed_from_the_start() -> None:
     kv = EngineClient(config=config)
     fill(kv, 12_000)
     assert kv("DBSIZE") < 12_000
+
+
+# ---- client-side caches
+
+
+def test_every_reader_of_an_evicted_key_is_told_without_asking(kv: EngineClient) -> None:
+    """Keys are evicted between commands, when the latest reader may seem to be waiting for a reply."""
+    limited(kv, "allkeys-lru")
+    clients = {kv.other(resp3=True): set() for _ in range(2)}
+    for client in clients:
+        client("CLIENT", "TRACKING", "ON")
+    for number in range(400):
+        for name, (client, cached) in enumerate(clients.items()):
+            hits, page = f"hits:{name}", f"page:{name}:{number}"
+            requests = [("INCR", hits), ("GET", hits), ("SET", page, "x" * 20_000), ("GET", page)]
+            for frame in decode_all(client.pipeline(*requests)):
+                if isinstance(frame, Push):
+                    cached -= set(frame[1])
+                elif frame == b"x" * 20_000:
+                    cached.add(page.encode())
+    assert int(told(kv, "stats", "evicted_keys")) > 400
+    for client, cached in clients.items():
+        cached -= {key for push in decode_all(client.taken()) for key in push[1]}
+    kv("CONFIG", "SET", "maxmemory", 0)
+    for cached in clients.values():
+        assert kv("EXISTS", *cached) == len(cached)

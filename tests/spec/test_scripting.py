@@ -300,6 +300,15 @@ def hasty() -> EngineClient:
 LOOP = "while true do end"
 
 
+def test_the_invalidations_of_a_busy_script_follow_its_reply(hasty: EngineClient) -> None:
+    other, cache, replies = hasty.other(), hasty.other(resp3=True), []
+    cache("CLIENT", "TRACKING", "ON")
+    hasty.world.meanwhile = lambda: replies.append(other.raw("PING"))
+    script = "local old = redis.call('GET', 'k') redis.call('SET', 'k', 1) for i = 1, 1e7 do end return old"
+    assert cache.raw("EVAL", script, 0) == b"_\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
+    assert replies[0].startswith(b"-BUSY")
+
+
 def test_other_clients_get_busy_and_may_kill_the_script(hasty: EngineClient) -> None:
     other = hasty.other()
     replies: list[bytes] = []

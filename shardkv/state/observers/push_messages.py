@@ -1,12 +1,14 @@
 """Push messages: pub/sub, keyspace events and invalidations of client-side caches.
 
 A message is appended to the client's output at once. The client whose command is running gets it after the reply
-instead, so that it never appears inside the reply of a transaction.
+instead, so that it never appears inside the reply of a transaction. Nothing that is deferred is dropped: if no reply
+follows, as after an eviction between two commands, it is sent at the end of the round at the latest.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from itertools import filterfalse
 from typing import TYPE_CHECKING, Final
 
@@ -200,7 +202,8 @@ class Messages:
             self._invalidate(session.id, keys)
 
     def end_round(self) -> None:
-        """Send the collected invalidations to the clients in broadcast mode."""
+        """Send what is still deferred, and the collected invalidations of the clients in broadcast mode."""
+        self.flush_deferred()
         if self._round_open:
             self._round_open = False
             self._call.client = None
@@ -257,9 +260,9 @@ class Messages:
             self._world.wake(session)
             return
         if self.held is not session:
-            self._late.clear()
-            self._invalid.clear()
+            self.flush_deferred()
             self.held = session
+            self._world.wake(session)
         (self._invalid if last else self._late).append(data)
 
     def begin_serving(self, session: Session) -> None:
@@ -275,6 +278,19 @@ class Messages:
         self._call.client.out += late
         self._call.client.out += invalid
         self._call.client, self._outer, self._served = self._outer, None, None
+
+    @contextmanager
+    def set_aside(self) -> Iterator[None]:
+        """Keep the messages of a busy script's client deferred while other clients are served."""
+        kept = self.held, self._late, self._invalid
+        self.held, self._late, self._invalid = None, [], []
+        try:
+            yield
+        finally:
+            self.flush_deferred()
+            self.held, self._late, self._invalid = kept
+            if self.held is not None:
+                self._world.wake(self.held)
 
     def flush_deferred(self) -> None:
         """Send the deferred messages now, before the reply."""

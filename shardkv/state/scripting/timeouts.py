@@ -13,6 +13,7 @@ from ...errors import ReplyError
 from ..batch_time import BatchTime
 from ..call import Call, restore_call, save_call
 from ..observers.blocking import BlockedClients
+from ..observers.push_messages import Messages
 from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..world import World
@@ -50,6 +51,7 @@ class Overtime:
         time: BatchTime,
         propagation: Propagation,
         waiting: BlockedClients,
+        messages: Messages,
         calls: ScriptCalls,
     ) -> None:
         self._config = config
@@ -59,6 +61,7 @@ class Overtime:
         self._time = time
         self._propagation = propagation
         self._waiting = waiting
+        self._messages = messages
         self._calls = calls
 
     def look(self) -> bytes | None:
@@ -102,7 +105,8 @@ class Overtime:
         pending, self._propagation.pending = self._propagation.pending, []
         ready, self._waiting.ready = self._waiting.ready, {}
         try:
-            self._world.serve_others()
+            with self._messages.set_aside():
+                self._world.serve_others()
         finally:
             restore_call(ctx, saved)
             self._propagation.pending = pending + self._propagation.pending
