@@ -42,6 +42,7 @@ class Blocked:
     needs_key: bool = False  #: a key that does not exist cannot end the wait
     elsewhere: bool = False  #: it was forwarded to another node
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
+    done: bool = False  #: the command has taken effect and only its reply waits, so nothing may interrupt it
     #: the keys that a command in slices reads, each with whether its invalidation waits for the reply; None: all keys
     reading: dict[bytes | None, bool] | None = None
 

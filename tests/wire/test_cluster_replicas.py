@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 from typing import Any
 
 import pytest
@@ -113,3 +114,19 @@ def test_a_replica_that_comes_back_from_its_snapshot_goes_on_from_there(cluster_
         wait_for_data(lambda: two("GET", "foo") == b"2", 20)
         stats = replication(one, "stats")
         assert (stats["sync_full"], stats["sync_partial_ok"]) == ("1", "1")
+
+
+def test_becoming_a_replica_interrupts_no_reply_that_waits_for_the_disk(cluster_nodes: Start) -> None:
+    primary, node = cluster_nodes(2)
+    with primary.client() as owner, node.client() as first, node.client() as second:
+        owner.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        for attempt in range(10):
+            first.must("CLUSTER", "RESET", "HARD")
+            first.must("CLUSTER", "MEET", primary.host, primary.port)
+            wait_for(lambda: id_of(primary).encode() in first("CLUSTER", "NODES"))
+            node.signal(signal.SIGSTOP)  # so that both requests are read in one round
+            first.send("CLUSTER", "REPLICATE", id_of(primary))
+            second.send("CLUSTER", "BUMPEPOCH" if attempt % 2 else "SAVECONFIG")
+            node.signal(signal.SIGCONT)
+            assert first.reply() == "OK"
+            assert not isinstance(second.reply(), Refusal)

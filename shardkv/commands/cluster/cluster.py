@@ -30,8 +30,9 @@ def cluster_port(ctx: Context) -> ClusterPort:
     return port
 
 
-def after_persisting(ctx: Context, reply: Reply) -> Reply:
-    """Defer the reply until the cluster state is on disk. Other clients are served meanwhile."""
+def after_persisting(ctx: Context, reply: Reply, *, done: bool = False) -> Reply:
+    """Defer the reply until the cluster state is on disk. Other clients are served meanwhile. ``done``: the reply
+    holds even if the node becomes a replica before that."""
     port = cluster_port(ctx)
     if port.persisted or isinstance(reply, ReplyError):
         return reply
@@ -39,7 +40,7 @@ def after_persisting(ctx: Context, reply: Reply) -> Reply:
         port.settle()
         return reply
     session = ctx.session
-    pending = ctx.block((), None, lambda ctx: None, reply)
+    pending = ctx.block((), None, lambda ctx: None, reply, done=done)
     blocked = session.blocked
 
     def send_reply() -> None:

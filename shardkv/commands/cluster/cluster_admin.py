@@ -22,7 +22,7 @@ _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
 
 
 def _order(ctx: Context, order: Any) -> Reply:
-    return after_persisting(ctx, cluster_port(ctx).order(order))
+    return after_persisting(ctx, cluster_port(ctx).order(order), done=True)
 
 
 def _text(word: bytes) -> str:

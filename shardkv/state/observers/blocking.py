@@ -179,7 +179,7 @@ class BlockedClients:
         """Unblock all clients with an error and close them, after a role change. Clients that follow redirections get
         ``elsewhere`` instead, or stay blocked if they may read from a replica."""
         for session, blocked in list(self._blocked.items()):
-            if blocked.elsewhere or self.requeue_for_proxy(session, blocked):
+            if blocked.done or blocked.elsewhere or self.requeue_for_proxy(session, blocked):
                 continue
             if elsewhere is not None and session.redirects and blocked.keys:
                 if belongs_to_primary(session, blocked.command):
@@ -331,7 +331,7 @@ class BlockedClients:
     def cancel(self, session: Session, *, error: bool) -> bool:
         """CLIENT UNBLOCK: end a wait as by its timeout, or with an error. False if the session does not wait."""
         blocked = self._blocked.get(session)
-        if blocked is None:
+        if blocked is None or blocked.done:
             return False
         if blocked.elsewhere:
             if self._sharding.transactions is not None and self._sharding.transactions.cancel(session, error=error):
