@@ -140,7 +140,7 @@ class NodeWorld:
         if "locale-collate" in changed:
             undo.callback(setattr, self.engine.keys, "collation", self.engine.keys.collation)
             self._collate()
-        undo.callback(setattr, self.tls, "contexts", self.tls.contexts)
+        undo.callback(self.tls.restorer())
         self._renew_tls(changed)
         self._move_listeners(changed, undo)
         for apply in self.on_options_changed:

@@ -51,12 +51,14 @@ class Option(Generic[T]):
         hidden: bool = False,
         file_only: bool = False,
         awaits_data: bool = False,
+        rereads: bool = False,
     ) -> None:
         """``check`` gives the reason why a value is refused, or None.
 
         ``no_effect``: why the option is accepted but ignored. ``awaits``: the unimplemented feature that will use it.
         ``sensitive``: never logged. ``hidden``: CONFIG GET matches only its full name. ``file_only``: not available
-        through CONFIG. ``awaits_data``: cannot be changed while the dataset is loading.
+        through CONFIG. ``awaits_data``: cannot be changed while the dataset is loading. ``rereads``: it names a file,
+        which may have changed, so setting the same value counts as a change.
         """
         self.kind = kind
         self.default = default
@@ -70,6 +72,7 @@ class Option(Generic[T]):
         self.hidden = hidden
         self.file_only = file_only
         self.awaits_data = awaits_data
+        self.rereads = rereads
         self.attribute = ""
         self.name = ""
         self.group = ""
@@ -243,7 +246,11 @@ class Table:
                 self.restore(before)
                 raise _set_failed(name, error.reason if isinstance(error, BadValue) else repr(error)) from None
         changed = dict.fromkeys(self.names[name] for name in chosen)
-        return tuple(option.name for option in changed if self.__dict__[option.attribute] != before[option.attribute])
+        return tuple(
+            option.name
+            for option in changed
+            if option.rereads or self.__dict__[option.attribute] != before[option.attribute]
+        )
 
     def await_data(self, names: Iterable[bytes]) -> bool:
         """Whether any of these options cannot be changed during loading."""

@@ -177,6 +177,22 @@ def test_certificates_are_renewed_while_the_node_runs(secure: Secure) -> None:
         assert old("PING") == "PONG"
 
 
+def test_files_that_were_replaced_in_place_are_read_again(secure: Secure) -> None:
+    before = shown_by(secure)
+    certificate, _ = secure.authority.issue("node")
+    with secure.node.client() as owner:
+        owner.must("CONFIG", "SET", "tls-cert-file", str(certificate))
+        renewed = shown_by(secure)
+        assert renewed != before
+        certificate.write_text("no certificate")
+        assert isinstance(owner("CONFIG", "SET", "tls-cert-file", str(certificate)), Refusal)
+        assert shown_by(secure) == renewed
+        secure.authority.issue("node")
+        Authority(secure.authority.folder)  # replaces the file of the trusted authority
+        owner.must("CONFIG", "SET", "tls-ca-cert-file", str(secure.authority.file))
+        assert refuses(secure, secure.context)
+
+
 def test_a_client_that_resets_its_connection_disconnects_no_other(secure: Secure) -> None:
     """OpenSSL has one error queue per thread, and some Python versions leave a socket's error in it."""
     with secure.client() as steady, secure.node.client() as owner:

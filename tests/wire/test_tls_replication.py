@@ -92,3 +92,17 @@ def test_a_cluster_replica_chooses_the_port_of_its_primary_by_tls_replication(tm
         for secure, port in (("yes", ports[0]), ("no", primary.port)):
             two.must("CONFIG", "SET", "tls-replication", secure)
             wait_for(lambda port=port: link_is_up(two) and replication(two)["master_port"] == str(port), 30.0)
+
+
+def test_the_bus_and_replication_use_files_that_were_replaced_in_place(tmp_path: Path, cluster_nodes) -> None:
+    """One node begins with a certificate and an authority that the other does not know."""
+    ports, options = [free_port(), free_port()], {"tls_replication": "yes", "tls_cluster": "yes"}
+    (replica,) = cluster_nodes(1, **Authority(tmp_path).options(tls_port=ports[1], **options))
+    files = Authority(tmp_path).options(tls_port=ports[0], repl_diskless_sync_delay=0, **options)
+    (primary,) = cluster_nodes(1, **files)
+    with primary.client() as one, replica.client() as two:
+        two.must("CONFIG", "SET", "tls-cert-file", files["tls_cert_file"])
+        one.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        two.must("CLUSTER", "MEET", "127.0.0.1", ports[0])
+        wait_for(lambda: two("CLUSTER", "REPLICATE", one.must("CLUSTER", "MYID")) == "OK", 30.0)
+        wait_for(lambda: link_is_up(two), 30.0)

@@ -217,14 +217,14 @@ class Tls:
         self._client: ssl.SSLContext | None = None
         self._taken: list[tuple[int, int]] = []  #: the files as they were when the contexts were made
 
-    @property
-    def contexts(self) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
-        """The contexts for incoming and for outgoing connections."""
-        return self._server, self._client
+    def restorer(self) -> Callable[[], None]:
+        """A function that brings the current contexts back."""
+        current = self._server, self._client, self._taken
 
-    @contexts.setter
-    def contexts(self, both: tuple[ssl.SSLContext | None, ssl.SSLContext | None]) -> None:
-        self._server, self._client = both
+        def restore() -> None:
+            self._server, self._client, self._taken = current
+
+        return restore
 
     @property
     def wanted(self) -> bool:
@@ -244,6 +244,7 @@ class Tls:
         trusts = bool(config.tls_ca_cert_file or config.tls_ca_cert_dir)
         if not trusts and (config.tls_auth_clients != "no" or config.tls_cluster or config.tls_replication):
             raise TlsFault(_NO_AUTHORITY)
+        files = self._files()  # before they are read, so that a change in between is noticed
         server = self._context(ssl.PROTOCOL_TLS_SERVER)
         self._present(server, config.tls_cert_file, config.tls_key_file, config.tls_key_file_pass)
         self._tune_server(server)
@@ -255,15 +256,14 @@ class Tls:
             self._present(client, config.tls_client_cert_file, config.tls_client_key_file, secret)
         else:
             self._present(client, config.tls_cert_file, config.tls_key_file, config.tls_key_file_pass)
-        self._server, self._client = server, client
-        self._taken = self._files()
+        self._server, self._client, self._taken = server, client, files
 
     def _files(self) -> list[tuple[int, int]]:
         """The files' modification times and identities. A file that is being replaced is missed once."""
         config = self._config
         paths = [config.tls_cert_file, config.tls_key_file, config.tls_client_cert_file, config.tls_client_key_file]
         found = []
-        for path in filter(None, [*paths, config.tls_ca_cert_file]):
+        for path in filter(None, [*paths, config.tls_ca_cert_file, config.tls_ca_cert_dir, config.tls_dh_params_file]):
             with suppress(OSError):
                 state = os.stat(path)
                 found.append((state.st_mtime_ns, state.st_ino))

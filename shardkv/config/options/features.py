@@ -118,11 +118,15 @@ class Tls(Table, title="TLS"):
     tls_cluster = Option(Flag(), False, "Whether the cluster bus uses TLS.")
     tls_replication = Option(Flag(), False, "Whether a replica connects to its primary over TLS.")
     tls_auth_clients = Option(Choice("no", "yes", "optional"), "yes", "Whether clients must present a certificate.")
-    tls_cert_file = Option(Text(), "", "This node's certificate.")
-    tls_key_file = Option(Text(), "", "The private key of the certificate in tls-cert-file.")
+    tls_cert_file = Option(Text(), "", "This node's certificate.", rereads=True)
+    tls_key_file = Option(Text(), "", "The private key of the certificate in tls-cert-file.", rereads=True)
     tls_key_file_pass = Option(Text(), "", "The passphrase of the private key.", sensitive=True)
-    tls_client_cert_file = Option(Text(), "", "The certificate for outgoing connections. Empty: use tls-cert-file.")
-    tls_client_key_file = Option(Text(), "", "The private key of the certificate in tls-client-cert-file.")
+    tls_client_cert_file = Option(
+        Text(), "", "The certificate for outgoing connections. Empty: use tls-cert-file.", rereads=True
+    )
+    tls_client_key_file = Option(
+        Text(), "", "The private key of the certificate in tls-client-cert-file.", rereads=True
+    )
     tls_client_key_file_pass = Option(Text(), "", "The passphrase of the private key.", sensitive=True)
     tls_auth_clients_user = Option(
         Choice("CN", "URI", "off"),
@@ -136,9 +140,9 @@ class Tls(Table, title="TLS"):
         "Seconds between checks for changed certificates and keys, which are then reloaded. 0: reload only on CONFIG "
         "SET.",
     )
-    tls_ca_cert_file = Option(Text(), "", "A file of trusted CA certificates.")
-    tls_ca_cert_dir = Option(Text(), "", "A directory of trusted CA certificates.")
-    tls_dh_params_file = Option(Text(), "", "A file of Diffie-Hellman parameters.")
+    tls_ca_cert_file = Option(Text(), "", "A file of trusted CA certificates.", rereads=True)
+    tls_ca_cert_dir = Option(Text(), "", "A directory of trusted CA certificates.", rereads=True)
+    tls_dh_params_file = Option(Text(), "", "A file of Diffie-Hellman parameters.", rereads=True)
     tls_protocols = Option(
         Text(), "", 'Allowed TLS versions, such as "TLSv1.2 TLSv1.3". Empty: the library\'s default.'
     )
