@@ -9,7 +9,9 @@ from click.testing import CliRunner, Result
 from shardkv_cli.cluster.restore import restore
 from shardkv_cli.files.check_aof import check_aof
 
-from shardkv.persist.aof.records import encode, timestamp
+from shardkv.persist.aof.records import UNTIMED, encode, timestamp
+
+FLUSH = encode([[b"FLUSHALL"]])
 
 
 def write(seconds: int) -> bytes:
@@ -56,11 +58,14 @@ def test_later_commands_are_removed_and_kept_in_backups(tmp_path: Path, time: ob
     [
         ([write(100), write(110)], 99, "it has nothing earlier"),
         ([b"", encode([[b"FLUSHALL"]])], 99, "without aof-timestamp-enabled"),
+        ([write(100), write(110) + UNTIMED + FLUSH], 115, "without aof-timestamp-enabled"),
+        ([write(100), write(110) + UNTIMED + FLUSH + write(120)], 115, "without aof-timestamp-enabled"),
+        ([write(100), FLUSH, write(120)], 115, "without aof-timestamp-enabled"),
         ([write(100), write(110) + b"garbage\r\n" + write(120)], 115, "valid up to byte"),
         ([write(100), write(110)], "yesterday", "neither Unix seconds nor a time"),
         ([write(100), write(110)], 10**15, "neither Unix seconds nor a time"),
     ],
-    ids=range(5),
+    ids=range(8),
 )
 def test_one_refused_log_leaves_all_unchanged(tmp_path: Path, files: list[bytes], time: object, reason: str) -> None:
     paths = aof(tmp_path / "7000", write(1), write(200))[:-1] + aof(tmp_path / "7001", *files)[:-1]
@@ -69,3 +74,10 @@ def test_one_refused_log_leaves_all_unchanged(tmp_path: Path, files: list[bytes]
     assert result.exit_code != 0
     assert reason in result.output
     assert [path.read_bytes() for path in paths] == before
+
+
+@pytest.mark.parametrize(("time", "left"), [(105, b""), (125, write(110) + UNTIMED + FLUSH + write(120))], ids=range(2))
+def test_commands_without_timestamps_are_no_obstacle_at_other_times(tmp_path: Path, time: int, left: bytes) -> None:
+    _, increment, manifest = aof(tmp_path, write(100), write(110) + UNTIMED + FLUSH + write(120) + write(130))
+    assert truncate(manifest, time).exit_code == 0
+    assert increment.read_bytes() == left

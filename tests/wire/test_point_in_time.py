@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 
 import pytest
@@ -27,3 +28,24 @@ def test_a_flushall_is_undone_once_the_node_has_stopped(start_node: Callable[...
     assert CliRunner().invoke(restore, [*words, str(at)]).exit_code == 0
     with node.start().client() as client:
         assert client("MGET", "a", "b") == [b"1", b"2"]
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_writes_after_timestamps_were_switched_off_are_not_taken_for_earlier_ones(
+    start_node: Callable[..., Node], restarts: bool
+) -> None:
+    node = start_node(appendonly="yes")
+    with node.client() as client:
+        client.must("CONFIG", "SET", "aof-timestamp-enabled", "yes")
+        client.must("SET", "a", 1)
+        if not restarts:
+            client.must("CONFIG", "SET", "aof-timestamp-enabled", "no")
+    with (node.restart() if restarts else node).client() as client:
+        at = int(client("TIME")[0])
+        client.must("FLUSHALL")
+    node.terminate()
+    for path in node.directory.rglob("*.incr.aof"):
+        os.utime(path, (at + 1, at + 1))
+    result = CliRunner().invoke(restore, [str(node.directory), "--yes", "--at", str(at)])
+    assert result.exit_code != 0
+    assert "without aof-timestamp-enabled" in result.output

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shutil
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
@@ -34,6 +34,8 @@ class Report:
     last: bool
     created: int | None = None
     timestamps: Sequence[tuple[int, int]] = ()
+    untimed: Collection[int] = ()  #: see ``FileCheck``
+    modified: int = 0  #: in Unix seconds
 
     def document(self) -> dict[str, Any]:
         """The report as a JSON document."""
@@ -87,6 +89,7 @@ def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
         with path.open("rb") as file:
             while chunk := file.read(CHUNK):
                 check.feed(chunk)
+        modified = int(path.stat().st_mtime)
     except OSError as error:
         raise Failure(f"{path}: {error.strerror or error}") from error
     check.finish()
@@ -101,6 +104,8 @@ def examine(path: Path, *, last: bool, any_command: bool = False) -> Report:
         last,
         check.created,
         check.timestamps,
+        check.untimed,
+        modified,
     )
 
 

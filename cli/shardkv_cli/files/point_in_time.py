@@ -67,15 +67,26 @@ def cuts_of(file: Path, seconds: int) -> list[Cut]:
         begins = first.timestamps[0][0]
     if begins is not None and begins > seconds:
         raise BeforeTheLog(f"{file} begins at {shown_time(begins)}, when it was last rewritten; it has nothing earlier")
-    if any(report.commands for report in reports) and not any(report.timestamps for report in reports):
-        raise Failure(f"{file} has no timestamps: it was written without aof-timestamp-enabled yes")
+    cuts: list[Cut] = []
+    doubtful: Report | None = None  # it has commands without a timestamp, and nothing shows that they ran in time
     for place, report in enumerate(reports):
-        length = next((length for stamped, length in report.timestamps if stamped > seconds), None)
-        if length is not None:
-            return [*(Cut(later, 0) for later in reports[:place:-1] if later.size), Cut(report, length)]
+        stamps = report.timestamps
+        kept = next((index for index, (stamped, _) in enumerate(stamps) if stamped > seconds), len(stamps))
+        if kept:
+            doubtful = None
+        if kept in report.untimed and report.modified > seconds:
+            doubtful = report
+        if kept < len(stamps):
+            cuts = [*(Cut(later, 0) for later in reports[:place:-1] if later.size), Cut(report, stamps[kept][1])]
+            break
         if report.damage is not None and not (report.last and report.damage.torn):
             raise Failure(report.line())
-    return []
+    if doubtful is not None:
+        raise Failure(
+            f"{doubtful.path} has commands that were written without aof-timestamp-enabled yes, and may have run after "
+            f"{shown_time(seconds)} (nothing was changed)"
+        )
+    return cuts
 
 
 def refuse_running(file: Path) -> None:

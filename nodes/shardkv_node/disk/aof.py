@@ -75,6 +75,7 @@ class AppendOnly:
             engine, snapshots, children, self.writer, self._disk, log, self._record, self._stop_recording
         )
         self._sink: Sink | None = None
+        self._timed = False  #: the file may end under a timestamp
         self._preloaded: AofFolder | None = None
         self.backup = self.state.backup = Backup(engine, snapshots, children, self._disk, log)
 
@@ -117,6 +118,7 @@ class AppendOnly:
             for offset in loader.steps(repair=self._preloaded is None):
                 progress.loaded = offset
                 await trio.lowlevel.checkpoint()
+            self._timed = loader.timed
         finally:
             gc.enable()
             gc.freeze()
@@ -158,7 +160,10 @@ class AppendOnly:
         """Record what is propagated from now on, and let replies wait for it."""
         self._stop_recording()
         engine, recorder = self._engine, self.writer.recorder
-        if self._config.aof_timestamp_enabled:
+        timed_before, self._timed = self._timed, self._config.aof_timestamp_enabled
+        if timed_before and not self._timed:
+            recorder.end_stamps(clock.unix_ms() // 1000)
+        if self._timed:
             self._sink = self._take_stamped
         else:
             self._sink = recorder.take

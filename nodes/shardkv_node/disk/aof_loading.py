@@ -54,6 +54,7 @@ class AofLoader:
         self.lane = lane if engine.config.propagation_error_behavior != "panic" else None
         self.loaded = 0  #: bytes of the files before the one that is being loaded
         self.keys = 0  #: from snapshots
+        self.timed = False  #: the last file ends under a timestamp
 
     def steps(self, *, repair: bool = True) -> Iterator[int]:
         """Load all files; after each step, the bytes that are loaded. Without ``repair`` no tail is cut off. Raises
@@ -191,6 +192,7 @@ class _Commands:
                 raise LoadFault(self._advise(message)) from None
             self._replay.forget_transaction()
         self._loader.note(self._replay, self._path)
+        self._loader.timed = self._reader.timed
 
     @property
     def _valid_size(self) -> int:

@@ -37,6 +37,8 @@ class FileCheck:
         self.damage: Damage | None = None
         self.created: int | None = None  #: the Unix time of the RDB preamble
         self.timestamps: list[tuple[int, int]] = []  #: each Unix time, with the length of the file before it
+        #: the indexes of the timestamps that follow commands without one; the index after the last for the file's end
+        self.untimed: set[int] = set()
         self._refuses = refuses
         self._first = b""
         self._rdb: RdbReader | None = None
@@ -118,6 +120,8 @@ class FileCheck:
 
     def _take_runs(self, runs: list[Run]) -> None:
         for run in runs:
+            if run.commands and not run.timed:
+                self.untimed.add(len(self.timestamps))
             for index, words in enumerate(run.commands):
                 reason = self._refuses(words)
                 if reason is not None:

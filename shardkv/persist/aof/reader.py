@@ -18,7 +18,7 @@ from typing import Final
 from hiredis import HiredisError, Reader
 
 from ...resp.sizes import request_size
-from .records import TIMESTAMP, encode
+from .records import TIMESTAMP, UNTIMED, encode
 
 #: A header line is no longer than this.
 HEADER_MAX: Final = 32
@@ -57,6 +57,7 @@ class Run:
     offset: int
     commands: list[list[bytes]]
     seconds: int | None = None  #: of a timestamp annotation
+    timed: bool = False  #: the latest timestamp applies here
 
     def place(self, index: int) -> int:
         """The offset of the command at this index."""
@@ -68,6 +69,7 @@ class AofReader:
 
     def __init__(self, offset: int = 0) -> None:
         self.offset = offset
+        self.timed = False  #: the latest timestamp applies at ``offset``
         self._rest = b""
         self._need = 0
         self._fault: AofFault | None = None  #: an error that follows the commands returned
@@ -104,7 +106,9 @@ class AofReader:
                     break
                 commands, size = [words] if words else [], end - at
             stamp = None if commands else _TIMESTAMP.match(rest, at)
-            runs.append(Run(self.offset + at, commands, int(stamp[1]) if stamp else None))
+            if not commands:
+                self.timed = bool(stamp) or (self.timed and not rest.startswith(UNTIMED, at))
+            runs.append(Run(self.offset + at, commands, int(stamp[1]) if stamp else None, self.timed))
             at += size
         self._rest = rest[at:]
         self.offset += at

@@ -1,5 +1,6 @@
 """AOF records: each command as an array of bulk strings, SELECT when the database changes and, with
-``aof-timestamp-enabled``, a timestamp line before each second's first command.
+``aof-timestamp-enabled``, a timestamp line before each second's first command. Where timestamps end, a line
+says so, or the commands that follow would seem to belong to the last second.
 
 Words are kept as they come and encoded together when they are written, which costs half as much as one by one.
 """
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 TIMESTAMP: Final = b"#TS:"
+UNTIMED: Final = b"#UNTIMED\r\n"
 
 
 #: Bulk string headers by length, including the preceding CRLF.
@@ -97,6 +99,13 @@ class Recorder:
             self._stamped = seconds
             self._close()
             self._done.append(timestamp(seconds))
+
+    def end_stamps(self, seconds: int) -> None:
+        """Note that the following commands run at this Unix time or at any later one."""
+        self.stamp(seconds)
+        self._close()
+        self._done.append(UNTIMED)
+        self._stamped = 0
 
     def give(self) -> bytes:
         """Return the encoded buffer and clear it."""
