@@ -38,11 +38,14 @@ from .orders import (
     SetSlotMigrating,
     SetSlotNode,
     SetSlotStable,
+    SetVoters,
     TakeSlots,
 )
 from .publishing import send_publish
 from .slot_claims import announce, announce_soon, bump_without_consensus
 from .view import ClusterView
+from .voters.changes import set_voters
+from .voters.records import NO_LIST
 
 
 def perform(core: Core, order: AdminCommand) -> Reply:
@@ -84,6 +87,8 @@ def _forget(core: Core, order: ForgetNode) -> Reply:
         raise ReplyError("ERR I tried hard but I can't forget myself...")
     if node == core.view.me.primary:
         raise ReplyError("ERR Can't forget my master!")
+    if node in core.view.voter_list.ids:
+        raise ReplyError("ERR Can't forget a voter. Remove it with CLUSTER SETVOTERS first")
     core.forgotten[node] = core.now + core.settings.forget_ttl
     core.remove_nodes([node])
     return OK
@@ -115,6 +120,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     core.remove_nodes(list(core.peers))
     core.forgotten.clear()
     core.view = core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={})
+    core.view, core.change = core.view.but(voter_list=NO_LIST, holders={}), None
     if order.hard:
         fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id(), config_epoch=0)
         core.view = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, current_epoch=0, last_vote_epoch=0)
@@ -321,6 +327,7 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     ForgetNode: _forget,
     Replicate: _replicate,
     Failover: fail_over,
+    SetVoters: set_voters,
     ResetNode: _reset,
     AddSlots: _add_slots,
     DelSlots: _del_slots,

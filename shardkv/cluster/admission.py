@@ -1,8 +1,11 @@
-"""Who may join a cluster that has a password but no ``cluster-auth-secret``.
+"""Who may join a cluster.
 
-The handshake tells whether a peer shares a password with this node (``Credential``). An unknown node is heard only if
-it does. Otherwise it gets no answer, and so learns no node id. An earlier release cannot prove a password; it can join
-if CLUSTER MEET names its address on this side, which takes an authenticated client.
+A cluster with a voter list admits no release that lacks them, since that would count another majority.
+
+With a password but no ``cluster-auth-secret``, the handshake tells whether a peer shares a password with this node
+(``Credential``). An unknown node is heard only if it does. Otherwise it gets no answer, and so learns no node id. An
+earlier release cannot prove a password; it can join if CLUSTER MEET names its address on this side, which takes an
+authenticated client.
 
 Members need no proof, because passwords differ while they are changed node by node, and earlier releases have none to
 give. A member is known by its id, which only the cluster and its clients can read. While it answers with a proof at
@@ -39,13 +42,15 @@ def admit_link(core: Core, peer: Peer, event: LinkUp) -> bool:
 
 def admit_message(core: Core, event: Received) -> bool:
     """Whether a message may be processed. If not, its link is closed."""
+    if core.view.voter_list.ids and event.message.header.voters is None:
+        _complain(core, event, "this cluster has voters, which its release does not know; upgrade it")
+        core.cut(event.link)
+        return False
     if event.link > 0 or event.credential not in _REASONS:
         return True
     peer = core.peers.get(event.message.header.sender)
     if peer is None:
-        if core.now >= core.refused_at + _COMPLAIN_EVERY:
-            core.refused_at = core.now
-            core.log("warning", f"A node at {event.peer_ip} cannot join: {_REASONS[event.credential]}")
+        _complain(core, event, _REASONS[event.credential])
     elif core.now >= peer.proven_until:
         return True
     elif peer.proven_until == float("inf"):  # an impostor, or its password has changed: a new link will tell
@@ -54,3 +59,9 @@ def admit_message(core: Core, event: Received) -> bool:
             core.cut(peer.link)
     core.cut(event.link)
     return False
+
+
+def _complain(core: Core, event: Received, reason: str) -> None:
+    if core.now >= core.refused_at + _COMPLAIN_EVERY:
+        core.refused_at = core.now
+        core.log("warning", f"A node at {event.peer_ip} cannot join: {reason}")

@@ -21,6 +21,7 @@ from .peers import Peer, Search
 from .quorum.leadership import Leadership
 from .replica_lag import ReplicaLag
 from .view import ClusterView
+from .voters.state import Change, Leases
 
 if TYPE_CHECKING:
     from random import Random
@@ -80,8 +81,13 @@ class Core:
         """The slots that this replica's primary has named in ``Header.strays``."""
         self.inherited = view.strays if view.me.is_replica else 0
         """Stray slots whose keys were copied from a primary (``strays.py``)."""
-        self.voted = view.me.votes
+        self.owned_slots = view.me.owns_slots
         self.granted_until = float("-inf")
+        """The end of a lease that needs no answers: after a promotion, or under an earlier voter list."""
+        self.handover_until = float("-inf")
+        """Until when this replica's primary, paused for a manual failover, is sure to accept no writes."""
+        self.leases = Leases()
+        self.change: Change | None = None
         self.leadership = Leadership()
         self.peers: dict[NodeId, Peer] = {}
         self.ids: list[NodeId] = []
@@ -229,18 +235,31 @@ class Core:
         self.sent[type(message)] += 1
         self.out.append(Send(link, message))
 
+    def send_to(self, node: NodeId, message: Message) -> None:
+        """Send to a node if it is connected and not in handshake."""
+        peer = self.peers.get(node)
+        if peer is not None and peer.link is not None and peer.link_up and not self.view.nodes[node].flags & HANDSHAKE:
+            self.send(peer.link, message)
+
     def broadcast(self, message: Message) -> None:
         """Send to every connected node that is not in handshake."""
-        nodes = self.view.nodes
-        for peer in self.peers.values():
-            if peer.link is not None and peer.link_up and not nodes[peer.id].flags & HANDSHAKE:
-                self.send(peer.link, message)
+        for node in self.peers:
+            self.send_to(node, message)
 
     # Logging, role and header ---------------------------------------------------------------------------------------
 
     def log(self, level: Level, text: str) -> None:
         """Log a line."""
         self.out.append(Log(level, text))
+
+    def end_takeover(self) -> None:
+        """Forget the state of a manual failover."""
+        self.manual_until = self.manual_target = None
+        self.handover_until = float("-inf")
+        if self.takeover_ordered:
+            self.candidacy = None  # a vote that comes later is void: the primary may be writing again
+        self.takeover_ordered = False
+        self.mflags = 0
 
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
@@ -249,6 +268,8 @@ class Core:
         else:
             self.view = self.view.follow(self.view.myself, primary)
         self.primary_strays = 0
+        if self.pausing_for is None:
+            self.end_takeover()  # it was meant for the former primary
         self.replica_staleness.forget()
         self.replica_lag.forget()
         self.out.append(Follow(primary))
@@ -268,6 +289,7 @@ class Core:
             view.importing,
             view.strays,
             view.offered,
+            view.voter_list,
             self.offset,
             self.keys,
             self.mflags,
@@ -300,6 +322,7 @@ class Core:
                 importing=_told(view.importing) if me.is_primary else (),
                 zone=me.zone,
                 strays=pack_bitmap(strays) if strays else b"",
+                voters=view.voter_list,
             )
         return self._header
 

@@ -62,6 +62,8 @@ def info_text(
         ("cluster_current_epoch", view.current_epoch),
         ("cluster_my_epoch", view.my_shard_primary.config_epoch),
     ]
+    if view.voter_list.ids:
+        rows += [("cluster_voters", len(view.voter_list.ids)), ("cluster_voters_ok", len(view.reachable_voters()))]
     for counts, way in ((sent, "sent"), (received, "received")):
         rows += [(f"cluster_stats_messages_{kind}_{way}", count) for kind, count in counts.items() if count]
         rows.append((f"cluster_stats_messages_{way}", sum(counts.values())))

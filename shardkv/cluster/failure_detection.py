@@ -1,9 +1,8 @@
 """Failure detection (PFAIL, FAIL, recovery) and the cluster state.
 
 PFAIL is a local suspicion: a ping went unanswered and nothing else arrived for longer than the node timeout. Gossip
-spreads it. When a majority of the primaries with slots shares a node's suspicion, that node sets FAIL and broadcasts
-it; receivers accept it unchecked. Failed primaries count towards the total, so two sides of a partition cannot both
-have a majority.
+spreads it. When a majority of the voters shares a node's suspicion, that node sets FAIL and broadcasts it; receivers
+accept it unchecked. Failed voters count towards the total, so two sides of a partition cannot both have a majority.
 """
 
 from __future__ import annotations
@@ -64,7 +63,7 @@ def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
     node = core.view.nodes[peer.id]
     if not node.flags & PFAIL or node.flags & FAIL:
         return
-    if reports(core, peer) + core.view.me.votes < core.view.quorum:
+    if reports(core, peer) + core.view.votes(core.view.me) < core.view.quorum:
         return
     core.log("notice", f"Marking node {node.id} ({node.human_nodename}) as failing (quorum reached).")
     mark_failed(core, peer)
@@ -100,7 +99,7 @@ def clear_fail_if_safe(core: Core, peer: Peer) -> None:
 
 
 def receive_fail_report(core: Core, reporter: Node, peer: Peer, flags: int) -> None:
-    """Add or remove a failure report, from the gossip of a primary with slots."""
+    """Add or remove a failure report, from the gossip of a voter."""
     if flags & FAILING:
         if peer.reports.pop(reporter.id, None) is None:
             core.log("verbose", f"Node {reporter.id} reported node {peer.id} as not reachable.")
@@ -123,10 +122,10 @@ def assess(core: Core) -> None:
     """Decide whether this node may serve clients, and when to check again (``core.health_due``)."""
     view, settings, now = core.view, core.settings, core.now
     core.health_due = float("inf")
-    if view.me.votes and not core.voted:
+    if view.me.owns_slots and not core.owned_slots:
         # Promotion by election or command also grants a lease.
         core.granted_until = now + settings.node_timeout
-    core.voted = view.me.votes
+    core.owned_slots = view.me.owns_slots
     waiting_from_start = core.started + settings.writable_delay
     if core.newborn:
         if _in_minority(core):
@@ -147,7 +146,9 @@ def assess(core: Core) -> None:
     state = "ok" if healthy else "fail"
     if state == view.state:
         return
-    if healthy and view.me.votes and now < core.minority_until + settings.rejoin_delay:
+    # An answered ping does not say that this primary has not been replaced. A voter's grant does.
+    unsure = view.me.owns_slots and not view.voter_list.ids
+    if healthy and unsure and now < core.minority_until + settings.rejoin_delay:
         core.health_due = min(core.health_due, core.minority_until + settings.rejoin_delay)
         return
     core.log("warning", f"Cluster state changed: {state}")
@@ -155,15 +156,19 @@ def assess(core: Core) -> None:
 
 
 def _in_minority(core: Core) -> bool:
-    """Whether most primaries with slots are unreachable or may consider this node failed. Schedules the next check."""
+    """Whether most voters are unreachable or may consider this node failed. Schedules the next check."""
     view, now = core.view, core.now
-    reachable = sum(1 for node in view.nodes.values() if node.votes and not node.flags & FAILING)
-    if not view.me.votes:
+    reachable = len(view.reachable_voters())
+    if not view.me.owns_slots:
         return reachable < view.quorum
     until = leased_until(core)
     core.health_due = until if now < until else now + _LOOK_AGAIN
-    if now >= until and view.state == "ok":
-        ages = [now - core.peers[node.id].acked for node in view.nodes.values() if node.votes and node.id in core.peers]
+    if now >= until and view.state == "ok" and view.voter_list.ids:
+        core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")
+    elif now >= until and view.state == "ok":
+        ages = [
+            now - core.peers[node.id].acked for node in view.nodes.values() if node.owns_slots and node.id in core.peers
+        ]
         core.log(
             "warning",
             "No majority of primaries has answered within the node timeout (the last pings that they answered were "
@@ -176,7 +181,7 @@ def _covered(core: Core) -> int:
     """The slots whose owner is up, or has just failed and has an eligible replica. Schedules the next check."""
     covered = 0
     for node in core.view.nodes.values():
-        if node.votes and (not node.failing or _has_successor(core, node)):
+        if node.owns_slots and (not node.failing or _has_successor(core, node)):
             covered |= node.slots
     return covered
 

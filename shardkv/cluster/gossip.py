@@ -53,7 +53,7 @@ def may_gossip(core: Core) -> bool:
 
 def notify_replicas(core: Core, primary: Node) -> None:
     """Notify a primary's replicas at once that it is suspected, since they must act when a majority agrees."""
-    if not (core.view.me.votes and primary.slots):
+    if not (primary.slots and core.view.votes(core.view.me)):
         return
     news = Pong(core.header, (_entry(core.view.nodes[primary.id], core.peers[primary.id]),))
     for replica in core.view.replicas_of(primary.id):
@@ -105,7 +105,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
     """Process a gossip section. ``sender`` is None for an unknown node's MEET: its nodes are added, but its failure
     reports are ignored."""
     peers, myself, latest = core.peers, core.view.myself, core.now + _SKEW
-    votes = sender is not None and sender.votes
+    votes = sender is not None and core.view.votes(sender)
     strangers: dict[NodeId, Node] = {}
     for entry in entries:
         peer = peers.get(entry.id)
@@ -166,9 +166,10 @@ def forgotten(core: Core) -> tuple[tuple[NodeId, float], ...]:
 
 
 def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None:
-    """Forget the nodes that a peer has forgotten, except this node and its primary."""
+    """Forget the nodes that a peer has forgotten, except this node, its primary and the voters."""
+    kept = (core.view.me.primary, *core.view.voter_list.ids)
     for node, seconds in pairs:
-        if node in core.peers and node != core.view.me.primary and valid_id(node) and 0 < seconds <= 3600:
+        if node in core.peers and node not in kept and valid_id(node) and 0 < seconds <= 3600:
             core.forgotten[node] = core.now + seconds
             core.log("notice", f"Forgetting node {node} as another node did")
             core.remove_nodes([node])

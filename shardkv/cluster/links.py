@@ -18,7 +18,8 @@ from .failure_detection import suspect
 from .gossip import may_gossip, notify_replicas, ping, ping_random_peer, ping_without_gossip
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .peers import Peer
-from .write_lease import RENEWAL, partners
+from .voters.leases import RENEWAL
+from .write_lease import partners
 
 _PING_EVERY = 1.0
 _GREET_EVERY = 1.0

@@ -29,6 +29,7 @@ These modules share one ``Core`` and do not import this one:
 - ``gossip``: building and processing gossip sections
 - ``failure_detection``: PFAIL, FAIL and the cluster state
 - ``write_lease``: until when a primary may accept writes
+- ``voters``: a list of the nodes that count for a majority, their leases, and changes of the list
 - ``slot_claims``, ``losses``: slots and epochs, and the keys of lost slots
 - ``strays``: keys of slots in atomic migration, across a failover
 - ``primary_watch``, ``replica_staleness``, ``election``: automatic failover
@@ -87,6 +88,8 @@ from .settings import Settings
 from .slot_claims import announce
 from .strays import tend_strays
 from .view import ClusterView
+from .voters.changes import change_voters
+from .voters.leases import renew_lease
 from .write_lease import leased_until
 
 if TYPE_CHECKING:
@@ -138,7 +141,9 @@ class ClusterMachine:
         core = self._core
         if not self._started:
             return core.started
-        due = min(deadline(core), core.health_due, core.news_due, core.search.due, core.leadership.due)
+        due = min(deadline(core), core.health_due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
+        if core.change is not None:
+            due = min(due, core.change.due)
         if core.view.me.is_replica:
             due = min(due, core.election_due, core.watch_due, lag_deadline(core))
         return due if core.manual_until is None else min(due, core.manual_until)
@@ -180,7 +185,7 @@ class ClusterMachine:
     def leased_until(self) -> float:
         """Until when this node may serve: a primary its slots, a replica reads of its copy."""
         core = self._core
-        return leased_until(core) if core.view.me.votes else readable_until(core)
+        return leased_until(core) if core.view.me.owns_slots else readable_until(core)
 
     @property
     def inherited_strays(self) -> int:
@@ -238,6 +243,9 @@ class ClusterMachine:
             adopt(core)
         if core.checking_replicas:
             self._check_replicas()
+        if core.change is not None:
+            change_voters(core)
+        renew_lease(core)
         if core.now >= core.health_due or (core.view is not self._assessed and self._worth_assessing()):
             assess(core)
             self._assessed = core.view
@@ -271,11 +279,11 @@ class ClusterMachine:
             compare_with_replicas(core)  # during a long load, let a replica with all the data take over
         resigned = waited >= _PATIENCE * core.settings.node_timeout + core.settings.writable_delay
         if (
-            not core.view.me.votes
+            not core.view.me.owns_slots
             or resigned
             or (waited >= core.settings.writable_delay and core.aside_for is None and not core.loading)
         ):
-            if core.view.me.votes and core.aside_for is not None:
+            if core.view.me.owns_slots and core.aside_for is not None:
                 core.log(
                     "warning",
                     f"Replica {core.aside_for} has more data than this node but did not take over. Serving clients.",

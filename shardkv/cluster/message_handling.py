@@ -17,6 +17,8 @@ from .bus.messages import (
     AuthRequest,
     Fail,
     Header,
+    LeaseGrant,
+    LeaseRequest,
     Meet,
     MfStart,
     OffsetReply,
@@ -30,6 +32,8 @@ from .bus.messages import (
     SyncAck,
     SyncRequest,
     Update,
+    VotersAck,
+    VotersRequest,
 )
 from .bus.validation import valid_address, valid_header
 from .core import Core
@@ -49,6 +53,8 @@ from .quorum.leading import receive_sync_ack
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .strays import receive_strays
+from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
+from .voters.leases import note_replica, receive_lease_grant, receive_lease_request
 
 _NUDGE_EVERY = 1.0
 """A failing node is pinged as soon as it is heard from, at most once in this many seconds."""
@@ -82,6 +88,15 @@ def handle_message(core: Core, event: Received) -> None:
         receive_vote_request(core, peer, header, bool(header.mflags & FORCEACK), link)
     elif isinstance(message, AuthAck):
         receive_vote(core, peer, header)
+    elif isinstance(message, LeaseRequest):
+        _learn(core, peer, header, link)
+        receive_lease_request(core, peer, message, link)
+    elif isinstance(message, LeaseGrant):
+        receive_lease_grant(core, peer, message)
+    elif isinstance(message, VotersRequest):
+        receive_voters_request(core, peer, message, link)
+    elif isinstance(message, VotersAck):
+        receive_voters_ack(core, peer, message)
     elif isinstance(message, SyncRequest):
         receive_sync_request(core, peer, message, link)
     elif isinstance(message, SyncAck):
@@ -115,6 +130,11 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     node = core.view.nodes[peer.id]
     if header.current_epoch > core.view.current_epoch or header.config_epoch > node.config_epoch:
         learn_epochs(core, node, header)
+    peer.knows_voters = header.voters is not None
+    if header.voters is not None and header.voters > core.view.voter_list:
+        adopt_list(core, header.voters)
+    if header.primary is not None and core.view.holders:
+        note_replica(core, header)
 
 
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:
@@ -241,6 +261,7 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         core.log("verbose", f"Handshake with node {header.sender} completed.")
         peer.data_received = core.now
         peer.offset = header.offset
+        peer.knows_voters = header.voters is not None
         learn_epochs(core, core.view.nodes[header.sender], header)
         return True
     if about == header.sender:

@@ -78,9 +78,12 @@ class Node:
         return bool(self.flags & SLAVE)
 
     @property
-    def votes(self) -> bool:
-        """Whether it counts for majorities: a primary that owns slots."""
+    def owns_slots(self) -> bool:
+        """Whether it is a primary with slots."""
         return bool(self.flags & MASTER and self.slots)
+
+    votes = owns_slots
+    """Whether it counts for majorities in a cluster without a voter list; see ``ClusterView.votes``."""
 
     @property
     def failing(self) -> bool:

@@ -1,9 +1,10 @@
 """Writes and parses nodes.conf, in Redis's format.
 
 One line per node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVoteEpoch N``, and shardkv's own vars if
-they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offeredSlots`` alike, and ``inSync
-SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...`` and ``newborn 1`` (Redis skips those that it
-doesn't know; a shardkv without support for ``inSync`` refuses the file, rather than lose its commitments). The vars
+they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offeredSlots`` alike, ``inSync
+SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``, ``voters epoch,step/ID/ID``, ``leaseHolders
+SHARD:epoch,ID;SHARD...`` and ``newborn 1`` (Redis skips those that it doesn't know; a shardkv without support for
+``inSync`` or ``voters`` refuses the file, rather than lose its commitments). The vars
 line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and 7.2+ are
 accepted: the address may have a bus port, a hostname and named extras
 (``ip:port@bus,hostname,shard-id=...,tls-port=...``).
@@ -14,7 +15,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from .bus.validation import valid_address, valid_id, valid_name
+from .bus.validation import valid_address, valid_id, valid_name, valid_voters
 from .nodes import (
     FLAG_NAMES,
     HANDSHAKE,
@@ -32,6 +33,7 @@ from .nodes import (
 from .peers import Liveness
 from .quorum.in_sync import Copy, InSync
 from .view import ClusterView
+from .voters.records import NO_LIST, Holder, VoterList
 
 _FLAGS = {name: flag for flag, name in FLAG_NAMES.items()} | {"noflags": 0}
 _BUS_OFFSET = 10000
@@ -41,6 +43,8 @@ _TAKEN = "takenSlots"
 _OFFERED = "offeredSlots"
 _NEWBORN = "newborn"
 _IN_SYNC = "inSync"
+_VOTERS = "voters"
+_HOLDERS = "leaseHolders"
 
 
 class NodesConfFault(Exception):
@@ -68,6 +72,11 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
         extra_vars += (
             f" {_IN_SYNC} {';'.join(f'{shard}:{_noted_text(noted)}' for shard, noted in view.in_sync.items())}"
         )
+    if view.voter_list.ids:
+        extra_vars += f" {_VOTERS} {view.voter_list.epoch},{view.voter_list.step}/{'/'.join(view.voter_list.ids)}"
+    if view.holders:
+        holders = (f"{shard}:{holder.epoch},{holder.node}" for shard, holder in view.holders.items())
+        extra_vars += f" {_HOLDERS} {';'.join(holders)}"
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -149,6 +158,8 @@ class _Reader:
         self.offered: dict[NodeId, int] = {}
         self.newborn = False
         self.in_sync: dict[str, InSync] = {}
+        self.voter_list = NO_LIST
+        self.holders: dict[str, Holder] = {}
 
     def take(self, line: str) -> None:
         words = line.split()
@@ -203,9 +214,13 @@ class _Reader:
         self.offered = _slots_by_node(given.pop(_OFFERED, ""))
         self.newborn = given.pop(_NEWBORN, "0") == "1"
         self.in_sync = dict(map(_noted, filter(None, given.pop(_IN_SYNC, "").split(";"))))
+        voters = given.pop(_VOTERS, "")
+        self.holders = dict(map(_holder, filter(None, given.pop(_HOLDERS, "").split(";"))))
         self.epochs = {name: _number(value) for name, value in given.items()}
         if "currentEpoch" not in self.epochs or "lastVoteEpoch" not in self.epochs:
             raise ValueError("vars lack currentEpoch or lastVoteEpoch")
+        if voters:
+            self.voter_list = _voter_list(voters, self.epochs["currentEpoch"])
 
     def view(self) -> ClusterView:
         """The view built from all lines."""
@@ -247,6 +262,8 @@ class _Reader:
             offered={node: slots & me.slots for node, slots in offered.items() if slots & me.slots},
             newborn=self.newborn,
             in_sync=self.in_sync,
+            voter_list=self.voter_list,
+            holders=self.holders,
         )
 
 
@@ -282,6 +299,25 @@ def _noted(text: str) -> tuple[str, InSync]:
     if not all(map(valid_id, (shard, leader, then or leader, *(copy.node for copy in copies)))):
         raise ValueError(f"invalid in-sync set: {text:.200}")
     return shard, InSync(_number(term), leader, copies, (_number(since), then, _number(number)))
+
+
+def _voter_list(text: str, current_epoch: int) -> VoterList:
+    """The list in ``epoch,step/ID/ID``."""
+    version, *ids = text.split("/")
+    epoch, _, step = version.partition(",")
+    voters = VoterList(_number(epoch), _number(step), tuple(ids))
+    if not valid_voters(voters, current_epoch):
+        raise ValueError(f"invalid list of voters: {text:.200}")
+    return voters
+
+
+def _holder(text: str) -> tuple[str, Holder]:
+    """A shard and its holder, from ``SHARD:epoch,ID``."""
+    shard, _, given = text.partition(":")
+    epoch, _, node = given.partition(",")
+    if not valid_id(shard) or not valid_id(node):
+        raise ValueError(f"invalid lease holder: {text:.200}")
+    return shard, Holder(node, _number(epoch))
 
 
 def _with_address(node: Node, word: str) -> Node:

@@ -136,6 +136,14 @@ class Failover:
 
 
 @dataclass(frozen=True, slots=True)
+class SetVoters:
+    """CLUSTER SETVOTERS: begin to make these nodes the voters. ``force``: at once, without the present ones."""
+
+    ids: tuple[NodeId, ...]
+    force: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class SetConfigEpoch:
     """CLUSTER SET-CONFIG-EPOCH."""
 
@@ -177,6 +185,7 @@ AdminCommand: TypeAlias = (
     | ResetNode
     | Replicate
     | Failover
+    | SetVoters
     | SetConfigEpoch
     | BumpEpoch
     | SaveConfig

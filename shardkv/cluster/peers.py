@@ -55,6 +55,10 @@ class Peer:
     voted_at: float = 0.0
     """When we last voted for a replica of this primary, and for which."""
     voted_for: NodeId = ""
+    opposed_until: float = 0.0
+    """Until when a replica may win the election in which we voted against this primary."""
+    knows_voters: bool = False
+    """Its release can go by a voter list."""
     fail_time: float = 0.0
     reports: dict[NodeId, float] = field(default_factory=dict)
     """Failure reports: each reporter and the time of its last report, oldest first."""

@@ -40,7 +40,7 @@ def lag_deadline(core: Core) -> float:
 
 def receive_offset_request(core: Core, request: OffsetRequest, link: int) -> None:
     """Reply to a replica's request for this primary's offset."""
-    if core.view.me.votes and core.view.state == "ok" and core.now < leased_until(core):
+    if core.view.me.owns_slots and core.view.state == "ok" and core.now < leased_until(core):
         core.send(link, OffsetReply(core.header, request.sent))
 
 

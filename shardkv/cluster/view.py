@@ -15,6 +15,7 @@ from typing import Any, Literal, TypeAlias
 
 from .nodes import (
     ALL_SLOTS,
+    FAILING,
     HANDSHAKE,
     MASTER,
     MIGRATE_TO,
@@ -28,6 +29,7 @@ from .nodes import (
     slots_of,
 )
 from .quorum.in_sync import InSync
+from .voters.records import NO_LIST, Holder, VoterList
 
 State: TypeAlias = Literal["ok", "fail"]
 
@@ -49,7 +51,8 @@ class ClusterView:
       are ignored (``slot_claims.py``).
     - ``offered``: slots sent by atomic migration, by target. If the target claims them, it has their keys.
     - ``newborn``: the cluster is known never to have served a client.
-    - ``in_sync``: the record for each shard with quorum durability."""
+    - ``in_sync``: the record for each shard with quorum durability.
+    - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
 
     myself: NodeId
     nodes: Mapping[NodeId, Node]
@@ -63,6 +66,8 @@ class ClusterView:
     offered: Mapping[NodeId, int] = field(default_factory=dict)
     newborn: bool = False
     in_sync: Mapping[str, InSync] = field(default_factory=dict)
+    voter_list: VoterList = NO_LIST
+    holders: Mapping[str, Holder] = field(default_factory=dict)
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -110,8 +115,17 @@ class ClusterView:
 
     @property
     def quorum(self) -> int:
-        """The majority of the primaries with slots, failed ones included."""
-        return self.size // 2 + 1
+        """The majority of the voters, failed ones included."""
+        return (len(self.voter_list.ids) or self.size) // 2 + 1
+
+    def votes(self, node: Node) -> bool:
+        """Whether a node counts for majorities: it is on the voter list, or without one, a primary with slots."""
+        listed = self.voter_list.ids
+        return node.id in listed if listed else node.owns_slots
+
+    def reachable_voters(self) -> list[NodeId]:
+        """The voters that this node does not suspect of having failed."""
+        return [node.id for node in self.nodes.values() if not node.flags & FAILING and self.votes(node)]
 
     @property
     def max_epoch(self) -> int:
@@ -207,6 +221,7 @@ class ClusterView:
             taken={node: slots for node, slots in self.taken.items() if node not in leaving},
             offered={node: slots for node, slots in self.offered.items() if node not in leaving},
             in_sync=self._of_shards({node.shard_id for node in nodes.values()}) if self.in_sync else self.in_sync,
+            holders={shard: holder for shard, holder in self.holders.items() if holder.node not in leaving},
         )
 
     def _of_shards(self, shards: set[str]) -> Mapping[str, InSync]:
@@ -313,7 +328,7 @@ class ClusterView:
             return True
         if (self.strays, self.taken, self.offered) != (other.strays, other.taken, other.offered):
             return True
-        if self.in_sync != other.in_sync:
+        if (self.in_sync, self.voter_list, self.holders) != (other.in_sync, other.voter_list, other.holders):
             return True
         if self.nodes is other.nodes:
             return False
@@ -340,12 +355,12 @@ class ClusterView:
 
     def promises_beyond(self, other: ClusterView) -> bool:
         """Whether this view has a commitment that ``other`` lacks: a vote, an epoch, slots, a role, stray or offered
-        slots, or an in-sync set. Other changes can be relearned from peers after a crash."""
+        slots, an in-sync set, voters or a lease holder. Other changes can be relearned from peers after a crash."""
         me, before = self.me, other.me
         arriving = self.strays & ~(other.strays | before.slots)
         return (
             self.last_vote_epoch != other.last_vote_epoch
-            or self.in_sync != other.in_sync
+            or (self.in_sync, self.voter_list, self.holders) != (other.in_sync, other.voter_list, other.holders)
             or (me.id, me.primary, me.config_epoch) != (before.id, before.primary, before.config_epoch)
             or bool(me.slots & ~before.slots or arriving)
             or any(slots & ~other.offered.get(node, 0) for node, slots in self.offered.items())

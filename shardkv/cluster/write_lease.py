@@ -7,15 +7,16 @@ no other primary during the lease.
 
 Pings to *partners* renew the lease: enough other primaries with slots for a majority, plus spares. They are pinged
 every quarter of a node timeout regardless of gossip, so the lease survives a stall of half a timeout.
+
+With a voter list, the voters grant leases explicitly instead (``voters/leases.py``).
 """
 
 from __future__ import annotations
 
 from .core import Core
 from .nodes import FAILING, MYSELF, Node, NodeId
+from .voters.leases import backed_until
 
-RENEWAL = 0.25
-"""The interval between pings to a partner, as a fraction of the node timeout."""
 _SPARE = 4
 """A quarter more partners than needed, so that one that fails does not end the lease."""
 
@@ -23,14 +24,16 @@ _SPARE = 4
 def partners(core: Core) -> dict[NodeId, None]:
     """The lease partners of a primary with slots: the next primaries in id order. Empty for other nodes."""
     view, before = core.view, core.partners_of
+    if view.voter_list.ids:
+        return {}
     if before is not None and view.nodes is before.nodes:
         return core.partners
     core.partners_of = view
     if before is not None and all(_stands(old) == _stands(new) for old, new in view.changes_since(before)):
         return core.partners
     core.partners = {}
-    if view.me.votes:
-        voters = sorted(node.id for node in view.nodes.values() if node.votes and not node.flags & FAILING)
+    if view.me.owns_slots:
+        voters = sorted(node.id for node in view.nodes.values() if node.owns_slots and not node.flags & FAILING)
         start = next((index for index, node in enumerate(voters) if node > view.myself), 0)
         ring = [node for node in voters[start:] + voters[:start] if node != view.myself]
         needed = view.quorum - 1
@@ -41,7 +44,9 @@ def partners(core: Core) -> dict[NodeId, None]:
 def _stands(node: Node | None) -> tuple[str, bool] | None:
     """The node's fields that affect the choice of partners; None if it is not eligible."""
     return (
-        (node.id, bool(node.flags & MYSELF)) if node is not None and node.votes and not node.flags & FAILING else None
+        (node.id, bool(node.flags & MYSELF))
+        if node is not None and node.owns_slots and not node.flags & FAILING
+        else None
     )
 
 
@@ -49,11 +54,13 @@ def leased_until(core: Core) -> float:
     """When the lease expires unless more pings are answered. Infinite if this primary alone is a majority. Promotion
     also grants a lease."""
     view, peers = core.view, core.peers
-    needed = view.quorum - view.me.votes
+    if view.voter_list.ids:
+        return max(backed_until(core), core.granted_until)
+    needed = view.quorum - view.me.owns_slots
     if needed <= 0:
         return float("inf")
     acked = sorted(
-        (peers[node.id].acked for node in view.nodes.values() if node.votes and node.id in peers), reverse=True
+        (peers[node.id].acked for node in view.nodes.values() if node.owns_slots and node.id in peers), reverse=True
     )
     answered = acked[needed - 1] + core.settings.node_timeout if len(acked) >= needed else 0.0
     return max(answered, core.granted_until)

@@ -206,6 +206,8 @@ def test_a_command_that_came_later_is_declared_as_there(name: str) -> None:
 def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
     assert SERVER_COMMANDS.keys() - ROWS.keys() - LATER.keys() == {
         "commandlog",  # there are rows for its parts only
+        "cluster|setvoters",  # Redis has no voters
+        "cluster|voters",
         "himport|help",  # every container has one here
     }
 

@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Final, TypeAlias
 
 from ..quorum.in_sync import Copy, InSync
+from ..voters.records import VoterList
 
 PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""
@@ -54,6 +55,8 @@ class Header:
     """Its ``availability-zone``."""
     strays: bytes = b""
     """A primary's stray and offered slots, as in ``slots``; empty if it has none (``strays.py``)."""
+    voters: VoterList | None = None
+    """The list that it goes by. None: its release has no voter lists."""
 
 
 @dataclass(slots=True)
@@ -238,6 +241,42 @@ class OffsetReply:
     sent: float
 
 
+@dataclass(frozen=True, slots=True)
+class LeaseRequest:
+    """A primary's request that a voter back it for ``seconds``. ``sent`` is the sender's time, echoed in the reply."""
+
+    header: Header
+    sent: float
+    seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class LeaseGrant:
+    """Grants the ``LeaseRequest`` with the same fields. A refusal has no reply."""
+
+    header: Header
+    sent: float
+    seconds: float
+
+
+@dataclass(frozen=True, slots=True)
+class VotersRequest:
+    """A step of a change of voters: asks for a vote in ``epoch``, or if ``header.voters`` is of that epoch, to confirm
+    that list."""
+
+    header: Header
+    epoch: int
+
+
+@dataclass(frozen=True, slots=True)
+class VotersAck:
+    """Grants a ``VotersRequest``: with a vote, or with the list ``recorded``."""
+
+    header: Header
+    epoch: int
+    recorded: bool
+
+
 Message: TypeAlias = (
     Ping
     | Pong
@@ -256,6 +295,10 @@ Message: TypeAlias = (
     | SyncAck
     | OffsetRequest
     | OffsetReply
+    | LeaseRequest
+    | LeaseGrant
+    | VotersRequest
+    | VotersAck
 )
 
 MESSAGES: Final[dict[int, type[Message]]] = {
@@ -276,6 +319,10 @@ MESSAGES: Final[dict[int, type[Message]]] = {
     68: SyncAck,
     69: OffsetRequest,
     70: OffsetReply,
+    80: LeaseRequest,
+    81: LeaseGrant,
+    82: VotersRequest,
+    83: VotersAck,
 }
 """Types by code. Up to 10 the codes are Redis's (9, MODULE, is not used here); none ever changes its meaning."""
 
@@ -299,5 +346,9 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     SyncAck: "sync-ack",
     OffsetRequest: "offset-req",
     OffsetReply: "offset-ack",
+    LeaseRequest: "lease-req",
+    LeaseGrant: "lease-ack",
+    VotersRequest: "voters-req",
+    VotersAck: "voters-ack",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""

@@ -10,6 +10,7 @@ import re
 from typing import TYPE_CHECKING
 
 from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS
+from ..voters.records import NO_LIST, VOTERS_MAX, VoterList
 
 if TYPE_CHECKING:
     from .messages import GossipEntry, Header
@@ -36,6 +37,17 @@ def valid_name(name: str) -> bool:
     return _NAME.match(name) is not None
 
 
+def valid_voters(voters: VoterList, current_epoch: int) -> bool:
+    """Whether it is no list, or one of an epoch that has begun, with distinct ids in order."""
+    return voters == NO_LIST or (
+        0 < voters.epoch <= current_epoch
+        and voters.step in (0, 1)
+        and 0 < len(voters.ids) <= VOTERS_MAX
+        and all(map(valid_id, voters.ids))
+        and list(voters.ids) == sorted(set(voters.ids))
+    )
+
+
 def valid_header(header: Header) -> bool:
     """Whether a header is valid."""
     return (
@@ -55,6 +67,7 @@ def valid_header(header: Header) -> bool:
         and valid_name(header.hostname)
         and valid_name(header.human_nodename)
         and valid_name(header.zone)
+        and (header.voters is None or valid_voters(header.voters, header.current_epoch))
     )
 
 

@@ -28,7 +28,7 @@ from .codec import ITEMS_MAX, Compiler, Malformed
 from .messages import MESSAGES
 
 #: This build's bus version, raised when the messages change. ``handshake`` has the oldest supported version.
-VERSION = 6
+VERSION = 7
 
 #: Bytes of a payload. A ping of a 1,000-node cluster is 2 KB of slots and 100 gossip entries, some 20 KB in all; with
 #: every node suspected it is 200 KB. A mebibyte leaves room for growth and bounds what one misbehaving link can make a

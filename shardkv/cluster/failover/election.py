@@ -1,8 +1,10 @@
 """Failover elections: how a replica replaces a primary that a majority has marked as failed.
 
-The rules are Redis Cluster's: one vote per epoch, persisted before it is sent; a majority of all primaries with slots,
-failed ones included; the election's epoch becomes the winner's config epoch. There are three differences:
+The rules are Redis Cluster's: one vote per epoch, persisted before it is sent; a majority of all voters, failed ones
+included; the election's epoch becomes the winner's config epoch. These are the differences:
 
+- With a voter list (``voters``), replicas vote too. A candidate votes for itself by the same rules as for another, and
+  a sibling that stands with more data refuses it. The winner serves once the voters have granted it a lease.
 - There is no fixed delay. Redis's candidates wait half a second or more for the FAIL message to spread and for the
   other replicas' offsets. Here FAIL precedes the vote request on the same links, and replicas exchange offsets as soon
   as their primary is silent (``primary_watch``). A replica only waits ``RANK_STEP`` for each sibling with more data;
@@ -25,6 +27,8 @@ from ..peers import Peer
 from ..quorum.durability import evidence, objection
 from ..quorum.leading import may_stand
 from ..slot_claims import announce
+from ..voters.ballots import ballot_refusal, cast_vote
+from ..voters.leases import opposes_vote
 from .candidacy import Candidacy
 
 RANK_STEP = 0.5
@@ -107,7 +111,7 @@ def _enter(core: Core, primary: Node) -> Candidacy:
 
 def _queue_before(core: Core, primary: NodeId) -> int:
     """How many other primaries are to be replaced first."""
-    return sum(1 for node in core.view.nodes.values() if node.flags & FAIL and node.votes and node.id < primary)
+    return sum(1 for node in core.view.nodes.values() if node.flags & FAIL and node.owns_slots and node.id < primary)
 
 
 def rank_of(core: Core, primary: NodeId) -> int:
@@ -145,25 +149,22 @@ def _ask(core: Core, candidacy: Candidacy) -> None:
         # answered since: nodes that cleared FAIL would set it again.
         core.broadcast(Fail(core.header, primary.id))
     _request(core, candidacy)
-    _count(core, candidacy)
 
 
 def _request(core: Core, candidacy: Candidacy) -> None:
     """Request the votes that are still missing."""
     candidacy.ask_again_at = core.now + _ASK_AGAIN
+    myself, forced = core.view.myself, core.takeover_ordered
+    if myself not in candidacy.votes and not _refusal(core, myself, core.header, forced):
+        _vote(core, myself, forced)
+        candidacy.votes[myself] = None
     message, proof = AuthRequest(core.header), evidence(core)
     for node in core.view.nodes.values():
-        peer = core.peers.get(node.id)
-        if (
-            node.votes
-            and peer is not None
-            and peer.link is not None
-            and peer.link_up
-            and peer.id not in candidacy.votes
-        ):
+        if core.view.votes(node) and node.id not in candidacy.votes:
             if proof is not None:
-                core.send(peer.link, proof)
-            core.send(peer.link, message)
+                core.send_to(node.id, proof)
+            core.send_to(node.id, message)
+    _count(core, candidacy)
 
 
 def receive_vote(core: Core, voter: Peer, header: Header) -> None:
@@ -173,7 +174,7 @@ def receive_vote(core: Core, voter: Peer, header: Header) -> None:
         return
     if core.now >= candidacy.gives_up_at:
         return  # this process was stalled, so the vote may be out of date
-    if core.view.nodes[voter.id].votes:
+    if core.view.votes(core.view.nodes[voter.id]):
         candidacy.votes[voter.id] = None
         voter.acked = max(voter.acked, candidacy.asked_at)
         _count(core, candidacy)
@@ -182,6 +183,8 @@ def receive_vote(core: Core, voter: Peer, header: Header) -> None:
 def _count(core: Core, candidacy: Candidacy) -> None:
     if len(candidacy.votes) >= core.view.quorum:
         core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
+        if core.view.voter_list.ids:  # the promotion grants no lease, except while the primary is known to be paused
+            core.owned_slots, core.granted_until = True, core.handover_until
         replace_primary(core, candidacy.primary, candidacy.epoch)
 
 
@@ -197,9 +200,7 @@ def replace_primary(core: Core, primary: NodeId, epoch: int) -> None:
         importing=moves[1],
     )
     core.candidacy = None
-    core.takeover_ordered = False
-    core.manual_until = core.manual_target = None
-    core.mflags = 0
+    core.end_takeover()
     core.out.append(Follow(None))
     announce(core)
 
@@ -209,36 +210,55 @@ def replace_primary(core: Core, primary: NodeId, epoch: int) -> None:
 
 def receive_vote_request(core: Core, candidate: Peer, header: Header, forced: bool, link: int) -> None:
     """Grant a replica's vote request, or log why it is denied."""
-    refusal = _refusal(core, candidate, header, forced)
+    refusal = _refusal(core, candidate.id, header, forced)
     named = f"{candidate.id} ({core.view.nodes[candidate.id].human_nodename})"
     if refusal:
         core.log("warning", f"Failover auth denied to {named} for epoch {header.current_epoch}: {refusal}")
+        _break_tie(core, candidate.id, header)
         return
-    primary = core.peers.get(core.view.nodes[candidate.id].primary or "")
-    if primary is not None:
-        primary.voted_at, primary.voted_for = core.now, candidate.id
-    core.view = core.view.but(last_vote_epoch=header.current_epoch)
-    core.last_vote = (header.current_epoch, candidate.id)
+    _vote(core, candidate.id, forced)
     core.send(link, AuthAck(core.header))
     core.log("notice", f"Failover auth granted to {named} for epoch {header.current_epoch}")
 
 
-def _refusal(core: Core, candidate: Peer, header: Header, forced: bool) -> str:
+def _break_tie(core: Core, rival: NodeId, header: Header) -> None:
+    """If two siblings have each voted for themselves in one epoch, the better one asks again at once."""
+    candidacy = core.candidacy
+    if candidacy is None or candidacy.epoch != header.current_epoch or core.view.myself not in candidacy.votes:
+        return
+    if candidacy.primary == header.primary and (-core.offset, core.view.myself) < (-header.offset, rival):
+        core.candidacy = Candidacy(candidacy.primary, core.now, rank_of(core, candidacy.primary))
+
+
+def _vote(core: Core, candidate: NodeId, forced: bool) -> None:
+    primary = core.peers.get(core.view.nodes[candidate].primary or "")
+    if core.candidacy is not None and core.view.myself in core.candidacy.votes and _is_sibling(core, candidate):
+        core.candidacy = None  # it gives up its own election
+    if primary is not None:
+        primary.voted_at, primary.voted_for = core.now, candidate
+        if not forced:
+            primary.opposed_until = core.now + _LONGEST_ROUND
+    cast_vote(core, candidate)
+
+
+def _is_sibling(core: Core, node: NodeId) -> bool:
+    return node != core.view.myself and core.view.nodes[node].primary == core.view.me.primary
+
+
+def _refusal(core: Core, candidate: NodeId, header: Header, forced: bool) -> str:
     """Why a candidate does not get the vote; empty if it does."""
     view = core.view
-    node = view.nodes[candidate.id]
+    node = view.nodes[candidate]
     primary = view.nodes.get(node.primary or "")
-    if not view.me.votes:
-        return "I'm not a primary with slots"
-    if header.current_epoch < view.current_epoch:
-        return f"reqEpoch ({header.current_epoch}) < curEpoch({view.current_epoch})"
-    if view.last_vote_epoch >= view.current_epoch and core.last_vote != (view.current_epoch, candidate.id):
-        return "already voted in this epoch"
+    if reason := ballot_refusal(core, candidate, header.current_epoch, header.voters):
+        return reason
     if node.is_primary or primary is None:
         return "it is a primary, or its primary is not known"
     if not primary.flags & FAIL and not forced:
         return "its primary is up"
-    if _voted_for_another(core, primary.id, candidate.id):
+    if not forced and (reason := opposes_vote(core, primary) or _has_more_data(core, primary.id, header)):
+        return reason
+    if _voted_for_another(core, primary.id, candidate):
         return "I recently voted for another replica of its primary"
     claimed = unpack_bitmap(header.slots)
     for owner in view.nodes.values():
@@ -247,9 +267,14 @@ def _refusal(core: Core, candidate: Peer, header: Header, forced: bool) -> str:
     return objection(core, node, forced)
 
 
+def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
+    standing = core.candidacy is not None and core.candidacy.primary == primary
+    return "I stand too, with more data" if standing and core.offset > header.offset else ""
+
+
 def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
     peer = core.peers.get(primary)
-    if peer is None or not peer.voted_for or peer.voted_for == candidate:
+    if peer is None or peer.voted_for in ("", candidate, core.view.myself):
         return False
     chosen = core.view.nodes.get(peer.voted_for)
     gone = chosen is None or bool(chosen.flags & FAIL)

@@ -22,6 +22,7 @@ from ..orders import Failover
 from ..peers import Peer
 from ..quorum.leading import take_over
 from ..slot_claims import bump_without_consensus
+from ..voters.changes import drop_lost_voters
 from .election import replace_primary
 
 _PAUSE_LIFE = 2
@@ -29,6 +30,8 @@ _PAUSE_LIFE = 2
 _LAST_MOMENT = 0.5
 """Seconds by which the primary's timeout exceeds the replica's, so that it is still waiting after a late win."""
 _INSIST_EVERY = 0.5
+_STILL_PAUSED = 1.0
+"""Seconds for which a paused primary accepts no writes even if it restarts (``Settings.writable_delay``)."""
 
 
 def fail_over(core: Core, order: Failover) -> Reply:
@@ -46,6 +49,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
     core.manual_until = core.now + core.settings.manual_failover_timeout
     if order.takeover:
         core.log("notice", "Taking over the master (user request).")
+        drop_lost_voters(core)
         bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
         reset_manual_failover(core)
@@ -71,11 +75,7 @@ def _request_pause(core: Core, primary: NodeId) -> None:
 
 def reset_manual_failover(core: Core) -> None:
     """Reset the manual failover state, on either side."""
-    core.manual_until = core.manual_target = None
-    if core.takeover_ordered:
-        core.candidacy = None  # a vote that comes later is void: the primary may be writing again
-    core.takeover_ordered = False
-    core.mflags = 0
+    core.end_takeover()
     if core.pausing_for is not None:
         core.pausing_for = None
         core.out.append(PauseWrites(0.0))
@@ -140,7 +140,10 @@ def send_paused_offset(core: Core) -> None:
 
 def receive_paused(core: Core, header: Header) -> None:
     """Record the primary's final offset, if the header has the PAUSED flag."""
-    if header.mflags & PAUSED and core.manual_until is not None and core.manual_target is None:
+    if not header.mflags & PAUSED or core.manual_until is None:
+        return
+    core.handover_until = min(core.manual_until, core.now + _STILL_PAUSED)
+    if core.manual_target is None:
         core.manual_target = header.offset
         core.log("warning", f"Received replication offset for paused master manual failover: {header.offset}")
 

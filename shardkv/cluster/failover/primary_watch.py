@@ -1,7 +1,7 @@
 """How a replica monitors its primary.
 
 A replica pings its primary so often that it notices silence within ``Settings.watch_interval``. It then sends its
-offset to its siblings, for ranking, and an ``Alert`` to the other primaries, which ping the silent one at once. All of
+offset to its siblings, for ranking, and an ``Alert`` to the other voters, which ping the silent one at once. All of
 them then detect a hung primary together, one node timeout later.
 """
 
@@ -60,7 +60,7 @@ def _alert(core: Core, primary: str) -> None:
             continue
         if node.primary == primary:
             core.send(peer.link, Pong(header))
-        elif node.votes:
+        elif core.view.votes(node):
             core.send(peer.link, Alert(header))
 
 

@@ -17,15 +17,13 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
+from ..voters.leases import LEASE_MAX
 from .in_sync import InSync
 
 if TYPE_CHECKING:
     from ..core import Core
     from ..nodes import Node, NodeId
     from ..peers import Peer
-
-_LEASE_MAX = 3600.0
-"""In seconds; an upper bound for any sensible node timeout."""
 
 
 def objection(core: Core, candidate: Node, forced: bool) -> str:
@@ -77,7 +75,7 @@ def _sound(request: SyncRequest) -> bool:
     return (
         0 < request.term <= request.header.current_epoch
         and request.number >= 0
-        and 0 <= request.lease <= _LEASE_MAX
+        and 0 <= request.lease <= LEASE_MAX
         and valid_id(request.header.shard_id)
         and all(valid_id(copy.node) and valid_id(copy.copy_id) for copy in request.copies)
     )

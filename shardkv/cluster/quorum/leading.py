@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 from ..bus.messages import StepAside, SyncAck, SyncRequest
 from ..effects import AwaitCopies
 from ..events import Progress
-from ..nodes import HANDSHAKE, NodeId
-from ..write_lease import RENEWAL
+from ..nodes import HANDSHAKE
+from ..voters.leases import DRIFT, RENEWAL
 from .durability import evidence, learn
 from .in_sync import Copy, InSync
 
@@ -21,8 +21,6 @@ if TYPE_CHECKING:
     from ..core import Core
     from ..peers import Peer
 
-DRIFT = 0.05
-"""The allowance for clock drift, as a fraction of the lease."""
 _GRACE = 1.0
 """Seconds for which a new primary lets clients wait for the first agreement, rather than refuse them."""
 _ASK_SOON = 0.05
@@ -54,7 +52,7 @@ def leads(core: Core) -> bool:
     if not core.settings.quorum or core.leadership.term or me.is_replica:
         return True
     noted = core.view.in_sync.get(me.shard_id)
-    return not me.votes and (noted is None or not noted.copies)
+    return not me.owns_slots and (noted is None or not noted.copies)
 
 
 def take_over(core: Core) -> None:
@@ -91,7 +89,7 @@ def lead_shard(core: Core) -> None:
     lead, view, quorum = core.leadership, core.view, core.settings.quorum
     lead.due = _NEVER
     noted = view.in_sync.get(view.me.shard_id) if view.in_sync else None
-    if not view.me.votes or not (quorum or (noted is not None and noted.copies)):
+    if not view.me.owns_slots or not (quorum or (noted is not None and noted.copies)):
         _retire(core)
         return
     if not lead.since:
@@ -110,7 +108,7 @@ def _retire(core: Core) -> None:
     discarded, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
     waited = lead.last_order.copies != () or lead.last_order.until < _NEVER
-    _answer(core, (), _NEVER, abandon=waited and not core.view.me.votes)
+    _answer(core, (), _NEVER, abandon=waited and not core.view.me.owns_slots)
     if lead.term and lead.settled and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
         if noted is not None and noted.ballot == (lead.term, core.view.myself):
@@ -119,17 +117,11 @@ def _retire(core: Core) -> None:
         lead.resign(0.0)
 
 
-def _send(core: Core, node: NodeId, message: SyncRequest | StepAside) -> None:
-    peer = core.peers.get(node)
-    if peer is not None and peer.link is not None and peer.link_up and not core.view.nodes[node].flags & HANDSHAKE:
-        core.send(peer.link, message)
-
-
 def receive_sync_ack(core: Core, witness: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
     lead.copy_ids[witness.id] = ack.copy_id
-    if not core.view.me.votes:
+    if not core.view.me.owns_slots:
         return
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
@@ -167,10 +159,10 @@ def _request_leadership(core: Core) -> None:
     all_restarted = not any(_may_be_intact(core, copy) for copy in doubts)
     for copy in doubts:
         if all_restarted or lead.copy_ids.get(copy.node) == copy.copy_id:
-            _send(core, copy.node, StepAside(core.header))
+            core.send_to(copy.node, StepAside(core.header))
         question = evidence(core)  # it may have restarted, too, or not know that it is in sync
         if question is not None:
-            _send(core, copy.node, question)
+            core.send_to(copy.node, question)
     if doubts:
         lead.claim = 0
         return
@@ -187,7 +179,7 @@ def _request_leadership(core: Core) -> None:
     request = SyncRequest(core.header, lead.claim, 0, copies, core.now, lease, lead.forced, known)
     for node in view.nodes:
         if node not in lead.acks:
-            _send(core, node, request)
+            core.send_to(node, request)
     if _backed(core, 0) == _NEVER:
         lead.due = core.now  # this node alone is a majority
 
@@ -236,7 +228,7 @@ def _spread(core: Core, noted: InSync, lease: float) -> None:
     """Ask all nodes to record the set and grant a lease."""
     request = SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease)
     for node in core.view.nodes:
-        _send(core, node, request)
+        core.send_to(node, request)
 
 
 # Releasing replies --------------------------------------------------------------------------------------------------

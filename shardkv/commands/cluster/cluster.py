@@ -112,6 +112,12 @@ def cluster_shards(ctx: Context) -> Reply:
     return describe.shards_reply(machine.view, machine.liveness(), machine.settings)
 
 
+@command("CLUSTER VOTERS", flags=_LOADING, group="cluster", since="8.10.0", tips=("nondeterministic_output",))
+def cluster_voters(ctx: Context) -> Reply:
+    """Returns the IDs of the voters; none if the primaries with slots vote."""
+    return [voter.encode() for voter in cluster_port(ctx).machine.view.voter_list.ids]
+
+
 @command(
     "CLUSTER LINKS",
     flags=_LOADING,

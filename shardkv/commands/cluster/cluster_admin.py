@@ -204,6 +204,24 @@ def cluster_failover(ctx: Context, words: list[bytes]) -> Reply:
 
 
 @command(
+    "CLUSTER SETVOTERS",
+    maybe(flag("FORCE")),
+    value("node-id", many=True),
+    flags=_ADMIN,
+    group="cluster",
+    since="8.10.0",
+    raw=True,
+)
+def cluster_setvoters(ctx: Context, words: list[bytes]) -> Reply:
+    """Begins to make these nodes the voters, whose majority decides on failovers."""
+    cluster_port(ctx)
+    force = words[2].upper() == b"FORCE"
+    if force and len(words) == 3:
+        raise SyntaxFault
+    return _order(ctx, orders.SetVoters(tuple(map(_text, words[2 + force :])), force))
+
+
+@command(
     "CLUSTER RESET",
     maybe(one_of("reset-type", flag("HARD"), flag("SOFT"))),
     flags=Flags.ADMIN | Flags.STALE | Flags.NOSCRIPT,

@@ -45,7 +45,7 @@ def _view(ctx: Context) -> ClusterView:
 def _serving(view: ClusterView, name: bytes) -> Node | None:
     """The node for a service. None if this node is cut off from the majority, so that clients ask another."""
     primaries = [node for node in view.nodes.values() if node.slots]
-    if sum(not node.flags & FAILING for node in primaries) < view.quorum:
+    if len(view.reachable_voters()) < view.quorum:
         return None
     slot = key_slot(name)
 
@@ -53,7 +53,7 @@ def _serving(view: ClusterView, name: bytes) -> Node | None:
         following = node.slots >> slot or node.slots << 16384 - slot
         return (following & -following).bit_length()
 
-    return min((node for node in primaries if not node.failing), key=distance)
+    return min((node for node in primaries if not node.failing), key=distance, default=None)
 
 
 def _address(ctx: Context, node: Node, tls: bool) -> list[bytes]:

@@ -1,0 +1,225 @@
+"""Changes of the voter list, by reconfiguration without a log, as in MongoDB.
+
+Every header carries its sender's list, and a node adopts and persists any greater version. The node that gets CLUSTER
+SETVOTERS reaches the wanted list in steps of one voter:
+
+1. It wins an election among the present voters, for an epoch *e*. As in a failover, a voter refuses a node whose list
+   is older than its own.
+2. It has a majority record the *unchanged* list as version (*e*, 0). No older or competing list can win a vote now.
+3. It waits until no lease rests on an earlier list: until all nodes have said so, or for a node timeout.
+4. It adds or removes one voter, as version (*e*, 1). Majorities of the two lists intersect.
+
+The first list is the primaries with slots, who vote without one too. It is made only if all nodes know voter lists,
+because an earlier release would count its own majority; afterwards none is admitted (``admission.py``).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from shardkv.errors import ReplyError
+from shardkv.resp.replies import OK, Reply
+
+from ..bus.messages import VotersAck, VotersRequest
+from ..nodes import FAILING, HANDSHAKE, NodeId
+from ..slot_claims import announce
+from ..write_lease import leased_until
+from .ballots import ballot_refusal, cast_vote
+from .leases import backed_until
+from .records import VOTERS_MAX, VoterList
+from .state import Change
+
+if TYPE_CHECKING:
+    from ..core import Core
+    from ..orders import SetVoters
+    from ..peers import Peer
+
+_ROUND = 0.5
+"""Seconds, up to twice as many, after which an election is tried again in a new epoch."""
+_ASK_AGAIN = 0.05
+_PATIENCE = 5.0
+"""Seconds, besides the node timeout, that a step may take."""
+
+
+def adopt_list(core: Core, voters: VoterList) -> None:
+    """Go by this list from now on. A lease under the former one runs out, unless it is given up sooner."""
+    if core.view.me.owns_slots:
+        core.granted_until = min(leased_until(core), core.now + core.settings.node_timeout)
+    if voters.ids != core.view.voter_list.ids:
+        core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
+    core.view = core.view.but(voter_list=voters)
+    core.candidacy = None
+    core.leases.due = core.health_due = core.now
+
+
+def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
+    """Replace the list without a majority."""
+    epoch = core.view.max_epoch + 1
+    core.view = core.view.in_epoch(epoch)
+    core.change = None
+    core.log("warning", "Replacing the voters without the consent of a majority (user request).")
+    adopt_list(core, VoterList(epoch, 1, ids))
+    announce(core)
+
+
+def drop_lost_voters(core: Core) -> None:
+    """After TAKEOVER, if most voters are lost: the others and this node are the voters."""
+    view = core.view
+    left = view.reachable_voters()
+    if view.voter_list.ids and len(left) < view.quorum:
+        force_list(core, tuple(sorted({*left, view.myself})))
+
+
+# The proposer -------------------------------------------------------------------------------------------------------
+
+
+def set_voters(core: Core, order: SetVoters) -> Reply:
+    """CLUSTER SETVOTERS. Raises ``ReplyError``."""
+    view, goal = core.view, tuple(sorted(set(order.ids)))
+    if len(goal) > VOTERS_MAX:
+        raise ReplyError(f"ERR A cluster can have at most {VOTERS_MAX} voters")
+    _check_nodes(core, goal)
+    if order.force:
+        force_list(core, goal)
+    elif not view.voter_list.ids and not 0 < view.size <= VOTERS_MAX:
+        raise ReplyError(f"ERR The first voters are the primaries with slots: there must be 1 to {VOTERS_MAX} of them")
+    elif len(view.reachable_voters()) < view.quorum:
+        raise ReplyError("ERR Most of the present voters are not reachable. If they are lost for good, use FORCE")
+    else:
+        core.change = None if goal == view.voter_list.ids else Change(goal, _step_deadline(core), view.voter_list)
+    return OK
+
+
+def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
+    view = core.view
+    for identity in goal:
+        node = view.nodes.get(identity)
+        if node is None or node.flags & HANDSHAKE:
+            raise ReplyError(f"ERR Unknown node {identity}")
+        if node.flags & FAILING and not view.votes(node):
+            raise ReplyError(f"ERR Node {identity} is not reachable, so it cannot become a voter")
+    if 2 * sum(not view.nodes[identity].flags & FAILING for identity in goal) <= len(goal):
+        raise ReplyError("ERR Most of these voters are not reachable: the cluster would stop")
+    for peer in () if view.voter_list.ids else core.peers.values():
+        if not peer.knows_voters and not view.nodes[peer.id].flags & HANDSHAKE:
+            raise ReplyError(
+                f"ERR Node {peer.id} ({view.nodes[peer.id].address}) has not answered, or runs a release without "
+                "voters. Start it, upgrade it or remove it first"
+            )
+
+
+def _step_deadline(core: Core) -> float:
+    return core.now + core.settings.node_timeout + _PATIENCE
+
+
+def change_voters(core: Core) -> None:
+    """Advance this node's change of voters. Called after every event while there is one."""
+    change = core.change
+    assert change is not None
+    if core.view.voter_list != change.known or core.now >= change.gives_up_at:
+        reason = "no majority has agreed" if core.view.voter_list == change.known else "another node has changed them"
+        core.log("warning", f"Giving up the change of voters: {reason}.")
+        core.change = None
+        return
+    if not change.elected:
+        _hold_election(core, change)
+    if change.elected:
+        _await_records(core, change)
+    if core.change is not None and change.epoch and core.now >= change.due:
+        change.due = core.now + _ASK_AGAIN
+        request = VotersRequest(core.header, change.epoch)
+        for node in core.view.nodes.values():
+            if node.id not in change.acks and (change.elected or core.view.votes(node)):
+                core.send_to(node.id, request)
+
+
+def _has_majority(core: Core, change: Change) -> bool:
+    view = core.view
+    return sum(view.votes(view.nodes[node]) for node in change.acks if node in view.nodes) >= view.quorum
+
+
+def _hold_election(core: Core, change: Change) -> None:
+    if not change.epoch or core.now >= change.election_ends_at:
+        change.epoch, change.acks, change.due = core.view.current_epoch + 1, {}, core.now
+        change.election_ends_at = core.now + _ROUND * (1 + core.rng.random())
+        core.view = core.view.in_epoch(change.epoch)
+        if _vote(core, core.view.myself, change.epoch, change.known):
+            change.acks[core.view.myself] = None
+    if _has_majority(core, change):
+        view = core.view
+        ids = view.voter_list.ids or tuple(sorted(node.id for node in view.nodes.values() if node.owns_slots))
+        _publish(core, change, VoterList(change.epoch, 0, ids))
+
+
+def _await_records(core: Core, change: Change) -> None:
+    if _has_switched(core):
+        change.acks[core.view.myself] = None
+    if not _has_majority(core, change):
+        return
+    change.recorded_at = min(change.recorded_at, core.now)
+    ids = change.known.ids
+    if ids != change.goal:
+        if not _earlier_leases_ended(core, change):
+            return
+        _publish(core, change, VoterList(change.epoch, 1, _next_list(core, ids, change.goal)))
+        announce(core)
+    if change.known.ids == change.goal:
+        core.change = None
+    else:
+        change.epoch, change.gives_up_at = 0, _step_deadline(core)
+
+
+def _earlier_leases_ended(core: Core, change: Change) -> bool:
+    nodes = core.view.nodes.values()
+    everyone = all(node.id in change.acks or node.flags & HANDSHAKE for node in nodes)
+    return everyone or core.now >= change.recorded_at + core.settings.node_timeout
+
+
+def _publish(core: Core, change: Change, voters: VoterList) -> None:
+    adopt_list(core, voters)
+    change.known, change.acks, change.recorded_at, change.due = voters, {}, float("inf"), core.now
+
+
+def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
+    """One voter nearer to the goal. New voters come first and failed ones leave first, which keeps a majority up."""
+    reachable = core.view.reachable_voters()
+    changed = min(set(ids) ^ set(goal), key=lambda node: (node in ids, node in reachable, node))
+    return tuple(sorted(set(ids) ^ {changed}))
+
+
+def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
+    """Count a vote, or after the election, a node that has recorded the list."""
+    change = core.change
+    if change is not None and ack.epoch == change.epoch and ack.recorded == change.elected:
+        change.acks[sender.id] = None
+
+
+# The other nodes ----------------------------------------------------------------------------------------------------
+
+
+def receive_voters_request(core: Core, proposer: Peer, request: VotersRequest, link: int) -> None:
+    """Vote, or confirm the list in the request's header, which has been adopted if it was newer."""
+    theirs = request.header.voters
+    if theirs is None:
+        return
+    recording = theirs.epoch == request.epoch
+    if recording:
+        agreed = theirs == core.view.voter_list and _has_switched(core)
+    else:
+        agreed = _vote(core, proposer.id, request.epoch, theirs)
+    if agreed:
+        core.send(link, VotersAck(core.header, request.epoch, recording))
+
+
+def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
+    if epoch != core.view.current_epoch or ballot_refusal(core, proposer, epoch, theirs):
+        return False
+    cast_vote(core, proposer)
+    return True
+
+
+def _has_switched(core: Core) -> bool:
+    """Whether this node has no lease that rests on an earlier list. It gives one up once the present voters back it."""
+    if core.view.me.owns_slots and core.now < backed_until(core):
+        core.granted_until, core.health_due = float("-inf"), core.now
+    return not core.view.me.owns_slots or core.now >= core.granted_until

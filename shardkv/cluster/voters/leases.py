@@ -1,0 +1,164 @@
+"""Write leases in a cluster with a voter list: a primary serves only while a majority of voters backs it.
+
+A primary asks every quarter of a node timeout. A grant lasts a node timeout: for the primary from when it asked, and
+for the voter, which therefore counts longer, from when it answered. A primary that is a voter asks itself too. A voter
+keeps these rules:
+
+1. It backs one node of a shard at a time. Another gets a grant when the last one has ended, or when the holder has
+   stepped down. So two nodes never accept writes for a slot, whichever way they were promoted.
+2. It persists the holder before it answers. After a restart it assumes that the holder's lease has just been renewed.
+3. It refuses an epoch below the holder's, so a primary that was replaced never serves again.
+4. It casts no unforced vote against a primary that it backs (``opposes_vote``), and does not back one while an
+   election in which it has voted against it may still be won. So a primary stops before its replica stops copying it.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ..bus.messages import Header, LeaseGrant, LeaseRequest
+from ..losses import prepare_to_serve
+from ..nodes import FAIL, Node
+from .records import Holder
+
+if TYPE_CHECKING:
+    from ..core import Core
+    from ..peers import Peer
+
+RENEWAL = 0.25
+"""The interval between two renewals of a lease, as a fraction of the node timeout."""
+DRIFT = 0.05
+"""The allowance for clock drift, as a fraction of a lease."""
+LEASE_MAX = 3600.0
+"""In seconds; an upper bound for any sensible node timeout."""
+_ASK_AGAIN = 0.05
+_NEVER = float("inf")
+
+
+# The primary --------------------------------------------------------------------------------------------------------
+
+
+def renew_lease(core: Core) -> None:
+    """Ask the voters for a lease if that is due. Called after every event."""
+    leases, view = core.leases, core.view
+    if not view.voter_list.ids or not view.me.owns_slots or core.checking_replicas:
+        leases.since = leases.due = _NEVER
+        leases.held.clear()
+        return
+    if leases.since == _NEVER:
+        leases.since = leases.due = core.now
+    if core.now < leases.due:
+        return
+    if core.split:
+        prepare_to_serve(core)  # its former shard's lease is another node's
+    leases.asked_at = core.now
+    _back_myself(core)
+    request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
+    for voter in view.voter_list.ids:
+        core.send_to(voter, request)
+    _schedule(core)
+
+
+def _schedule(core: Core) -> None:
+    """Ask again soon unless a majority has answered the last request."""
+    timeout = core.settings.node_timeout
+    answered = backed_until(core) >= _end_of(core, core.leases.asked_at)
+    core.leases.due = core.leases.asked_at + (timeout * RENEWAL if answered else min(timeout * RENEWAL, _ASK_AGAIN))
+
+
+def _end_of(core: Core, asked_at: float) -> float:
+    return asked_at + core.settings.node_timeout * (1 - DRIFT)
+
+
+def _back_myself(core: Core) -> None:
+    me = core.view.me
+    if core.view.votes(me) and _grant(core, me, me.config_epoch, core.settings.node_timeout):
+        core.leases.held[me.id] = _end_of(core, core.now)
+        _check_health(core)
+
+
+def receive_lease_grant(core: Core, voter: Peer, grant: LeaseGrant) -> None:
+    """Count a voter's grant."""
+    leases = core.leases
+    if not leases.since <= grant.sent <= core.now:
+        return
+    leases.held[voter.id] = max(leases.held.get(voter.id, 0.0), grant.sent + grant.seconds * (1 - DRIFT))
+    if core.view.myself not in leases.held:
+        _back_myself(core)  # the grant may be from its predecessor, which has stepped down then
+    _check_health(core)
+    _schedule(core)
+
+
+def _check_health(core: Core) -> None:
+    if core.view.state != "ok":
+        core.health_due = core.now
+
+
+def backed_until(core: Core) -> float:
+    """Until when a majority of the present voters backs this primary."""
+    held, view = core.leases.held, core.view
+    ends = sorted((held.get(voter, 0.0) for voter in view.voter_list.ids), reverse=True)
+    return ends[view.quorum - 1]
+
+
+# The voter ----------------------------------------------------------------------------------------------------------
+
+
+def receive_lease_request(core: Core, primary: Peer, request: LeaseRequest, link: int) -> None:
+    """Back a primary if the rules allow it. Its header has been applied to the view."""
+    node = core.view.nodes[primary.id]
+    if not 0 < request.seconds <= LEASE_MAX or _voted_against(core, primary):
+        return
+    if _grant(core, node, request.header.config_epoch, request.seconds):
+        if node.flags & FAIL:  # this voter will not help to replace it
+            core.log("notice", f"Clear FAIL state for node {node.id} ({node.human_nodename}): it has a lease again.")
+            core.view = core.view.flag(node.id, off=FAIL)
+        core.send(link, LeaseGrant(core.header, request.sent, request.seconds))
+
+
+def _voted_against(core: Core, primary: Peer) -> bool:
+    return core.now < primary.opposed_until
+
+
+def _grant(core: Core, primary: Node, epoch: int, seconds: float) -> bool:
+    """Record a lease for this node, unless another one is backed or has replaced it."""
+    shard = primary.shard_id
+    holder = core.view.holders.get(shard)
+    if not primary.owns_slots:
+        return False
+    if holder is not None and holder.node != primary.id:
+        if _is_outdated(holder, epoch) or core.now < _promised_until(core, shard):
+            return False
+        core.leases.promised[shard] = 0.0
+    if holder is None or holder.node != primary.id or holder.epoch < epoch:
+        core.view = core.view.but(holders={**core.view.holders, shard: Holder(primary.id, epoch)})
+    core.leases.promised[shard] = max(core.leases.promised.get(shard, 0.0), core.now + seconds)
+    return True
+
+
+def _is_outdated(holder: Holder, epoch: int) -> bool:
+    return epoch <= holder.epoch
+
+
+def _promised_until(core: Core, shard: str) -> float:
+    """When the lease of the shard's holder ends."""
+    view = core.view
+    if view.holders[shard].node == view.myself and not view.me.owns_slots:
+        return 0.0
+    return core.leases.promised.get(shard, core.started + core.settings.node_timeout)
+
+
+def note_replica(core: Core, header: Header) -> None:
+    """End the lease of a holder that has become the replica of a later primary."""
+    holder = core.view.holders.get(header.shard_id)
+    if holder is not None and holder.node == header.sender and header.config_epoch > holder.epoch:
+        core.leases.promised[header.shard_id] = 0.0
+
+
+def opposes_vote(core: Core, primary: Node) -> str:
+    """Why this voter does not help to replace a primary now; empty if it may."""
+    holder = core.view.holders.get(primary.shard_id)
+    if holder is None or holder.node != primary.id:
+        return ""
+    left = _promised_until(core, primary.shard_id) - core.now
+    return f"its primary has my lease for another {left:.1f} s" if left > 0 else ""
