@@ -25,6 +25,7 @@ COMMIT = "c48429d22edaafa6ac0de3811591f9917f22af3e"
 #: The release after it.
 SECOND_COMMIT = "12a6948cb3e1f375f57a0f1277afc45e330e3e36"
 THIRD_COMMIT = "06737c1659f9ad0bfebea84abd8eae3fe9a2957d"
+FOURTH_COMMIT = "3272ca44761e41e2b32a1dec9d2ddecc73e0305d"
 
 
 @cache
@@ -66,6 +67,12 @@ class ThirdReleasedNode(ReleasedNode):
     """A node of the third release, the first with JSON, search, time series and filters; also not compiled."""
 
     commit = THIRD_COMMIT
+
+
+class FourthReleasedNode(ReleasedNode):
+    """A node of the fourth release, the first with transactions across shards; also not compiled."""
+
+    commit = FOURTH_COMMIT
 
 
 #: The releases without those modules; the second runs only in ``make wire-long``.
