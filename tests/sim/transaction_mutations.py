@@ -7,10 +7,11 @@ from typing import Any, TypeAlias
 
 import pytest
 
-from shardkv.engine.cluster.transactions.coordinator import Transaction
+from shardkv.engine.cluster.transactions.coordinator import Phase, Transaction
 from shardkv.engine.cluster.transactions.groups import Groups
-from shardkv.engine.cluster.transactions.jobs import Job, Outcome
+from shardkv.engine.cluster.transactions.jobs import Job
 from shardkv.engine.cluster.transactions.machine import Machine
+from shardkv.engine.cluster.transactions.messages import Outcome
 from shardkv.engine.cluster.transactions.participant import Participant
 from shardkv.state.sharding.ledger import Ledger
 from shardkv.state.sharding.locks import Locks
@@ -46,7 +47,7 @@ def locks_are_released_before_the_end_is_logged(patch: pytest.MonkeyPatch) -> No
     release = Transaction.release
 
     def hasty(transaction: Transaction) -> Iterator[None]:
-        transaction.recorded = False
+        transaction.phase = Phase.DISMISSED
         return release(transaction)
 
     patch.setattr(Transaction, "release", hasty)

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Final
 
-import msgpack
-
 from ...cluster.proxy import plans
 from ...cluster.proxy.division import join_array
 from ...declaration.flags import Flags
@@ -15,11 +13,11 @@ from ...resp.encoder import OK_BYTES, encode, encode_error
 from ...resp.replies import NO_REPLY
 from ...state.client_pause import POSTPONED
 from .transactions.host import Waits
-from .transactions.jobs import Outcome
 from .transactions.machine import Machine
-from .transactions.messages import DONE, KILL, LATER, MARK, OUTDATED, Watch, Words
+from .transactions.messages import LATER, YES, End, Kill, Mark, Outcome, Watch, Words
 from .transactions.relay import interests_of
 from .transactions.requests import Layout, Queued, keys_of, request_of
+from .transactions.wire import packer
 
 if TYPE_CHECKING:
     from ...cluster.proxy.remote_requests import Plan
@@ -29,7 +27,7 @@ if TYPE_CHECKING:
 
 Done = Callable[[bytes | None], None]
 _NOT_BUSY: Final = encode_error("NOTBUSY No scripts in execution right now.")
-_MARK: Final = (b"_TXN", msgpack.packb((MARK,)))
+_MARK: Final = (b"_TXN", packer()(Mark()))
 
 
 class Spanning:
@@ -57,7 +55,7 @@ class Spanning:
         done = self._block(session, command, words)
 
         def finish(outcome: Outcome) -> None:
-            if outcome.kind == OUTDATED:
+            if outcome.kind == End.OUTDATED:
                 instead(done)
                 return
             if watches is not None and not session.closed:
@@ -65,8 +63,8 @@ class Spanning:
             owners = self._machine.host.view.owners
             for slot in outcome.written:
                 session.written_to[owners[slot]] = slot
-            if outcome.kind != DONE or outcome.replies is None:
-                done(outcome.reply if outcome.kind == DONE else None)
+            if outcome.kind != End.DONE or outcome.replies is None:
+                done(outcome.reply if outcome.kind == End.DONE else None)
             elif len(outcome.replies) == len(layout):
                 done(outcome.replies[0] if watches is None else join_array(outcome.replies))
             else:
@@ -76,7 +74,7 @@ class Spanning:
         if request.commands or request.watches:
             self.when_tracked(session, queue, lambda: self._machine.begin(session, request, finish))
         else:
-            self._machine.work(lambda: finish(Outcome(DONE, [])))
+            self._machine.work(lambda: finish(Outcome(End.DONE, [])))
         return NO_REPLY
 
     def _complete(self, session: Session, layout: Layout, answered: list[bytes]) -> list[bytes]:
@@ -142,10 +140,10 @@ class Spanning:
 
         def kill() -> Waits[None]:
             nodes = [node.id for node in host.view.nodes.values() if node.slots]
-            answers = yield from host.ask([(node, (KILL,)) for node in nodes])
-            reply = OK_BYTES if any(answer[0] == DONE and answer[1] for answer in answers) else _NOT_BUSY
+            answers = yield from host.ask([(node, Kill()) for node in nodes])
+            reply = OK_BYTES if YES in answers else _NOT_BUSY
             for node, answer in zip(nodes, answers, strict=True):
-                if answer[0] == LATER:  # it may be busy with an ordinary script
+                if answer == LATER:  # it may be busy with an ordinary script
                     own = yield from host.request(node, words)
                     reply = own if own.startswith((OK_BYTES, b"-UNKILLABLE")) else reply
             done(reply)

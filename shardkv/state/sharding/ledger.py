@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
 from typing import Any, Final
 
 import msgpack
@@ -23,10 +24,20 @@ FIELD: Final = b"shardkv-transactions"
 ENDED_MAX: Final = 16_384
 
 # An entry is its kind, the transaction, and the arguments of the method that makes it.
-_HOLD, _STEP, _FREE, _RECORD, _GRANT, _END = range(6)
+_HOLD, _STEP, _FREE, _RECORD, _GRANT, _END, _NAME = range(7)
 
-#: The grants of a transaction by anchor, and whatever else its coordinator needs to run it again.
-Record = tuple[dict[int, int], Any]
+
+@dataclass(slots=True)
+class Stored:
+    """The record of a transaction. ``engine/cluster/transactions/record.py`` knows what is in it."""
+
+    grants: dict[int, int]  #: by anchor
+    values: list[Any]
+    named: dict[str, Any] = field(default_factory=dict)
+
+    def entries(self, id: bytes) -> list[Sequence[Any]]:
+        """The first release with transactions ignores the second, as every release does an unknown kind."""
+        return [(_RECORD, id, self.grants, self.values), (_NAME, id, self.named)]
 
 
 def replicated(packed: bytes) -> list[bytes]:
@@ -35,7 +46,7 @@ def replicated(packed: bytes) -> list[bytes]:
 
 
 def unpack(packed: bytes) -> Any:
-    """Decode entries or a message. Raises Malformed."""
+    """Decode entries, or the reply of a step. Raises Malformed."""
     try:
         return msgpack.unpackb(packed, strict_map_key=False)
     except (ValueError, TypeError) as error:
@@ -48,7 +59,7 @@ class Ledger:
     def __init__(self, locks: Locks, time: BatchTime) -> None:
         self._locks = locks
         self._time = time
-        self.records: dict[bytes, Record] = {}
+        self.records: dict[bytes, Stored] = {}
         #: Transactions that had locks on demand. One whose end a failover has lost must not get them a second time.
         self.ended: OrderedDict[bytes, None] = OrderedDict()
         self.generation = 0  #: how often other data have replaced the node's
@@ -86,14 +97,14 @@ class Ledger:
         elif hold.logged:
             self.entries.append((_FREE, hold.id))
 
-    def record(self, id: bytes, record: Record) -> None:
+    def record(self, id: bytes, record: Stored) -> None:
         """A transaction is about to write: from now on it has to be completed."""
         self.records[id] = record
-        self.entries.append((_RECORD, id, *record))
+        self.entries += record.entries(id)
 
     def grant(self, id: bytes, anchor: int, grant: int) -> None:
         """Add a shard to a record."""
-        self.records[id][0][anchor] = grant
+        self.records[id].grants[anchor] = grant
         self.entries.append((_GRANT, id, anchor, grant))
 
     def end(self, id: bytes) -> None:
@@ -128,7 +139,8 @@ class Ledger:
                     self._locks.whole is hold,
                 )
                 yield from ((_STEP, id, number, *logged) for number, logged in hold.replies.items())
-        yield from ((_RECORD, id, *record) for id, record in self.records.items())
+        for id, record in self.records.items():
+            yield from record.entries(id)
 
     def apply(self, packed: bytes) -> None:
         """Repeat the changes of a primary, an AOF or a snapshot. Raises Malformed."""
@@ -153,8 +165,10 @@ class Ledger:
         elif kind == _FREE and hold is not None:
             self.free(hold)
         elif kind == _RECORD:
-            grants, rest = arguments
-            self.record(id, (grants, rest))
+            grants, values = arguments
+            self.record(id, Stored(dict(grants), list(values)))
+        elif kind == _NAME and id in self.records:
+            self.records[id].named.update(*arguments)
         elif kind == _GRANT and id in self.records:
             self.grant(id, *arguments)
         elif kind == _END and id in self.records:

@@ -7,7 +7,7 @@ by its *coordinator* or by the node that replaces it. That is the owner of the t
 1. **Lock** the declared keys (``coordinator``, ``participant``). Each shard answers with a fresh *grant*. All shards
    are asked at once; after a conflict the transaction gives everything back and waits for them in slot order, which
    cannot deadlock. Nothing is written yet, so it may fail or start again.
-2. **Log the record** at home, before the first write: the request, its time and its grants.
+2. **Log the record** (``record``) at home, before the first write: the request, its time and its grants.
 3. **Run the steps** (``steps``). A shard runs a step only under the grant that it holds, and logs the reply with the
    effects. A repeated step gets the logged reply.
 4. **Log the end** at home, then release the locks.
@@ -28,5 +28,5 @@ Requests that arrive together may share one transaction (``groups``).
 
 A transaction that stays on one node and never waits leaves no trace in the ledger (``state/sharding/ledger.py``).
 
-Nothing here does I/O. ``machine`` takes requests, messages and the time, and sends through ``host.Peers``.
+Nothing here does I/O. ``machine`` takes requests, ``messages`` and the time, and sends through ``host.Peers``.
 """

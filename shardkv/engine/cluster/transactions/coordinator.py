@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
 from ....cluster.nodes import unpack_bitmap
@@ -10,31 +11,32 @@ from ....keyspace.slots import key_slot
 from ....resp.encoder import encode_error
 from .host import RETRY_MS, Deposed, Host, Waits
 from .messages import (
-    ASK,
-    BUSY,
-    CHANGED,
-    DONE,
     KEYS_MAX,
-    LOCK,
-    LOST,
-    OUTDATED,
-    QUEUED,
-    REFUSED,
-    RELEASE,
-    RUN,
-    SILENT,
-    WOUND,
     Answer,
+    Ask,
+    Busy,
+    Changed,
     Grant,
+    Lock,
+    Locked,
+    Lost,
     Message,
+    Queued,
+    Ran,
+    Refused,
+    Release,
     Request,
+    Run,
+    Silent,
     Step,
+    Unsupported,
     Watch,
+    Wound,
 )
+from .record import VERSION, Record
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
-    from ....state.sharding.ledger import Record
 
 #: How long a transaction stays in a queue before it starts again, or, on demand, repeats its request; in milliseconds.
 _QUEUE_MS: Final = 2000
@@ -77,6 +79,16 @@ class Outdated(Exception):
     """A shard runs a release without transactions."""
 
 
+class Phase(Enum):
+    """How far a transaction is. Only the methods ``Transaction._become_...`` change it."""
+
+    LOCKING = auto()  #: it asks for its declared keys
+    READING = auto()  #: it has them and runs, but may still fail or start again
+    WRITING = auto()  #: it has a record, and has to be completed
+    COMPLETED = auto()  #: the end follows its record
+    DISMISSED = auto()  #: it has ended without a record
+
+
 class Transaction:
     """One attempt. Its methods that wait may raise the exceptions above, and ``Deposed``."""
 
@@ -85,6 +97,7 @@ class Transaction:
         self.request = request
         self.id = id
         self.home = home
+        self.phase = Phase.LOCKING
         self.term = host.term
         self.task = host.task
         self.grants: dict[int, int] = {}  #: by anchor
@@ -95,7 +108,6 @@ class Transaction:
         self.starved = False  #: a shard is out of memory
         self.absent: dict[bytes, None] = {}  #: see ``Grant``
         self.reserved: dict[bytes, None] = {}
-        self.recorded = False
         self.written: dict[int, None] = {}  #: the anchors of the shards that it may have written to
         self.lost = False  #: a failover has lost a part of it
         self.roamed = False  #: it has locked a key on demand, outside its home slot
@@ -110,47 +122,84 @@ class Transaction:
         self._wounds: set[bytes] = set()  #: itself, and the greater of the transactions that wait for it on demand
         self._deadlocked = False
 
-    # ---- the record
+    # ---- phases
 
-    def _commit(self) -> None:
-        """Log the record. It precedes the first write."""
+    @property
+    def recorded(self) -> bool:
+        """Whether it has or had a record, and so may have written."""
+        return self.phase is Phase.WRITING or self.phase is Phase.COMPLETED
+
+    def _become_reading(self) -> None:
+        assert self.phase is Phase.LOCKING
+        assert self.home in self.grants, "its home must not move"
+        self.phase, self.now = Phase.READING, self.host.ctx.time.now
+
+    def _become_writing(self) -> None:
+        """Log the record."""
+        assert self.phase is Phase.READING
+        assert self.request.writes, "a successor needs the locks, so they are logged"
         if not self.host.writable:
             raise Restart(DOWN)
-        rest = (self.request, self.home, self.now, self.places, self.shards, self.refusal, self.starved)
-        self.host.ledger.record(self.id, (self.grants, (*rest, self.absent, self.reserved)))
-        self.recorded = self._unlogged = True
+        record = Record(
+            grants=self.grants,
+            request=self.request,
+            home=self.home,
+            now=self.now,
+            places=self.places,
+            shards=self.shards,
+            refusal=self.refusal,
+            starved=self.starved,
+            absent=self.absent,
+            reserved=self.reserved,
+            version=VERSION,
+        )
+        self.host.ledger.record(self.id, record.stored())
+        self.phase, self._unlogged = Phase.WRITING, True
+
+    def _become_successor(self, record: Record) -> None:
+        assert self.phase is Phase.LOCKING
+        self.grants, self.places, self.shards, self.now = record.grants, record.places, record.shards, record.now
+        self.refusal, self.starved = record.refusal, record.starved
+        self.absent, self.reserved = record.absent, record.reserved
+        self.phase, self._unlogged = Phase.WRITING, True
+
+    def _become_ended(self) -> None:
+        assert self.phase in (Phase.LOCKING, Phase.READING, Phase.WRITING)
+        if self.phase is Phase.WRITING:
+            self.host.ledger.end(self.id)
+            self.phase = Phase.COMPLETED
+        else:
+            self.phase = Phase.DISMISSED
 
     @classmethod
     def recovered(cls, host: Host, id: bytes, record: Record) -> Transaction:
         """The transaction of a record that has lost its coordinator."""
-        grants, (request, home, *rest) = record
-        made = cls(host, Request._make(request), id, home)
-        made.now, made.places, made.shards, made.refusal, made.starved, made.absent, made.reserved = rest
-        made.grants, made.recorded, made._unlogged = grants, True, True
+        made = cls(host, record.request, id, record.home)
+        made._become_successor(record)
         return made
 
     def end(self) -> Waits[None]:
         """Log the end, and release this shard's locks with it."""
         host = self.host
-        if self.recorded:
-            while not host.writable:
-                yield from self._sleep()
-            host.ledger.end(self.id)
+        while self.phase is Phase.WRITING and not host.writable:
+            yield from self._sleep()
+        self._become_ended()
         if host.term == self.term:
-            host.serve(None, (RELEASE, self.id))
+            host.serve(None, Release(self.id))
 
     def release(self) -> Waits[None]:
         """Release the locks on other shards, once no successor could run the transaction again."""
+        assert self.phase is not Phase.WRITING, "the end is logged before the locks are released"
         host = self.host
         nodes = self._asked | dict.fromkeys(host.view.owners[anchor] for anchor in self.grants)
         nodes.pop(host.view.myself, None)
-        if nodes and self.recorded:
+        if nodes and self.phase is Phase.COMPLETED:
             try:
                 yield from host.logged(self.term)
             except Deposed:
                 return
         for node in nodes:
-            host.tell(node, (RELEASE, self.id))
+            host.tell(node, Release(self.id))
 
     def check_term(self) -> None:
         """Call after each wait. Raises Deposed."""
@@ -168,18 +217,27 @@ class Transaction:
     ) -> Waits[None]:
         """Lock the declared keys. ``detours`` has those that live at the target of a migration; it may be extended.
         It stays in no queue for longer than ``patience``, in milliseconds."""
+        assert self.phase is Phase.LOCKING
         host, request = self.host, self.request
         view, layout = host.view, host.layout
         groups = self._by_node(keys, detours, request.whole)
         groups.setdefault(view.myself, [])
 
-        def wish(node: NodeId | None, ticket: int) -> Message:
+        def wish(node: NodeId | None, ticket: int) -> Lock:
             own = groups[node]
-            watches = _watches_of(own, request.watches) if request.watches else ()
-            anchor, asking = self.home if node == view.myself else -1, bool(detours)
             self._asked[node] = None
-            what = (self.id, self.home, own, request.whole, request.writes)
-            return LOCK, *what, anchor, ticket, False, asking, watches, waiter
+            return Lock(
+                self.id,
+                self.home,
+                own,
+                whole=request.whole,
+                logged=request.writes,
+                anchor=self.home if node == view.myself else -1,
+                ticket=ticket,
+                asking=bool(detours),
+                watches=_watches_of(own, request.watches) if request.watches else [],
+                waiter=waiter,
+            )
 
         slots = 0
         if in_order or len(groups) == 1:
@@ -197,7 +255,7 @@ class Transaction:
             raise Restart(DOWN)  # its home may have been elsewhere in between, or a shard may have been missed
         if request.whole:
             self.shards = sorted(self.grants, key=lambda anchor: self._rank(view.owners[anchor]))
-        self.now = host.ctx.time.now
+        self._become_reading()
 
     def _by_node(
         self, keys: Iterable[bytes], detours: dict[bytes, NodeId], whole: bool
@@ -221,43 +279,43 @@ class Transaction:
 
     def _accept(self, answer: Answer, keys: list[bytes], detours: dict[bytes, NodeId]) -> int:
         """Take note of a grant, or raise what another answer means. Returns the slots of a shard that is locked."""
-        kind = answer[0]
-        if kind == DONE:
-            anchor, grant, refusal, starved, absent, reserved, slots = answer[1]
-            self.grants[anchor] = grant
-            for key in keys:
-                self.places[key] = anchor
-            if refusal or starved or absent or reserved:
-                self.refusal, self.starved = self.refusal or refusal, self.starved or starved
-                self.absent |= dict.fromkeys(absent)
-                self.reserved |= dict.fromkeys(reserved)
-            return unpack_bitmap(slots) if slots else 0
-        if kind == CHANGED:
-            raise WatchBroken
-        if kind == OUTDATED:
-            raise Outdated
-        if kind == REFUSED:
-            raise Failed(answer[1])
-        if kind == ASK:
-            detours.update(answer[1])
-            raise Restart(DOWN, at_once=True)
-        if kind in (BUSY, QUEUED):
-            raise Restart(LOCKED, at_once=True)
+        match answer:
+            case Locked(grant):
+                anchor = grant.anchor
+                self.grants[anchor] = grant.grant
+                for key in keys:
+                    self.places[key] = anchor
+                if grant.refusal or grant.starved or grant.absent or grant.reserved:
+                    self.refusal, self.starved = self.refusal or grant.refusal, self.starved or grant.starved
+                    self.absent |= dict.fromkeys(grant.absent)
+                    self.reserved |= dict.fromkeys(grant.reserved)
+                return unpack_bitmap(grant.slots) if grant.slots else 0
+            case Changed():
+                raise WatchBroken
+            case Unsupported():
+                raise Outdated
+            case Refused(reply):
+                raise Failed(reply)
+            case Ask(targets):
+                detours.update(targets)
+                raise Restart(DOWN, at_once=True)
+            case Busy() | Queued():
+                raise Restart(LOCKED, at_once=True)
         detours.clear()
-        raise Restart(DOWN, silent=answer[1] if kind == SILENT else None)
+        raise Restart(DOWN, silent=answer.node if isinstance(answer, Silent) else None)
 
-    def _queue(self, node: NodeId | None, wish: Message, milliseconds: int) -> Waits[Answer]:
-        """Ask for locks with the next ticket, and wait in the queue. The answer stays QUEUED if that takes too long."""
+    def _queue(self, node: NodeId | None, wish: Lock, milliseconds: int) -> Waits[Answer]:
+        """Ask for locks with the next ticket, and wait in the queue. After too long the answer stays ``Queued``."""
         host = self.host
         self._ticket += 1
         self._granted = None
         (answer,) = yield from host.ask([(node, wish)], within=0 if self.recorded else _ANSWER_MS)
         self.check_term()
-        if answer[0] == QUEUED:
-            until, layout, on_demand = host.alarm(milliseconds), host.layout, bool(self.now)
-            if on_demand:
-                for id, home in answer[1]:
-                    host.tell(host.view.owners[home], (WOUND, id, sorted({self.id, *self._wounds})))
+        if isinstance(answer, Queued):
+            until, layout = host.alarm(milliseconds), host.layout
+            if wish.on_demand:
+                for id, home in answer.holders:
+                    host.tell(host.view.owners[home], Wound(id, sorted({self.id, *self._wounds})))
             while self._granted is None and host.ctx.time.now < until and host.layout == layout:
                 if self._wounds and not self.recorded:
                     raise Restart(LOCKED)
@@ -284,6 +342,7 @@ class Transaction:
 
     def demand(self, keys: Sequence[bytes], *, whole: bool = False) -> Waits[None]:
         """Lock keys, or all shards, while the transaction is running."""
+        assert self.phase in (Phase.READING, Phase.WRITING)
         host, detours = self.host, dict[bytes, "NodeId"]()
         keys = list(dict.fromkeys(key for key in keys if key not in self.places))
         if len(self.places) + len(keys) > KEYS_MAX:
@@ -312,21 +371,22 @@ class Transaction:
         host = self.host
         self._asked[node] = None
         self.waits_for = key_slot(keys[0]) if keys else self._rank(node) - 1
-        wish = (LOCK, self.id, self.home, keys, whole, True, -1, self._ticket + 1, True, bool(detours), (), b"")
+        ticket = self._ticket + 1
+        wish = Lock(self.id, self.home, keys, whole, logged=True, ticket=ticket, on_demand=True, asking=bool(detours))
         answer = yield from self._queue(node, wish, _DEMAND_MS)
-        kind = answer[0]
-        if kind == DONE:
-            grant = Grant._make(answer[1])
+        if isinstance(answer, Locked):
+            grant = answer.grant
             if self.grants.get(grant.anchor, grant.grant) == grant.grant:
                 yield from self._add(grant, keys)
                 return grant
-        if kind in (DONE, LOST) or (kind == OUTDATED and self.recorded):
+        if isinstance(answer, Locked | Lost) or (isinstance(answer, Unsupported) and self.recorded):
             raise self._loss()
-        if kind == ASK:
-            detours.update(answer[1])
-        elif not self.recorded and (kind != QUEUED or host.ctx.time.now - self.now > _QUEUE_MS):
+        queued = isinstance(answer, Queued)
+        if isinstance(answer, Ask):
+            detours.update(answer.targets)
+        elif not self.recorded and (not queued or host.ctx.time.now - self.now > _QUEUE_MS):
             self._accept(answer, keys, detours)
-        elif kind != QUEUED:
+        elif not queued:
             detours.clear()
             yield from self._sleep()
         return None
@@ -334,13 +394,13 @@ class Transaction:
     def _add(self, grant: Grant, keys: list[bytes]) -> Waits[None]:
         """Take note of a grant on demand. A new one is logged before it is used."""
         if not self.recorded:
-            self._accept((DONE, grant), keys, {})
+            self._accept(Locked(grant), keys, {})
             return
         if grant.anchor not in self.grants:
             while not self.host.writable:
                 yield from self._sleep()
             self.host.ledger.grant(self.id, grant.anchor, grant.grant)
-            self._unlogged = True
+            self.grants[grant.anchor], self._unlogged = grant.grant, True
         self.places.update(dict.fromkeys(keys, grant.anchor))
 
     # ---- steps
@@ -349,8 +409,9 @@ class Transaction:
         """Run steps at their anchors, each shard's in order. Returns their replies. If they are the ``last`` and
         nothing is written, the release goes with them."""
         host = self.host
-        if writes and not self.recorded:
-            self._commit()
+        if writes and self.phase is Phase.READING:
+            self._become_writing()
+        assert self.phase is Phase.WRITING or (self.phase is Phase.READING and not writes), "no write before the record"
         first, self._steps = self._steps, self._steps + len(steps)
         groups: dict[int, list[tuple[int, Step]]] = {}
         for number, (anchor, step) in enumerate(steps, first):
@@ -368,10 +429,10 @@ class Transaction:
                 self._unlogged = False
             owners, anchors = host.view.owners, list(groups)
             self.waits_for = anchors[0]
-            messages = [(owners[anchor], self._message(anchor, groups)) for anchor in anchors]
+            messages: list[tuple[NodeId | None, Message]] = [(owners[at], self._message(at, groups)) for at in anchors]
             if last and not self.recorded:
                 for anchor in anchors:
-                    messages.append((owners[anchor], (RELEASE, self.id)))
+                    messages.append((owners[anchor], Release(self.id)))
                     self._asked.pop(owners[anchor], None)
                     del self.grants[anchor]
             answers = yield from host.ask(messages)
@@ -384,21 +445,22 @@ class Transaction:
             raise self._loss()
         return replies
 
-    def _message(self, anchor: int, groups: dict[int, list[tuple[int, Step]]]) -> Message:
-        return RUN, self.id, anchor, self.grants[anchor], self.now, self.request.user, groups[anchor]
+    def _message(self, anchor: int, groups: dict[int, list[tuple[int, Step]]]) -> Run:
+        assert anchor in self.grants, "no step without its grant"
+        assert anchor == self.home or not self._unlogged, "no step leaves before what it relies on is logged"
+        return Run(self.id, anchor, self.grants[anchor], self.now, self.request.user, groups[anchor])
 
     def _take(
         self, anchor: int, answer: Answer, groups: dict[int, list[tuple[int, Step]]], replies: list[Any], first: int
     ) -> bool:
         """Take a shard's replies, and remove its steps. False if they have to be sent again."""
-        kind = answer[0]
-        if kind == DONE:
-            for (number, _), reply in zip(groups.pop(anchor), answer[1], strict=True):
+        if isinstance(answer, Ran):
+            for (number, _), reply in zip(groups.pop(anchor), answer.replies, strict=True):
                 replies[number - first] = reply
             return True
         if not self.recorded:
             raise Restart(DOWN)
-        if kind in (LOST, OUTDATED):
+        if isinstance(answer, Lost | Unsupported):
             self.lost = True  # the other shards still get their steps of this round
             del groups[anchor]
             return True

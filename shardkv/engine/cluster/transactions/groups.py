@@ -11,14 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
-from typing import Any, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from ....errors import FAULTS
 from ....keyspace.slots import key_slot
 from ....state.faults import log_fault
 from .host import Host, Task, Waits
-from .jobs import Counts, Outcome
-from .messages import UNKNOWN, Request, Words
+from .jobs import Counts
+from .messages import End, Invocation, Outcome, Request
 from .plans import needs_one_round
 
 Finish: TypeAlias = Callable[[Outcome], None]
@@ -37,7 +37,7 @@ class _Group:
     members: list[tuple[Request, Finish, Alone]] = field(default_factory=list)
     behind: list[Task] = field(default_factory=list)  #: of the groups that wait for its end
     keys: dict[bytes, None] = field(default_factory=dict)
-    commands: list[tuple[str, int, Words, Any]] = field(default_factory=list)
+    commands: list[Invocation] = field(default_factory=list)
     size: int = 0  #: of the arguments
 
 
@@ -88,12 +88,12 @@ class Groups:
 
             alone(finish_alone)
             return
-        outcome = Outcome(UNKNOWN)
+        outcome = Outcome(End.UNKNOWN)
         try:
             outcome = yield from self._together(first._replace(commands=group.commands, keys=[*group.keys]))
         finally:
             self._end(common, group)
-            if outcome.kind == UNKNOWN or outcome.replies is not None or outcome.written:
+            if outcome.kind == End.UNKNOWN or outcome.replies is not None or outcome.written:
                 self._finish(group, outcome)
             else:
                 for _, own, start in group.members:

@@ -9,16 +9,14 @@ from collections import deque
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
 from heapq import heappop, heappush
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
-
-import msgpack
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias, TypeVar
 
 from ....errors import FAULTS
 from ....state.faults import log_fault
 from ....state.ports import Peers
-from ....state.sharding.ledger import unpack
 from ....values.corruption import Malformed
-from .messages import LATER, OUTDATED, REFUSED, SILENT, UNKNOWN, Answer, Message
+from .messages import LATER, Answer, Message, Notice, Refused, Silent, Unknown, Unsupported
+from .wire import decode_answers, packer
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -56,6 +54,14 @@ class Task:
         self.woken = False
 
 
+class _Batch(NamedTuple):
+    """One ``_TXN``, and for each of its messages its class and what gets its answer."""
+
+    words: list[bytes]
+    kinds: list[type]
+    callbacks: list[Answered | None]
+
+
 class Host:
     """Runs tasks, and carries their messages. ``serve`` and ``hear`` take this node's own messages and notices."""
 
@@ -64,7 +70,7 @@ class Host:
         ctx: Context,
         peers: Peers,
         serve: Callable[[Session | None, Message], Answer],
-        hear: Callable[[Message], None],
+        hear: Callable[[Notice], None],
     ) -> None:
         self.ctx = ctx
         self.peers = peers
@@ -84,9 +90,9 @@ class Host:
         self._timers_max = _TIMERS_KEPT
         self._serial = 0
         self._prefix = ctx.rng.randbytes(10)
-        self._outbox: dict[tuple[NodeId, str], tuple[list[bytes], list[Answered | None]]] = {}
+        self._outbox: dict[tuple[NodeId, str], _Batch] = {}
         self._unlogged: list[tuple[list[int], Task]] = []
-        self._pack = msgpack.Packer().pack
+        self.pack = packer()
 
     def look(self) -> None:
         """Read the node's role, which only changes between the machine's events."""
@@ -204,30 +210,31 @@ class Host:
     def tell(self, node: NodeId | None, message: Message, answered: Answered | None = None, on: str = CHANNEL) -> None:
         """Send a message on a connection, with the others of this round. This node's own are served at once."""
         if node is None or node == self.view.myself:
-            answer = (LATER,) if node is None else self.serve(None, message)
+            answer = LATER if node is None else self.serve(None, message)
             if answered is not None:
                 answered(answer)
             return
         batch = self._outbox.get((node, on))
         if batch is None:
-            batch = self._outbox[node, on] = ([b"_TXN"], [])
+            batch = self._outbox[node, on] = _Batch([b"_TXN"], [], [])
             self.peers.end_round_soon()
         self.messages += 1
-        batch[0].append(self._pack(message))
-        batch[1].append(answered)
+        batch.words.append(self.pack(message))
+        batch.kinds.append(type(message))
+        batch.callbacks.append(answered)
 
     def ask(
         self, messages: Sequence[tuple[NodeId | None, Message]], on: str = CHANNEL, within: int = 0
     ) -> Waits[list[Answer]]:
-        """Send messages and wait for all answers. Those that take more than ``within`` milliseconds are SILENT."""
+        """Send messages and wait for all answers. Those that take more than ``within`` milliseconds are ``Silent``."""
         answers: list[Any] = [None] * len(messages)
         for place, (node, message) in enumerate(messages):
             self.tell(node, message, partial(self._store, answers, place, self.task), on)
-        until = self.alarm(within) if within and None in answers else 0
-        while None in answers:
+        until = self.alarm(within) if within and not all(answers) else 0
+        while not all(answers):
             yield
             if until and self.ctx.time.now >= until:
-                return [answer or (SILENT, node) for answer, (node, _) in zip(answers, messages, strict=True)]
+                return [answer or Silent(node) for answer, (node, _) in zip(answers, messages, strict=True)]
         return answers
 
     def request(self, node: NodeId, words: list[bytes]) -> Waits[bytes]:
@@ -250,47 +257,42 @@ class Host:
         if task is not self.task or not getattr(task.steps, "gi_running", False):
             self.wake(task)
 
-    def notify(self, session: Session | None, notice: Message) -> None:
+    def notify(self, session: Session | None, notice: Notice) -> None:
         """Send a notice to the node behind a connection; None: to this one."""
         if session is None:
             self._hear(notice)
         elif not session.closed:
-            data = self._pack(notice)
+            data = self.pack(notice)
             session.out.append(b">2\r\n$3\r\ntxn\r\n$%d\r\n%b\r\n" % (len(data), data))
             self.ctx.world.wake(session)
 
     def send(self, then: Callable[[], None]) -> None:
         """Hand the messages of this round to the network. ``then`` is called after each batch of answers."""
         outbox, self._outbox = self._outbox, {}
-        for (node, on), (words, callbacks) in outbox.items():
-            self.peers.send(node, on, words, partial(self._returned, callbacks, then))
+        for (node, on), batch in outbox.items():
+            self.peers.send(node, on, batch.words, partial(self._returned, batch, then))
 
-    @staticmethod
-    def _returned(callbacks: list[Answered | None], then: Callable[[], None], reply: bytes | None) -> None:
-        answers = _answers_in(reply, len(callbacks))
-        if any(callbacks):
-            for answered, answer in zip(callbacks, answers, strict=True):
+    def _returned(self, batch: _Batch, then: Callable[[], None], reply: bytes | None) -> None:
+        if any(batch.callbacks):
+            for answered, answer in zip(batch.callbacks, self._answers_in(reply, batch.kinds), strict=True):
                 if answered is not None:
                     answered(answer)
             then()
 
-
-def _answers_in(reply: bytes | None, count: int) -> Sequence[Answer]:
-    """The answers in a reply to ``_TXN``. None: it may have arrived, but the connection is lost."""
-    answer: Answer = (UNKNOWN,)
-    if reply is None:
-        pass
-    elif reply.startswith(b"$"):
-        try:
-            answers: list[Answer] = unpack(reply[reply.index(b"\n") + 1 : -2])
-        except Malformed:
-            answers = []
-        if len(answers) == count:
-            return answers
-    elif reply.startswith(b"-ERR unknown command"):
-        answer = (OUTDATED,)
-    elif reply.startswith(_FINAL_ERRORS):
-        answer = (REFUSED, reply)
-    else:
-        answer = (LATER,)
-    return [answer] * count
+    def _answers_in(self, reply: bytes | None, kinds: list[type]) -> list[Answer]:
+        """The answers in a reply to ``_TXN``. None: it may have arrived, but the connection is lost."""
+        answer: Answer = Unknown()
+        if reply is None:
+            pass
+        elif reply.startswith(b"$"):
+            try:
+                return decode_answers(reply[reply.index(b"\n") + 1 : -2], kinds)
+            except Malformed as error:
+                self.ctx.world.log("warning", f"Another node has sent an invalid answer about a transaction: {error}")
+        elif reply.startswith(b"-ERR unknown command"):
+            answer = Unsupported()
+        elif reply.startswith(_FINAL_ERRORS):
+            answer = Refused(reply)
+        else:
+            answer = LATER
+        return [answer] * len(kinds)

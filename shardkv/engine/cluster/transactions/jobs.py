@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from math import inf
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
 from ....errors import FAULTS, OutOfMemory
 from ....keyspace.slot_tags import tag_of_slot
@@ -15,7 +15,7 @@ from ....state.faults import log_fault
 from ....state.sharding.routing import uses_patterns
 from .coordinator import Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
-from .messages import DONE, LATER, MARK, OUTDATED, UNKNOWN, UNWAIT, WAIT, Answer, Request, Source, Step
+from .messages import DONE, Answer, End, Mark, Outcome, Request, Step, Unwait, Wait
 from .plans import (
     MOVES,
     NULLS,
@@ -32,20 +32,11 @@ from .scripts import Scripts
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
-    from ....state.sharding.ledger import Record
+    from .record import Record
 
 #: The lock that a script takes before any other if it may lock keys on demand. Its slot is the first in lock order.
 TOKEN: Final = b"{%b} token for scripts" % tag_of_slot(0)
 _UNBLOCKED: Final = encode_error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-
-
-class Outcome(NamedTuple):
-    """How a request has ended. ``kind``: DONE; LATER or OUTDATED if nothing has happened; or UNKNOWN."""
-
-    kind: int
-    replies: list[bytes] | None = None  #: one for each command, or None if ``reply`` is for the request as a whole
-    reply: bytes = b""
-    written: tuple[int, ...] = ()  #: a slot of each shard that it may have written to
 
 
 @dataclass(slots=True)
@@ -108,13 +99,13 @@ class Job:
                 again = host.alarm(interval) if interval else inf
                 while True:
                     if self.cancelled is not None or (until is not None and host.ctx.time.now >= until):
-                        return Outcome(DONE, reply=self.cancelled or self._nothing)
+                        return Outcome(End.DONE, reply=self.cancelled or self._nothing)
                     if self.woken or host.layout != layout or host.ctx.time.now >= again:
                         break
                     yield
         finally:
             for node in self._waits_at:
-                host.tell(node, (UNWAIT, self.token))
+                host.tell(node, Unwait(self.token))
 
     def _attempts(self, timeout_at: int | None = None) -> Waits[Outcome]:
         """Run the request once, which may take several transactions."""
@@ -126,28 +117,28 @@ class Job:
         while self.cancelled is None:
             home = self._home()
             if home < 0:
-                return Outcome(LATER)
+                return Outcome(End.LATER)
             transaction = Transaction(host, self.request, host.token(), home)
             try:
                 outcome = yield from self._conduct(transaction, keys, detours, in_order)
-                if outcome.kind != OUTDATED or keys is request.keys:
+                if outcome.kind != End.OUTDATED or keys is request.keys:
                     return outcome
                 keys = request.keys  # perhaps only the token's shard runs an earlier release
                 continue
             except Restart as restart:
                 reply, at_once, silent, in_order = restart.reply, restart.at_once, restart.silent, True
             if silent is not None:  # it may be frozen: wait for it without locks
-                yield from host.ask([(silent, (MARK,))], within=max(1, (timeout_at or until) - host.ctx.time.now))
+                yield from host.ask([(silent, Mark())], within=max(1, (timeout_at or until) - host.ctx.time.now))
             self._counts.conflicts += 1
             if transaction.roamed and keys is request.keys:
                 keys = [TOKEN, *keys]
             if timeout_at is not None and host.ctx.time.now >= timeout_at:
-                return Outcome(DONE, reply=self._nothing)
+                return Outcome(End.DONE, reply=self._nothing)
             if host.ctx.time.now >= until:
-                return Outcome(DONE, reply=reply)
+                return Outcome(End.DONE, reply=reply)
             if not at_once:
                 yield from host.sleep(1 + host.ctx.rng.randrange(RETRY_MS))
-        return Outcome(DONE, reply=self.cancelled)
+        return Outcome(End.DONE, reply=self.cancelled)
 
     def _home(self) -> int:
         """A slot of this node, if possible that of a key; -1 if it has none."""
@@ -162,7 +153,7 @@ class Job:
     def _needs_token(self) -> bool:
         request, table = self.request, self._host.ctx.commands.names.table
         for name, _, words, source in request.commands:
-            if source is not None and self._scripts.needs_token(source[0]):
+            if source is not None and self._scripts.needs_token(source.name):
                 return True
             if request.is_exec and name[0] == "s" and uses_patterns(table[name], words):
                 return True
@@ -183,13 +174,14 @@ class Job:
             try:
                 outcome = yield from self._outcome(transaction, keys, detours, in_order)
             except Restart:
+                assert not transaction.recorded, "a transaction that has begun to write is rolled forward"
                 yield from transaction.end()
                 raise
             yield from transaction.end()
             if transaction.lost:  # a deposed primary sees the same when its successor has finished
                 yield from host.logged(transaction.term)
         except Deposed:
-            return Outcome(UNKNOWN if transaction.recorded else LATER)
+            return Outcome(End.UNKNOWN if transaction.recorded else End.LATER)
         finally:
             if self._running.get(transaction.id) is transaction:
                 del self._running[transaction.id]
@@ -213,18 +205,18 @@ class Job:
             replies = yield from self._execute(transaction)
             if blocks and replies[0] in NULLS:
                 yield from self._wait_at_owners(transaction)
-            return Outcome(DONE, replies, written=tuple(transaction.written))
+            return Outcome(End.DONE, replies, written=tuple(transaction.written))
         except Failed as failure:
-            return Outcome(DONE, reply=failure.reply, written=tuple(transaction.written))
+            return Outcome(End.DONE, reply=failure.reply, written=tuple(transaction.written))
         except WatchBroken:
-            return Outcome(DONE, reply=self._nothing)
+            return Outcome(End.DONE, reply=self._nothing)
         except Outdated:
-            return Outcome(OUTDATED)
+            return Outcome(End.OUTDATED)
         except (Restart, Deposed):
             raise
         except FAULTS as error:  # it would be raised again by every recovery
             log_fault(self._host.ctx.world.log, "A transaction across shards", error)
-            return Outcome(DONE, reply=encode_error("ERR internal error"))
+            return Outcome(End.DONE, reply=encode_error("ERR internal error"))
 
     def _admit(self, transaction: Transaction) -> None:
         """The gates that depend on the state of the shards. A script meets them at its writes."""
@@ -265,7 +257,7 @@ class Job:
                 replies += yield from _run_together(transaction, rounds, writes)
                 rounds, writes = [], False
             if source is not None:
-                replies.append((yield from self._scripts.plan(transaction, call, Source._make(source))))
+                replies.append((yield from self._scripts.plan(transaction, call, source)))
             elif several := sharing_copies(call, map(calls.__getitem__, range(at + 1, len(calls)))):
                 replies += yield from run_on_copies(transaction, several)
             else:
@@ -286,10 +278,10 @@ class Job:
         for node, keys in groups.items():
             self._waits_at[node] = None
             missed = any(key in transaction.reserved for key in keys)
-            host.tell(node, (WAIT, self.token, db, keys, name, missed), self._waiting)
+            host.tell(node, Wait(self.token, db, keys, name, missed), self._waiting)
 
     def _waiting(self, answer: Answer) -> None:
-        if answer[0] != DONE:
+        if answer != DONE:
             self._host.start(self._wake_soon())
 
     def _wake_soon(self) -> Waits[None]:

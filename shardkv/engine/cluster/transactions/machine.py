@@ -12,26 +12,60 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgpack
 
-from ....errors import ReplyError
+from ....errors import FAULTS, ReplyError
 from ....keyspace.slots import key_slot
 from ....resp.replies import Encoded
 from ....state.call import restore_call, save_call
+from ....state.faults import log_fault
 from ....state.ports import Peers
-from ....state.sharding.ledger import replicated, unpack
+from ....state.sharding.ledger import Stored, replicated
 from ....values.corruption import Malformed
-from . import messages
 from .coordinator import DOWN, Transaction
 from .freeze import LOCK_ALL, Freeze
 from .groups import PATIENCE_MS, Finish, Groups
 from .host import CHANNEL, RETRY_MS, Host, Task, Waits
-from .jobs import Counts, Job, Outcome
-from .messages import DONE, FINISHED, GRANTED, LATER, QUEUED, REFUSED, UNKNOWN, WOKEN, Answer, Message, Request
+from .jobs import Counts, Job
+from .messages import (
+    DONE,
+    LATER,
+    AboutScans,
+    Adjust,
+    Answer,
+    Cancel,
+    End,
+    Finished,
+    Granted,
+    Kill,
+    Known,
+    Listen,
+    Lock,
+    Mark,
+    Message,
+    Notice,
+    Outcome,
+    Queued,
+    Refused,
+    Release,
+    Request,
+    Run,
+    Submit,
+    Track,
+    Truth,
+    Unknown,
+    Unsupported,
+    Unwait,
+    Wait,
+    Woken,
+    Wound,
+)
 from .participant import Participant
+from .record import Record, TooNew
 from .relay import Relay
 from .scans import Scans
 from .scripts import Scripts
 from .steps import Steps
 from .waiters import Waiters
+from .wire import decode_message, decode_notice
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -40,8 +74,8 @@ if TYPE_CHECKING:
 
 #: Milliseconds between two looks at old locks and records.
 SWEEP_MS: Final = 100
+_ENDS: Final[dict[type, End]] = {Unsupported: End.OUTDATED, Unknown: End.UNKNOWN}
 _NOTICE: Final = b">2\r\n$3\r\ntxn\r\n"
-_DONE: Final = (DONE,)
 
 
 @dataclass(slots=True, eq=False)
@@ -76,6 +110,7 @@ class Machine:
         self._clients: dict[Session, _Client] = {}
         self._submitted: dict[bytes, _Client] = {}
         self._freezes: dict[Session, Freeze] = {}
+        self._too_new: set[bytes] = set()  #: records that have been reported
         self._closed: list[Session] = []  #: connections of other nodes
         self._role: tuple[bool, int] = (True, 0)
         self._layout: object = None
@@ -83,22 +118,22 @@ class Machine:
         self._sweep_at = 0
         self._woke_clients = False
         self._inside = False
-        self._handlers: dict[int, Callable[..., Answer]] = {
-            messages.LOCK: participant.lock,
-            messages.RUN: participant.run,
-            messages.RELEASE: participant.release,
-            messages.KNOWN: self._known,
-            messages.WOUND: self._wound,
-            messages.WAIT: self._waiters.wait,
-            messages.UNWAIT: self._waiters.unwait,
-            messages.SUBMIT: self._submit,
-            messages.CANCEL: self._cancel,
-            messages.KILL: self._kill,
-            messages.MARK: self._mark,
-            messages.LISTEN: self.relay.listen,
-            messages.ADJUST: self.relay.adjust,
-            messages.TRACK: self.relay.track,
-            messages.SCANS: self.scans.describe,
+        self._handlers: dict[type, Callable[[Session | None, Any], Answer]] = {
+            Lock: participant.lock,
+            Run: participant.run,
+            Release: participant.release,
+            Known: self._known,
+            Wound: self._wound,
+            Wait: self._waiters.wait,
+            Unwait: self._waiters.unwait,
+            Submit: self._submit,
+            Cancel: self._cancel,
+            Kill: self._kill,
+            Mark: self._mark,
+            Listen: self.relay.listen,
+            Adjust: self.relay.adjust,
+            Track: self.relay.track,
+            AboutScans: self.scans.describe,
         }
 
     # ---- events
@@ -213,10 +248,10 @@ class Machine:
     def receive(self, session: Session, packed: Sequence[bytes]) -> Encoded:
         """See ``TransactionsPort``."""
         try:
-            answers = self.work(lambda: [self._serve(session, unpack(each)) for each in packed])
-        except (Malformed, TypeError, ValueError, LookupError, AttributeError) as error:
-            raise ReplyError(f"ERR invalid message about a transaction: {error!r:.100}") from None
-        data = msgpack.packb(answers)
+            messages = list(map(decode_message, packed))
+        except Malformed as error:
+            raise ReplyError(f"ERR invalid message about a transaction: {error!s:.100}") from None
+        data = self.host.pack(self.work(lambda: [self._serve_contained(session, each) for each in messages]))
         return Encoded(b"$%d\r\n%b\r\n" % (len(data), data))
 
     def freeze(self, session: Session, *, on: bool) -> bool:
@@ -264,7 +299,7 @@ class Machine:
     def pushed(self, node: NodeId, data: bytes) -> None:
         """A push has arrived on a connection to another node."""
         if data.startswith(_NOTICE):
-            self.work(partial(self._hear, unpack(data[data.index(b"\n", len(_NOTICE)) + 1 : -2])))
+            self.work(partial(self._hear, decode_notice(data[data.index(b"\n", len(_NOTICE)) + 1 : -2])))
         else:
             self.relay.pushed(node, data)
 
@@ -274,7 +309,7 @@ class Machine:
             self._try_again()
             for client in self._submitted.values():
                 if client.node == node and client.outcome is None and client.task is not None:
-                    client.outcome = Outcome(UNKNOWN)
+                    client.outcome = Outcome(End.UNKNOWN)
                     self.host.wake(client.task)
         else:
             self.host.look()
@@ -309,14 +344,14 @@ class Machine:
         if client.job is not None:
             client.job.cancel(error=error)
         elif client.node is not None:
-            self.host.tell(client.node, (messages.CANCEL, client.token, error))
+            self.host.tell(client.node, Cancel(client.token, error))
         self.host.peers.end_round_soon()
         return True
 
     def _route(self, session: Session, client: _Client, done: Finish) -> Waits[None]:
         host, request = self.host, client.request
         began = since = self._ctx.time.now
-        outcome = Outcome(UNKNOWN)
+        outcome = Outcome(End.UNKNOWN)
         try:
             while True:
                 node, tried = self._coordinator(request), self._ctx.time.now
@@ -328,12 +363,12 @@ class Machine:
                 else:
                     outcome = yield from self._delegate(client, node, request)
                 client.job = client.node = None
-                if outcome.kind != LATER and (outcome.kind != UNKNOWN or request.writes):
+                if outcome.kind != End.LATER and (outcome.kind != End.UNKNOWN or request.writes):
                     return
                 now = self._ctx.time.now
                 since = now if request.timeout is not None and now - tried > host.patience // 2 else since
                 if now - since > host.patience:
-                    outcome = Outcome(DONE, reply=DOWN)
+                    outcome = Outcome(End.DONE, reply=DOWN)
                     return
                 yield from host.sleep(RETRY_MS)
                 if client.request.timeout:
@@ -369,9 +404,11 @@ class Machine:
         client.node, client.token, client.outcome = node, self.host.token(), None
         self._submitted[client.token] = client
         try:
-            (answer,) = yield from self.host.ask([(node, (messages.SUBMIT, client.token, request))])
-            if answer[0] != QUEUED:
-                return Outcome(DONE, reply=answer[1]) if answer[0] == REFUSED else Outcome(answer[0])
+            (answer,) = yield from self.host.ask([(node, Submit(client.token, request))])
+            if isinstance(answer, Refused):
+                return Outcome(End.DONE, reply=answer.reply)
+            if not isinstance(answer, Queued):
+                return Outcome(_ENDS.get(type(answer), End.LATER))
             while client.outcome is None:
                 yield
             return client.outcome
@@ -381,29 +418,37 @@ class Machine:
     # ---- messages
 
     def _serve(self, session: Session | None, message: Message) -> Answer:
-        return self._handlers[message[0]](session, *message[1:])
+        return self._handlers[type(message)](session, message)
 
-    def _hear(self, notice: Message) -> None:
-        kind, token = notice[:2]
-        if kind == GRANTED and token in self._running:
-            self._running[token].granted(*notice[2:])
-        elif kind == WOKEN and token in self._jobs:
-            self._jobs[token][0].wake()
-        elif kind == FINISHED and (client := self._submitted.get(token)) is not None and client.task is not None:
-            client.outcome = Outcome._make(notice[2])
-            self.host.wake(client.task)
+    def _serve_contained(self, session: Session, message: Message) -> Answer:
+        """The message is valid, so a fault is this node's. The other messages of its batch are still answered."""
+        try:
+            return self._serve(session, message)
+        except FAULTS as error:
+            log_fault(self._ctx.world.log, f"The message {type(message).__name__} of a transaction", error)
+            self._ctx.statistics.stats.unexpected_errors += 1
+            return LATER
 
-    def _submit(self, session: Session | None, token: bytes, fields: Sequence[Any]) -> Answer:
-        """Coordinate the request of another node's client. Its outcome is a notice."""
-        request = Request._make(fields)
+    def _hear(self, notice: Notice) -> None:
+        match notice:
+            case Granted(id, ticket, answer) if id in self._running:
+                self._running[id].granted(ticket, answer)
+            case Woken(token) if token in self._jobs:
+                self._jobs[token][0].wake()
+            case Finished(token, outcome) if (client := self._submitted.get(token)) and client.task is not None:
+                client.outcome = outcome
+                self.host.wake(client.task)
+
+    def _submit(self, session: Session | None, message: Submit) -> Answer:
+        token, request = message.token, message.request
         alone = partial(self._start_submitted, session, token, request)
 
         def finish(outcome: Outcome) -> None:
-            self.host.notify(session, (FINISHED, token, outcome))
+            self.host.notify(session, Finished(token, outcome))
 
         if not (self._running and self._groups.join(request, finish, alone)):
             alone(finish)
-        return (QUEUED,)
+        return Queued()
 
     def _start_submitted(self, session: Session | None, token: bytes, request: Request, finish: Finish) -> None:
         job = self._job(request)
@@ -412,7 +457,7 @@ class Machine:
             job.cancel(error=False)
 
         def run() -> Waits[None]:
-            outcome = Outcome(UNKNOWN)
+            outcome = Outcome(End.UNKNOWN)
             try:
                 outcome = yield from self._run(job, token, session)
             finally:
@@ -421,54 +466,62 @@ class Machine:
         self._jobs[token] = (job, session)
         self.host.start(run())
 
-    def _cancel(self, session: Session | None, token: bytes, error: bool) -> Answer:
-        """The client of a submitted request has left, or was unblocked."""
-        if token in self._jobs:
-            self._jobs[token][0].cancel(error=error)
-        return _DONE
+    def _cancel(self, session: Session | None, message: Cancel) -> Answer:
+        if message.token in self._jobs:
+            self._jobs[message.token][0].cancel(error=message.error)
+        return DONE
 
-    def _known(self, session: Session | None, id: bytes, home: int) -> Answer:
-        """Whether a transaction of this home may still need its locks."""
+    def _known(self, session: Session | None, message: Known) -> Answer:
         host = self.host
-        if not host.leading or host.view.owners[home] != host.view.myself:
-            return (LATER,)
-        return DONE, id in self._running or id in host.ledger.records
+        if not host.leading or host.view.owners[message.home] != host.view.myself:
+            return LATER
+        return Truth(message.id in self._running or message.id in host.ledger.records)
 
-    def _wound(self, session: Session | None, id: bytes, waiting: Sequence[bytes]) -> Answer:
-        """See ``Transaction.wound``."""
-        if id in self._running:
-            self._running[id].wound(waiting)
-        return _DONE
+    def _wound(self, session: Session | None, message: Wound) -> Answer:
+        if message.id in self._running:
+            self._running[message.id].wound(message.waiting)
+        return DONE
 
-    def _kill(self, session: Session | None) -> Answer:
-        """Stop the scripts that have run for longer than ``busy-reply-threshold``. Answers whether there were any."""
+    def _kill(self, session: Session | None, message: Kill) -> Answer:
         before = self._ctx.time.now - self._ctx.config.busy_reply_threshold
         slow = [
             each for each in self._running.values() if each.script_since is not None and each.script_since <= before
         ]
         for transaction in slow:
             transaction.killed = True
-        return DONE, bool(slow)
+        return Truth(bool(slow))
 
-    def _mark(self, session: Session | None) -> Answer:
-        """Make the next WAIT on this connection cover all writes so far."""
+    def _mark(self, session: Session | None, message: Mark) -> Answer:
         if session is not None:
             session.written = self._ctx.replication.history.offset
-        return _DONE
+        return DONE
 
     # ---- records without a coordinator
 
     def _recover(self) -> None:
         host = self.host
-        for id, record in list(host.ledger.records.items()):
-            if id in self._running:
-                continue
-            if host.view.owners[record[1][1]] not in (host.view.myself, None):  # the data are older than the slot map
-                host.ledger.end(id)
-                self._counts.losses += 1
-            else:
-                host.start(self._job(Request._make(record[1][0])).recover(id, record))
+        for id, stored in list(host.ledger.records.items()):
+            if id not in self._running and (record := self._to_recover(id, stored)) is not None:
+                host.start(self._job(record.request).recover(id, record))
                 host.run()
+
+    def _to_recover(self, id: bytes, stored: Stored) -> Record | None:
+        """None if this node cannot finish the transaction. It is given up, unless a later release could."""
+        host, log = self.host, self._ctx.world.log
+        try:
+            record = Record.of(stored)
+            if host.view.owners[record.home] in (host.view.myself, None):  # else the data are older than the slot map
+                return record
+        except TooNew:
+            if id not in self._too_new:
+                self._too_new.add(id)
+                log("warning", f"The transaction {id.hex()} keeps its keys locked until this node is upgraded")
+            return None
+        except Malformed as error:
+            log("warning", f"The transaction {id.hex()} cannot be finished, since its record is invalid: {error}")
+        host.ledger.end(id)
+        self._counts.losses += 1
+        return None
 
     # ---- INFO
 

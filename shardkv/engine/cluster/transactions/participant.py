@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Final
 from zlib import crc32
@@ -11,7 +10,26 @@ from ....cluster.nodes import pack_bitmap
 from ....keyspace.slots import key_slot
 from ....state.sharding.locks import EVERYTHING, STUCK_MS, Claim, Hold
 from .host import Host, Waits
-from .messages import ASK, BUSY, CHANGED, DONE, GRANTED, KNOWN, LATER, LOST, OUTDATED, QUEUED, Answer, Grant, Lock, Step
+from .messages import (
+    DONE,
+    LATER,
+    NO,
+    Answer,
+    Ask,
+    Busy,
+    Changed,
+    Grant,
+    Granted,
+    Known,
+    Lock,
+    Locked,
+    Lost,
+    Queued,
+    Ran,
+    Release,
+    Run,
+    Unsupported,
+)
 from .steps import Steps
 
 if TYPE_CHECKING:
@@ -19,8 +37,6 @@ if TYPE_CHECKING:
 
 #: A queued lock that its coordinator has not renewed or withdrawn is dropped after this many milliseconds.
 _QUEUED_MS: Final = 3000
-_DONE: Final = (DONE,)
-_LATER: Final = (LATER,)
 
 
 class Participant:
@@ -42,9 +58,8 @@ class Participant:
 
     # ---- locks
 
-    def lock(self, session: Session | None, *fields: object) -> Answer:
-        """Lock keys for a transaction, or add them to its locks."""
-        wish = Lock._make(fields)
+    def lock(self, session: Session | None, wish: Lock) -> Answer:
+        """See the message, as for the other handlers."""
         refusal = self._refusal(wish)
         if refusal is not None:
             return refusal
@@ -54,16 +69,17 @@ class Participant:
         if self._locks.is_free(claim):
             return self._grant(wish)
         if not wish.ticket:
-            return (BUSY,)
+            return Busy()
         claim.grant = partial(self._grant_queued, session, wish)
         self._queued[wish.id] = (claim, self._ctx.time.now)
         self._locks.enqueue(claim)
-        return QUEUED, list(dict.fromkeys((hold.id, hold.home) for hold in self._locks.obstacles(claim)))
+        return Queued(list(dict.fromkeys((hold.id, hold.home) for hold in self._locks.obstacles(claim))))
 
     def _grant_queued(self, session: Session | None, wish: Lock) -> None:
-        del self._queued[wish.id]
+        claim, _ = self._queued.pop(wish.id)
+        assert not self._locks.obstacles(claim), "locks are exclusive"
         if session is None or not session.closed:
-            self._host.notify(session, (GRANTED, wish.id, wish.ticket, self._refusal(wish) or self._grant(wish)))
+            self._host.notify(session, Granted(wish.id, wish.ticket, self._refusal(wish) or self._grant(wish)))
 
     def _withdraw(self, id: bytes) -> None:
         if (queued := self._queued.pop(id, None)) is not None:
@@ -73,11 +89,11 @@ class Participant:
         """Why these keys cannot be locked here, even if they are free."""
         host, sharding = self._host, self._ctx.sharding
         if not (host.writable if wish.logged else host.leading):
-            return _LATER
+            return LATER
         if wish.on_demand and wish.id in self._ledger.ended:
-            return (LOST,)
+            return Lost()
         if (wish.anchor >= 0 and not self._owns(wish.anchor)) or (wish.whole and sharding.migrating_keys):
-            return _LATER
+            return LATER
         served = sharding.served
         unsettled = [key for key in wish.keys if not served[key_slot(key)]]
         return self._refusal_while_moving(wish, unsettled) if unsettled else None
@@ -98,22 +114,22 @@ class Participant:
             if held is not None and self._locks.keys.get(key) is held:
                 continue
             if not (self._owns(slot) or (wish.asking and slot in view.importing)):
-                return _LATER
+                return LATER
             exists = any(database.get(key) is not None for database in self._ctx.keys.databases.opened)
             if slot in view.migrating and not exists and not self._locks.is_held(key):
                 gone.append((key, view.migrating[slot]))
-        return (ASK, gone) if gone else None
+        return Ask(gone) if gone else None
 
     def _grant(self, wish: Lock) -> Answer:
         ctx, locks = self._ctx, self._locks
         if wish.watches and not self._watches_hold(wish):
-            return (CHANGED,)
+            return Changed()
         starved = wish.logged and ctx.keys.memory.pressed and not ctx.keys.memory.relieve()
         hold = locks.holds.get(wish.id)
         if hold is None:
             anchor = self._anchor(wish)
             if anchor < 0:
-                return _LATER
+                return LATER
             grant = ctx.rng.getrandbits(62)
             hold = Hold(wish.id, wish.home, anchor, grant, ctx.time.now, wish.logged)
         hold.on_demand |= wish.on_demand
@@ -127,7 +143,7 @@ class Participant:
             reserved = [key for key in wish.keys if locks.turns.get(key, wish.waiter) != wish.waiter]
         text = b"" if refusal is None else refusal.text.encode("utf-8", "surrogateescape")
         slots = pack_bitmap(self._host.view.me.slots) if wish.whole else b""
-        return DONE, Grant(hold.anchor, hold.grant, text, starved, absent, reserved, slots)
+        return Locked(Grant(hold.anchor, hold.grant, text, starved, absent, reserved, slots))
 
     def _anchor(self, wish: Lock) -> int:
         """A slot of this node for a new hold, or -1."""
@@ -147,39 +163,31 @@ class Participant:
         watchers = {clients.sessions[watch[3]] for watch in wish.watches}
         return not any(map(clients.transactions.is_watch_broken, watchers))
 
-    def release(self, session: Session | None, id: bytes) -> Answer:
-        """Release a transaction's locks, and drop its place in the queue. If that fails, ``sweep`` does it later."""
+    def release(self, session: Session | None, message: Release) -> Answer:
+        """If that fails, ``sweep`` does it later."""
+        id = message.id
         if self._queued:
             self._withdraw(id)
         hold = self._locks.holds.get(id)
         if hold is not None and (self._host.writable or not hold.logged):
             self._ledger.free(hold)
-        return _DONE
+        return DONE
 
     # ---- steps
 
-    def run(
-        self,
-        session: Session | None,
-        id: bytes,
-        anchor: int,
-        grant: int,
-        now: int,
-        user: bytes | None,
-        steps: Sequence[tuple[int, Step]],
-    ) -> Answer:
-        """Run numbered steps at the transaction's time, each at most once."""
-        host, hold = self._host, self._locks.holds.get(id)
-        if not host.leading or host.view.owners[anchor] != host.view.myself:
-            return _LATER
-        if hold is None or hold.grant != grant:
-            return (LOST,)
+    def run(self, session: Session | None, message: Run) -> Answer:
+        """No step runs without its grant."""
+        host, hold = self._host, self._locks.holds.get(message.id)
+        if not host.leading or host.view.owners[message.anchor] != host.view.myself:
+            return LATER
+        if hold is None or hold.grant != message.grant:
+            return Lost()
         if hold.logged and not host.writable:
-            return _LATER
+            return LATER
         replies = []
-        self._steps.begin(now, user)
+        self._steps.begin(message.now, message.user)
         try:
-            for number, step in steps:
+            for number, step in message.steps:
                 checksum, logged = crc32(b"\0".join(step[3])), hold.replies.get(number)
                 if logged is None:
                     replies.append(self._steps.run(step))
@@ -187,10 +195,10 @@ class Participant:
                 elif logged[0] == checksum:
                     replies.append(logged[1])
                 else:
-                    return (LOST,)
+                    return Lost()
         finally:
             self._steps.end()
-        return DONE, replies
+        return Ran(replies)
 
     # ---- locks without a coordinator
 
@@ -203,7 +211,7 @@ class Participant:
             for hold in list(self._locks.holds.values()):
                 if abs(now - hold.since) >= STUCK_MS and hold.id not in self._doubted:
                     self._doubted.add(hold.id)
-                    question = (KNOWN, hold.id, hold.home)
+                    question = Known(hold.id, hold.home)
                     host.tell(host.view.owners[hold.home], question, partial(self._home_answered, hold))
         self._locks.changed = True  # what waits for a lock that has become old stops holding others back
 
@@ -214,11 +222,11 @@ class Participant:
 
     @staticmethod
     def _is_orphan(answer: Answer) -> bool:
-        return answer[0] == OUTDATED or (answer[0] == DONE and not answer[1])
+        return answer in (NO, Unsupported())
 
     def _release_orphan(self, hold: Hold) -> Waits[None]:
         if self._locks.holds.get(hold.id) is hold:
-            self.release(None, hold.id)
+            self.release(None, Release(hold.id))
         yield from ()
 
     def abandon(self) -> None:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 from itertools import product
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final
 
 from hiredis import Reader
 
@@ -20,7 +20,7 @@ from ....pubsub.tracking import Tracking
 from ....resp.encoder import encode
 from ....resp.replies import Push
 from .host import Host, Waits
-from .messages import ADJUST, DONE, LATER, LISTEN, MARK, TRACK, Answer, Message, Words
+from .messages import DONE, LATER, Adjust, Answer, Interest, Listen, Mark, Message, Track, Words
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -35,7 +35,6 @@ _WAYS: Final = {_CHANNEL: Way.EXACT, _PATTERN: Way.PATTERN, _SHARD: Way.SHARD}
 _EVENT_KINDS: Final = {_CHANNEL, _PATTERN}
 #: The kinds that each connection carries.
 _KINDS: Final = {_EVENTS: {*_WAYS, _KEYS}, _BROADCAST: {_PREFIX}}
-Interest: TypeAlias = tuple[int, bytes]
 _EVENT_CHANNELS: Final = (b"__key", b"__subkey")
 #: Stands for a pattern that also matches other channels, whose messages reach every node anyway.
 _ALL_EVENTS: Final = b"__*key*@*"
@@ -91,11 +90,12 @@ class Relay:
 
     # ---- for other nodes
 
-    def listen(self, session: Session | None, interests: Sequence[Interest]) -> Answer:
+    def listen(self, session: Session | None, message: Listen) -> Answer:
         """Replace what a connection listens to."""
+        interests = message.interests
         assert session is not None
         if interests and self._is_replica:
-            return (LATER,)
+            return LATER
         messages, channels = self._messages, self._messages.channels
         for kind, way in _WAYS.items():
             names = dict.fromkeys(name for each, name in interests if each == kind)
@@ -114,18 +114,19 @@ class Relay:
             session.tracking = messages.tracking.turn_on(session.id, tracking, prefixes) if prefixes else None
         session.refresh()
         messages.configure()
-        return (DONE,)
+        return DONE
 
-    def adjust(self, session: Session | None, interests: Sequence[Interest], adds: bool) -> Answer:
+    def adjust(self, session: Session | None, message: Adjust) -> Answer:
         """Add channels and patterns to those of a connection, or remove them."""
         assert session is not None
         if self._is_replica:
-            return (LATER,)
-        change = self._messages.channels.subscribe if adds else self._messages.channels.unsubscribe
-        for kind, name in interests:
-            change(session, name, _WAYS[kind])
+            return LATER
+        change = self._messages.channels.subscribe if message.adds else self._messages.channels.unsubscribe
+        for kind, name in message.interests:
+            if kind in _WAYS:
+                change(session, name, _WAYS[kind])
         session.refresh()
-        return (DONE,)
+        return DONE
 
     def view_changed(self) -> None:
         """A replica would repeat the messages of its primary, so it disconnects the nodes that listen to it."""
@@ -135,20 +136,20 @@ class Relay:
         self._choose_events()
         for session in list(self._ctx.clients.sessions.values()) if demoted else ():
             if session.shares_link and session.subscribed:
-                self.listen(session, ())
+                self.listen(session, Listen([]))
                 session.close_after_reply = True
                 session.refresh()
                 self._ctx.world.wake(session)
 
-    def track(self, session: Session | None, keys: Words) -> Answer:
+    def track(self, session: Session | None, message: Track) -> Answer:
         """Send a connection the next invalidation of these keys."""
         assert session is not None
         if session.tracking is None:
             session.tracking = self._messages.tracking.turn_on(session.id, Tracking(), ())
             session.refresh()
             self._messages.configure()
-        self._messages.remember(session, keys)
-        return (DONE,)
+        self._messages.remember(session, message.keys)
+        return DONE
 
     # ---- for this node's clients
 
@@ -163,7 +164,7 @@ class Relay:
         self._extending.append(interests)
         self._tell_change(interests, adds=True)
         for on in _KINDS:  # an answer on a connection follows those to its earlier messages
-            yield from self._host.ask([(node, (MARK,)) for node, used in self._told if used == on], on)
+            yield from self._host.ask([(node, Mark()) for node, used in self._told if used == on], on)
         self.covered |= interests
         self._recent |= interests
         self._extending.remove(interests)
@@ -177,8 +178,8 @@ class Relay:
         groups.pop(view.my_shard_primary.id, None)
         self._wanted.add((_KEYS, b""))
         self._kinds.add(_KEYS)
-        answers = yield from self._host.ask([(node, (TRACK, own)) for node, own in groups.items()], _EVENTS)
-        return [key for own, answer in zip(groups.values(), answers, strict=True) if answer[0] != DONE for key in own]
+        answers = yield from self._host.ask([(node, Track(own)) for node, own in groups.items()], _EVENTS)
+        return [key for own, answer in zip(groups.values(), answers, strict=True) if answer != DONE for key in own]
 
     def _kinds_for(self, node: NodeId, on: str) -> set[int]:
         """A replica needs only events from its primary: its own would differ, and none would say "expired"."""
@@ -196,7 +197,7 @@ class Relay:
             if own and on == _BROADCAST:
                 self._told[node, on] = None
             elif own:
-                self._tell(node, on, (ADJUST, own, adds))
+                self._tell(node, on, Adjust(own, adds))
         self._tell_all()
 
     def _tell_all(self) -> None:
@@ -204,13 +205,13 @@ class Relay:
         for on, node in product(_KINDS, self._others()):
             if self._told.get((node, on), set()) != (kinds := self._kinds_for(node, on)):
                 self._told[node, on] = kinds
-                self._tell(node, on, (LISTEN, sorted(each for each in self._wanted if each[0] in kinds)))
+                self._tell(node, on, Listen(sorted(each for each in self._wanted if each[0] in kinds)))
                 if not kinds:
                     del self._told[node, on]
 
     def _tell(self, node: NodeId, on: str, message: Message) -> None:
         def answered(answer: Answer) -> None:
-            if answer[0] != DONE and (node, on) in self._told:
+            if answer != DONE and (node, on) in self._told:
                 self._told[node, on] = None
 
         self._host.tell(node, message, answered, on)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, TypeAlias
 
 from ....cluster.proxy.waiting import Timeout
 from ....config.quoting import to_bytes
@@ -13,7 +13,7 @@ from ....keyspace.slots import key_slot
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
 from ....state.sharding.routing import EXCLUDED, ONE_SLOT, is_for_all_shards
-from .messages import BYTES_MAX, KEYS_MAX, Request, Watch, Words
+from .messages import BYTES_MAX, KEYS_MAX, Invocation, Request, Source, Watch, Words
 from .plans import has_effects
 
 if TYPE_CHECKING:
@@ -59,7 +59,7 @@ def request_of(
     ctx: Context, session: Session, queue: Sequence[Queued], watches: list[Watch] | None
 ) -> tuple[Request, Layout]:
     """The request for one command, or with ``watches`` for an EXEC. Raises ReplyError if it is too large."""
-    commands: list[tuple[str, int, Words, Any]] = []
+    commands: list[Invocation] = []
     layout: Layout = []
     keys = dict.fromkeys(watch[0] for watch in watches) if watches else {}
     db, size, writes, whole = session.db.index, 0, bool(watches), False
@@ -67,7 +67,7 @@ def request_of(
         name, source = command.name, None
         if command.runs_script:
             try:
-                source = ctx.scripts.source_of(command, words)
+                source = Source(*ctx.scripts.source_of(command, words))
             except ReplyError as error:
                 layout.append(encode(error, session.resp3))
                 continue

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 from ....cluster.nodes import FAILING, UNKNOWN_YET
 from ....state.sharding.sharding import identity_of
 from .host import Host, Waits
-from .messages import DONE, SCANS, Answer, Words
+from .messages import YES, AboutScans, Answer, Truth, Words
 
 if TYPE_CHECKING:
     from ....state.session import Session
@@ -52,24 +52,25 @@ class Scans:
         self._begun: dict[int, _Begun] = {}
         self._serial = 0
 
-    def describe(self, session: Session | None, question: int, about: bytes) -> Answer:
+    def describe(self, session: Session | None, message: AboutScans) -> Answer:
         """Answer a question about a client, or about the iterations with a signature."""
+        question, about = message.question, message.about
         if question == _HAS_MAP:
-            return DONE, about in self._ctx.sharding.map_readers
+            return Truth(about in self._ctx.sharding.map_readers)
         since = self._ctx.time.now - _TOGETHER_MS
         found = [each for each in self._begun.values() if each.signature == about and each.at >= since]
         found = [each for each in found if not each.recognized]
         if question == _RECOGNIZE and len(found) == 1:
             found[0].recognized = True
-        return DONE, len(found) == 1
+        return Truth(len(found) == 1)
 
     def begin(self, session: Session, words: Words) -> Waits[int]:
         """SCAN 0 from a connection that has had nothing forwarded. Returns the cursor of an empty page, or 0."""
         view, identity = self._host.view, identity_of(session)
         nodes = [node.id for node in view.nodes.values() if not node.flags & (FAILING | UNKNOWN_YET)]
         if identity not in self._ctx.sharding.map_readers:
-            answers = yield from self._host.ask([(node, (SCANS, _HAS_MAP, identity)) for node in nodes])
-            if not any(map(_is_yes, answers)):
+            answers = yield from self._host.ask([(node, AboutScans(_HAS_MAP, identity)) for node in nodes])
+            if YES not in answers:
                 return 0
         now = self._ctx.time.now
         if len(self._begun) >= _KEPT_MAX or (self._begun and now - next(iter(self._begun.values())).at > _KEPT_MS):
@@ -86,14 +87,10 @@ class Scans:
             return False
         if not begun.recognized:
             primaries = [node.id for node in host.view.nodes.values() if node.slots]
-            answers = yield from host.ask([(node, (SCANS, _HAS_BEGUN, begun.signature)) for node in primaries])
-            if all(map(_is_yes, answers)):
+            answers = yield from host.ask([(node, AboutScans(_HAS_BEGUN, begun.signature)) for node in primaries])
+            if all(answer == YES for answer in answers):
                 others = [node for node in primaries if node != host.view.myself]
-                yield from host.ask([(node, (SCANS, _RECOGNIZE, begun.signature)) for node in others])
+                yield from host.ask([(node, AboutScans(_RECOGNIZE, begun.signature)) for node in others])
                 begun.recognized = True
         self._begun.pop(cursor, None)
         return begun.recognized
-
-
-def _is_yes(answer: Answer) -> bool:
-    return answer[0] == DONE and bool(answer[1])

@@ -168,7 +168,7 @@ class Steps:
         _put_all(database, guests)
         observers.report_to_migration(note)
         try:
-            replies = [self._call(*call) for call in calls]
+            replies = [self._call(name, list(words)) for name, words in calls]
             results = [self._copy(*place) for place in changed]
         finally:
             observers.report_to_migration(migration)

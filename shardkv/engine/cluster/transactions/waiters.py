@@ -16,7 +16,7 @@ from ....values.lists import ListValue
 from ....values.streams import StreamValue
 from ....values.zsets import ZSetValue
 from .host import Host
-from .messages import DONE, LATER, WOKEN, Answer
+from .messages import DONE, LATER, Answer, Unwait, Wait, Woken
 
 if TYPE_CHECKING:
     from ....declaration.spec import Command
@@ -50,19 +50,20 @@ class Waiters:
     def __len__(self) -> int:
         return len(self._waiters)
 
-    def wait(
-        self, channel: Session | None, token: bytes, index: int, keys: list[bytes], name: str, missed: bool
-    ) -> Answer:
-        """Begin to wait, or go on in the same place. The keys are still locked by the attempt that found nothing.
-        ``name`` is the command's. ``missed``: it has left a key alone that was reserved for another client."""
-        ctx, view = self._ctx, self._host.view
-        if not self._host.leading or any(view.owners[key_slot(key)] != view.myself for key in keys):
-            return (LATER,)
+    def wait(self, channel: Session | None, message: Wait) -> Answer:
+        """See the message."""
+        ctx, view, table = self._ctx, self._host.view, self._ctx.commands.names.table
+        token, index, keys, name, missed = message.token, message.db, message.keys, message.command, message.missed
+        if (
+            not self._host.leading
+            or name not in table
+            or any(view.owners[key_slot(key)] != view.myself for key in keys)
+        ):
+            return LATER
         waiter = self._waiters.get(token)
         if waiter is None or waiter.session.blocked is None or waiter.session.blocked.keys != tuple(keys):
-            self.unwait(channel, token)
+            self.unwait(channel, Unwait(token))
             session = Session(id=0, db=ctx.keys.databases.open(index), created=ctx.time.now, knows_cluster=True)
-            table = ctx.commands.names.table
             waiter = self._waiters[token] = _Waiter(token, channel, session, index, table[name])
             attempt, ping = partial(self._offer, waiter), table["ping"]
             ctx.observers.watches.add(session, keys)
@@ -74,7 +75,7 @@ class Waiters:
         if missed:
             for key in keys:
                 self._mark_ready(waiter, key)
-        return (DONE,)
+        return DONE
 
     def _offer(self, waiter: _Waiter, ctx: Context) -> None:
         """A key is ready, and the clients before this one have been served."""
@@ -91,7 +92,7 @@ class Waiters:
             return
         if waiter.woken_at is None:
             waiter.woken_at = ctx.time.now
-            self._host.notify(waiter.channel, (WOKEN, waiter.token))
+            self._host.notify(waiter.channel, Woken(waiter.token))
             self._host.peers.end_round_soon()
 
     def _end_turns(self, waiter: _Waiter) -> None:
@@ -103,14 +104,14 @@ class Waiters:
     def _mark_ready(self, waiter: _Waiter, key: bytes) -> None:
         self._ctx.observers.waiting.touched(self._ctx.keys.databases.open(waiter.db), key)
 
-    def unwait(self, channel: Session | None, token: bytes) -> Answer:
+    def unwait(self, channel: Session | None, message: Unwait) -> Answer:
         """Stop waiting."""
-        waiter = self._waiters.pop(token, None)
+        waiter = self._waiters.pop(message.token, None)
         if waiter is not None:
             self._ctx.observers.waiting.remove(waiter.session)
             self._ctx.observers.watches.remove(waiter.session)
             self._end_turns(waiter)
-        return (DONE,)
+        return DONE
 
     def sweep(self, now: int) -> None:
         """Drop the waiters whose node has gone or does not come back, and return those that were unblocked here."""
@@ -126,5 +127,5 @@ class Waiters:
                 self._dismiss(waiter)
 
     def _dismiss(self, waiter: _Waiter) -> None:
-        self.unwait(None, waiter.token)
-        self._host.notify(waiter.channel, (WOKEN, waiter.token))
+        self.unwait(None, Unwait(waiter.token))
+        self._host.notify(waiter.channel, Woken(waiter.token))
