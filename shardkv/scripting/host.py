@@ -12,6 +12,7 @@ and passes values in and out. It handles three risks:
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from typing import Any, Final
 
@@ -27,6 +28,7 @@ from .debugger import Debugger
 from .failure import ScriptError
 from .functions import Function
 from .libraries import install
+from .library_state import LibraryState
 from .lua_sources import source
 from .port import ScriptPort
 
@@ -55,9 +57,18 @@ def no_attributes(obj: object, name: object, is_setting: bool) -> object:
 
 
 class Sandbox:
-    """One interpreter. ``functions``: it runs function libraries rather than EVAL. ``limit``: bytes, 0 for none."""
+    """One interpreter. ``functions``: it runs function libraries rather than EVAL. ``limit``: bytes, 0 for none.
+    ``read_clock`` turns the result of ``os.clock`` into the one that a script gets."""
 
-    def __init__(self, port: ScriptPort, *, functions: bool, limit: int, versions: dict[bytes, bytes | int]) -> None:
+    def __init__(
+        self,
+        port: ScriptPort,
+        *,
+        functions: bool,
+        limit: int,
+        versions: dict[bytes, bytes | int],
+        read_clock: Callable[[float], float] | None = None,
+    ) -> None:
         self._lua = LuaRuntime(
             encoding=None,
             attribute_filter=no_attributes,
@@ -89,9 +100,12 @@ class Sandbox:
             }
         )
         options[b"libraries"] = install(self._lua, self.api.no_memory, options)
-        own = self._lua.table_from(self.api.functions())
+        own = self._lua.table_from(self.api.functions() | ({b"read_clock": read_clock} if read_clock else {}))
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
-        self._compile, self._run, self._feed, self._load_library, self._urge, self._attach, self._new_handle = parts
+        self._compile, self._run, self._feed, self._load_library, self._urge, self._attach, self._new_handle = parts[
+            :-1
+        ]
+        self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
         self._prepare_references()
         self._lua.gccollect()
         self.set_limit(limit)
@@ -175,6 +189,10 @@ class Sandbox:
         if message is not None:
             self.collect_if_needed()
             raise ReplyError("ERR Error registering functions: " + message.decode("utf-8", "surrogateescape"))
+
+    def state_of(self, callbacks: Iterable[Any]) -> LibraryState:
+        """The state of a library that has just been loaded, and has registered these. Raises ReplyError."""
+        return LibraryState(self._make_state, callbacks, self.has_room)
 
     def run(self, function: Any, name: str, words: list[bytes], keys: int, resp3: bool) -> Any:
         """Run a function with keys and arguments, and return its reply.

@@ -591,7 +591,7 @@ local string_face = face_of(strings)
 base.string = string_face
 base.table = face_of(tables)
 base.coroutine = face_of(threads)
-base.os = face_of({clock = clock})
+base.os = face_of({clock = py.read_clock and function() return py.read_clock(clock()) end or clock})
 
 local string_meta = getmetatable("")
 string_meta.__index = strings
@@ -920,8 +920,13 @@ local function attach(make, functions)
   debugging, api.breakpoint, api.debug = on_line, breakpoint, report
 end
 
+--- Run the chunk of library_state.lua.
+local function keep_states(chunk)
+  return chunk(debug, reals)
+end
+
 sethook(hook, "", COUNT)
 for _, name in native_pairs({"debug", "python", "io", "package", "require", "os", "dofile", "loadfile", "module", "newproxy"}) do
   _G[name] = nil
 end
-return compile, run, feed, load_library, urge, attach, new_handle
+return compile, run, feed, load_library, urge, attach, new_handle, keep_states

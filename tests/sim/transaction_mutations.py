@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from typing import Any, TypeAlias
 
 import pytest
 
+from shardkv.engine.cluster.transactions import coordinator
 from shardkv.engine.cluster.transactions.coordinator import Phase, Transaction
 from shardkv.engine.cluster.transactions.groups import Groups
 from shardkv.engine.cluster.transactions.jobs import Job
 from shardkv.engine.cluster.transactions.machine import Machine
-from shardkv.engine.cluster.transactions.messages import Outcome
+from shardkv.engine.cluster.transactions.messages import Lock, Outcome
 from shardkv.engine.cluster.transactions.participant import Participant
 from shardkv.state.sharding.ledger import Ledger
 from shardkv.state.sharding.locks import Locks
+from shardkv.state.sharding.routing import Routes
 
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
 
@@ -97,6 +99,36 @@ def groups_fall_apart_after_they_have_written(patch: pytest.MonkeyPatch) -> None
             alone(own)
 
     patch.setattr(Groups, "_finish", finish)
+
+
+def scripts_do_not_fence_their_slot(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(coordinator, "LockSlot", Lock)
+
+
+def local_scripts_take_turns(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Transaction, "is_local", property(lambda _: False, lambda *_: None), raising=False)
+
+
+def inputs_are_not_logged(patch: pytest.MonkeyPatch) -> None:
+    def recall(transaction: Transaction, value: bytes) -> Generator[None, None, bytes]:
+        yield from ()
+        return value
+
+    patch.setattr(Transaction, "recall", recall)
+
+
+def keys_of_the_home_slot_need_no_token(patch: pytest.MonkeyPatch) -> None:
+    demand = Transaction.demand
+
+    def lenient(transaction: Transaction, keys: list[bytes]) -> Iterator[None]:
+        transaction.slot = transaction.home
+        return demand(transaction, keys)
+
+    patch.setattr(Transaction, "demand", lenient)
+
+
+def migrating_slots_are_listed_despite_their_locks(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Routes, "_slot_to_drain", lambda routes, command, word: 0)
 
 
 #: Each with whether only rare histories detect it. The others have scenarios of their own.

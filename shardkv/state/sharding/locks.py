@@ -3,6 +3,9 @@
 Locks are exclusive, and cover a name in all databases. Ordinary requests take none: one that names a locked key is
 postponed, like that of a paused client. Waiting requests and transactions share one queue, so that neither starves.
 
+A transaction may also *fence* its home slot: no other transaction gets a key of that slot, so it never has to wait for
+one. Fences are not logged.
+
 A replica mirrors its primary's locks for the case that it is promoted, but does not enforce them.
 """
 
@@ -72,6 +75,7 @@ class Locks:
         #: The keys that ordinary requests must not read or write. It stays the same dict.
         self.keys: dict[bytes, Hold] = {}
         self.holds: dict[bytes, Hold] = {}  #: by transaction
+        self._fences: dict[int, Hold] = {}  #: by slot
         self.whole: Hold | None = None  #: the transaction that has locked the whole shard
         #: the keys that are reserved for a client that blocks through another node, each with that client's token
         self.turns: dict[bytes, bytes] = {}
@@ -103,7 +107,20 @@ class Locks:
                 del table[key]
         if self.whole is hold:
             self.whole = None
+        if self._fences.get(hold.home) is hold:
+            del self._fences[hold.home]
         self.changed = True
+
+    def fence(self, id: bytes) -> None:
+        """Fence the home slot of a transaction that has locks."""
+        if (hold := self.holds.get(id)) is not None:
+            self._fences[hold.home] = hold
+
+    def unfence(self, id: bytes, home: int) -> None:
+        """Undo ``fence``."""
+        if home in self._fences and self._fences[home].id == id:
+            del self._fences[home]
+            self.changed = True
 
     def reserve(self, key: bytes, waiter: bytes) -> None:
         """Keep ordinary requests off a key until a blocked client has had its turn."""
@@ -139,6 +156,8 @@ class Locks:
         found = [table[key] for key in claim.keys if key in table] if table else []
         if slots:
             found += [hold for hold in self.holds.values() if slots >> hold.anchor & 1 or _within(hold.keys, slots)]
+        if self._fences and claim.id:
+            found += [hold for slot, hold in self._fences.items() if _within(claim.keys, 1 << slot)]
         if self.whole is not None:
             found.append(self.whole)
         return [hold for hold in found if hold is not _RESERVED and hold.id != claim.id] if found else found

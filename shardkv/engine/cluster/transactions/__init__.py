@@ -1,6 +1,6 @@
 """Transactions across shards: with ``cluster-proxy-cross-slot``, any node has the atomicity of one server.
 
-A multi-key command, an EXEC and a script are the same thing here: a deterministic *plan* (``plans``, ``scripts``) that
+A multi-key command, an EXEC and a script are the same thing here: a repeatable *plan* (``plans``, ``scripts``) that
 yields *steps*, each for one shard. Redis never rolls back, so a transaction that has begun to write is rolled forward,
 by its *coordinator* or by the node that replaces it. That is the owner of the transaction's *home* slot.
 
@@ -22,7 +22,9 @@ locks, so a slot of each shard, its *anchor*, finds that shard for as long as th
 
 A key that a script has not declared is locked on demand, out of order, and a new grant is logged before it is used.
 Whoever holds that key is told: it gives way if it has not written. Scripts that may do this lock a token first, so
-that only one of them runs at a time. If two that have written still wait for each other, one fails.
+that only one of them runs at a time. If two that have written still wait for each other, one fails. A script whose
+declared keys have one slot needs no token for other keys of that slot: it begins when the slot has no locks, and fences
+it until it reaches further.
 
 Requests that arrive together may share one transaction (``groups``).
 

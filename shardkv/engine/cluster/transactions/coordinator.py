@@ -7,10 +7,12 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, Any, Final
 
 from ....cluster.nodes import unpack_bitmap
+from ....keyspace.slot_tags import tag_of_slot
 from ....keyspace.slots import key_slot
 from ....resp.encoder import encode_error
 from .host import RETRY_MS, Deposed, Host, Waits
 from .messages import (
+    INPUT,
     KEYS_MAX,
     Answer,
     Ask,
@@ -19,6 +21,7 @@ from .messages import (
     Grant,
     Lock,
     Locked,
+    LockSlot,
     Lost,
     Message,
     Queued,
@@ -38,6 +41,8 @@ from .record import VERSION, Record
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
 
+#: The lock that a script takes before any other if it may lock keys on demand. Its slot is the first in lock order.
+TOKEN: Final = b"{%b} token for scripts" % tag_of_slot(0)
 #: How long a transaction stays in a queue before it starts again, or, on demand, repeats its request; in milliseconds.
 _QUEUE_MS: Final = 2000
 _DEMAND_MS: Final = 50
@@ -97,6 +102,7 @@ class Transaction:
         self.request = request
         self.id = id
         self.home = home
+        self.slot = slot_of_scripts(request)
         self.phase = Phase.LOCKING
         self.term = host.term
         self.task = host.task
@@ -110,11 +116,12 @@ class Transaction:
         self.reserved: dict[bytes, None] = {}
         self.written: dict[int, None] = {}  #: the anchors of the shards that it may have written to
         self.lost = False  #: a failover has lost a part of it
-        self.roamed = False  #: it has locked a key on demand, outside its home slot
+        self.roamed = False  #: it has locked a key on demand, outside ``slot``
+        self.is_local = True  #: it has begun on this node, and has no keys on others
         self.killed = False  #: by SCRIPT KILL
         self.script_since: int | None = None  #: when its running script began
         self.waits_for = -1  #: the slot whose owner it is waiting for
-        self._steps = 0
+        self._steps = self._inputs = 0
         self._unlogged = False  #: it has changed this node's ledger since it last waited for the log
         self._asked: dict[NodeId | None, None] = {}  #: the nodes that may hold or queue its locks
         self._ticket = 0
@@ -162,6 +169,9 @@ class Transaction:
         self.refusal, self.starved = record.refusal, record.starved
         self.absent, self.reserved = record.absent, record.reserved
         self.phase, self._unlogged = Phase.WRITING, True
+        self.is_local = False
+        if self.slot == self.home and all(key == TOKEN or key_slot(key) == self.slot for key in self.places):
+            self.host.locks.fence(self.id)
 
     def _become_ended(self) -> None:
         assert self.phase in (Phase.LOCKING, Phase.READING, Phase.WRITING)
@@ -226,7 +236,8 @@ class Transaction:
         def wish(node: NodeId | None, ticket: int) -> Lock:
             own = groups[node]
             self._asked[node] = None
-            return Lock(
+            kind = LockSlot if node == view.myself and self.slot == self.home else Lock
+            return kind(
                 self.id,
                 self.home,
                 own,
@@ -283,6 +294,7 @@ class Transaction:
             case Locked(grant):
                 anchor = grant.anchor
                 self.grants[anchor] = grant.grant
+                self._note_shard(grant, keys)
                 for key in keys:
                     self.places[key] = anchor
                 if grant.refusal or grant.starved or grant.absent or grant.reserved:
@@ -345,9 +357,11 @@ class Transaction:
         assert self.phase in (Phase.READING, Phase.WRITING)
         host, detours = self.host, dict[bytes, "NodeId"]()
         keys = list(dict.fromkeys(key for key in keys if key not in self.places))
-        if len(self.places) + len(keys) > KEYS_MAX:
+        if whole or any(key_slot(key) != self.slot for key in keys):
+            self.roamed = True
+            host.locks.unfence(self.id, self.home)  # it may have to wait now, and others would wait for it in vain
+        if self.roamed and len(self.places) + len(keys) > KEYS_MAX:
             raise Failed(TOO_MANY_KEYS)
-        self.roamed |= whole or any(key_slot(key) != self.home for key in keys)
         while keys or (whole and not self.shards):
             view, slots, anchors = host.view, 0, []
             groups = self._by_node(keys, detours, whole)
@@ -401,7 +415,12 @@ class Transaction:
                 yield from self._sleep()
             self.host.ledger.grant(self.id, grant.anchor, grant.grant)
             self.grants[grant.anchor], self._unlogged = grant.grant, True
+        self._note_shard(grant, keys)
         self.places.update(dict.fromkeys(keys, grant.anchor))
+
+    def _note_shard(self, grant: Grant, keys: list[bytes]) -> None:
+        if grant.anchor != self.home and (grant.slots or keys != [TOKEN]):
+            self.is_local = False
 
     # ---- steps
 
@@ -419,10 +438,8 @@ class Transaction:
         if writes:
             self.written.update(dict.fromkeys(groups))
         replies: list[Any] = [None] * len(steps)
-        while self.home in groups:
-            if not self._take(self.home, host.serve(None, self._message(self.home, groups)), groups, replies, first):
-                yield from self._sleep()
-            self._unlogged = self.recorded
+        if self.home in groups:
+            yield from self._run_at_home(groups, replies, first)
         while groups:
             if self._unlogged:
                 yield from host.logged(self.term)
@@ -444,6 +461,21 @@ class Transaction:
         if self.lost:
             raise self._loss()
         return replies
+
+    def recall(self, value: bytes) -> Waits[bytes]:
+        """Log an input of a plan, other than the reply of a step. A recovery gets the logged one instead of its own.
+        Inputs are steps with negative numbers, so those of the others do not depend on them."""
+        self._inputs += 1
+        number, replies = -self._inputs, [value]
+        yield from self._run_at_home({self.home: [(number, (INPUT, 0, False, [], value))]}, replies, number)
+        return replies[0]
+
+    def _run_at_home(self, groups: dict[int, list[tuple[int, Step]]], replies: list[Any], first: int) -> Waits[None]:
+        while not self._take(
+            self.home, self.host.serve(None, self._message(self.home, groups)), groups, replies, first
+        ):
+            yield from self._sleep()
+        self._unlogged = self.recorded
 
     def _message(self, anchor: int, groups: dict[int, list[tuple[int, Step]]]) -> Run:
         assert anchor in self.grants, "no step without its grant"
@@ -469,6 +501,15 @@ class Transaction:
     def _loss(self) -> Exception:
         self.lost = self.recorded
         return Failed(_LOST) if self.recorded else Restart(DOWN)
+
+
+def slot_of_scripts(request: Request) -> int:
+    """The slot of a request that has a script, and declares keys of only that slot; otherwise -1."""
+    for _, _, _, source in request.commands:
+        if source is not None:
+            slots = set(map(key_slot, request.keys))
+            return slots.pop() if len(slots) == 1 and not request.whole else -1
+    return -1
 
 
 def _watches_of(keys: Iterable[bytes], watches: Iterable[Watch]) -> list[Watch]:

@@ -2,13 +2,18 @@
 
 Lua 5.1 cannot yield across ``pcall``, so each interpreter runs in a greenlet. It switches out for every command, and
 the engine only ever runs on the node's own stack.
+
+A recovery runs a script again, and it has to make the same calls. So whatever it can learn besides its request and the
+replies of its commands is fixed or logged: its random numbers follow from the transaction's ID, and the state of its
+library and the readings of ``os.clock`` are *inputs* (``Transaction.recall``).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
 
 from greenlet import getcurrent, greenlet
 
@@ -19,12 +24,24 @@ from ....state.versions import script_versions
 from .messages import Source, Words
 
 if TYPE_CHECKING:
+    from ....scripting.library_state import LibraryState
     from ....state.context import Context
 
 #: How many compiled scripts or libraries an interpreter keeps.
 _COMPILED_MAX: Final = 256
 _LEVELS: Final = ("debug", "verbose", "notice", "warning")
 _STOPPED: Final = ReplyError("ERR the script was stopped")
+#: The input for the state of a library that cannot be saved, and is used all the same.
+_UNSAVED: Final = b"?"
+#: What a suspended script waits for: the reply to a command, an input, or, with no words, only its next turn.
+Wish: TypeAlias = Words | bytes
+
+
+@dataclass(slots=True)
+class _Library:
+    chunk: Any
+    callbacks: dict[str, Any]
+    state: LibraryState
 
 
 def _work(caller: greenlet) -> NoReturn:
@@ -42,29 +59,34 @@ class Interpreter:
         self.resp3 = False  #: the script's protocol
         self.lines: list[tuple[str, str]] = []  #: for the log
         self.may_call: Callable[[Words], bool] = lambda words: False
+        self.keeps_state = False  #: a library whose state cannot be saved is not loaded anew
         self.suspended = False  #: a script waits for ``resume`` or ``stop``
         self._greenlet = greenlet()  #: kept between scripts, since a new one costs more than a short script
         self._switch_out = getcurrent().switch
         self._loading = self._stopped = False
         self._result: Any = None
-        self._compiled: dict[bytes, Any] = {}  #: a script's function, or a library's functions by name
+        self._compiled: dict[bytes, Any] = {}  #: a script's function, or a ``_Library``
         self._registered: dict[str, Any] = {}
+        self._readings = self._next_input = 0  #: of the clock, by the running script
+        self._clock = self._clock_offset = 0.0
         limit = ctx.config.lua_memory_limit
-        self._sandbox = sandbox_class()(self, functions=functions, limit=limit, versions=script_versions())
+        self._sandbox = sandbox_class()(
+            self, functions=functions, limit=limit, versions=script_versions(), read_clock=self._read_clock
+        )
 
-    def start(self, source: Source, words: Words, resp3: bool, seed: int) -> Words:
-        """Run a request's script until it ends or is ``suspended``: for a command, whose words are returned, or, with
-        no words, after a few milliseconds. Raises ReplyError."""
+    def start(self, source: Source, words: Words, resp3: bool, seed: int) -> Wish:
+        """Run a request's script until it ends or is ``suspended``, after a few milliseconds at the latest. Raises
+        ReplyError."""
         if not self._greenlet:  # there is none yet, or an error has ended it
             self._greenlet = greenlet(_work)
             self._greenlet.switch(getcurrent())
         return self.resume(partial(self._run, source, words, resp3, seed))
 
-    def resume(self, reply: Any) -> Words:
-        """Go on as in ``start``, with the reply to the command."""
+    def resume(self, reply: Any) -> Wish:
+        """Go on as in ``start``, with what the script has waited for."""
         self.suspended = False
-        words: Words = self._greenlet.switch(reply)
-        return words
+        wish: Wish = self._greenlet.switch(reply)
+        return wish
 
     def stop(self) -> None:
         """End a suspended script at once."""
@@ -82,31 +104,69 @@ class Interpreter:
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
         self.resp3, self._stopped, self._loading = False, False, True
-        function = self._function(source)
+        self._readings, self._next_input, self._clock_offset = 0, 0, 0.0
+        function = self._function(source) if self.functions else self._script(source.code)
         if b"random" in source.code:  # a recovery has to draw the same numbers
             sandbox.run(sandbox.compile(b"math.randomseed(%d)" % seed, b"@user_script", "ERR "), "", [], 0, False)
         self._loading = False
-        self._result = sandbox.run(function, source.name, words[3:], int(words[2]), resp3)
+        if not self._stopped:
+            self._result = sandbox.run(function, source.name, words[3:], int(words[2]), resp3)
 
-    def _suspend(self, words: Words) -> Any:
+    def _suspend(self, wish: Wish) -> Any:
         if self._loading or self._stopped:
             return _STOPPED
         self.suspended = True
-        return self._switch_out(words)
+        return self._switch_out(wish)
+
+    def _recall(self, value: bytes) -> bytes:
+        """This input, or in a recovery the one that was logged."""
+        if self._stopped:
+            return value
+        self.suspended = True
+        logged: bytes | None = self._switch_out(value)
+        return value if logged is None else logged
+
+    def _read_clock(self, own: float) -> float:
+        """A script may read it in a loop, so ever fewer readings are inputs, and the others repeat the last of those.
+        After a recovery it goes on from the clock of the former coordinator."""
+        self._readings += 1
+        if self._readings > self._next_input:
+            self._next_input = self._readings + (self._readings >> 5)
+            self._clock = float(self._recall(b"%r" % (own + self._clock_offset)))
+            self._clock_offset = self._clock - own
+        return self._clock
+
+    def _keep(self, code: bytes, compiled: Any) -> Any:
+        if len(self._compiled) >= _COMPILED_MAX:
+            self._compiled.clear()
+        self._compiled[code] = compiled
+        return compiled
+
+    def _script(self, code: bytes) -> Any:
+        known = self._compiled.get(code)
+        return known or self._keep(code, self._sandbox.compile(script_flags(code)[1], b"@user_script", "ERR "))
 
     def _function(self, source: Source) -> Any:
-        compiled = self._compiled.get(source.code)
-        if compiled is None:
-            if len(self._compiled) >= _COMPILED_MAX:
-                self._compiled.clear()
-            if self.functions:
-                compiled = self._registered = {}
-                library = self._sandbox.compile(library_name(source.code)[1], b"@user_function", "ERR ")
-                self._sandbox.load_library(library)
-            else:
-                compiled = self._sandbox.compile(script_flags(source.code)[1], b"@user_script", "ERR ")
-            self._compiled[source.code] = compiled
-        return compiled[source.name] if self.functions else compiled
+        """A function whose library has the state that is its input. That is restored here too: the order of a table
+        depends on how it was built."""
+        code = source.code
+        library: _Library = self._compiled.get(code) or self._load(
+            code, self._sandbox.compile(library_name(code)[1], b"@user_function", "ERR ")
+        )
+        own = library.state.save()
+        state = self._recall(own if own is not None else _UNSAVED if self.keeps_state else b"")
+        if not state and own != b"":
+            library = self._load(code, library.chunk)
+        elif state and state != _UNSAVED:
+            library.state.restore(state)
+        return library.callbacks[source.name]
+
+    def _load(self, code: bytes, chunk: Any) -> _Library:
+        callbacks = self._registered = {}
+        self._sandbox.load_library(chunk)
+        library = _Library(chunk, callbacks, self._sandbox.state_of(callbacks.values()))
+        self._keep(code, library)
+        return library
 
     # ---- ScriptPort
 

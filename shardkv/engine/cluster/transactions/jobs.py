@@ -8,12 +8,11 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from ....errors import FAULTS, OutOfMemory
-from ....keyspace.slot_tags import tag_of_slot
 from ....keyspace.slots import key_slot
 from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
 from ....state.faults import log_fault
 from ....state.sharding.routing import uses_patterns
-from .coordinator import Failed, Outdated, Restart, Transaction, WatchBroken
+from .coordinator import TOKEN, Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
 from .messages import DONE, Answer, End, Mark, Outcome, Request, Step, Unwait, Wait
 from .plans import (
@@ -34,8 +33,6 @@ if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
     from .record import Record
 
-#: The lock that a script takes before any other if it may lock keys on demand. Its slot is the first in lock order.
-TOKEN: Final = b"{%b} token for scripts" % tag_of_slot(0)
 _UNBLOCKED: Final = encode_error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 
 
@@ -110,28 +107,28 @@ class Job:
     def _attempts(self, timeout_at: int | None = None) -> Waits[Outcome]:
         """Run the request once, which may take several transactions."""
         host, request = self._host, self.request
-        keys, detours, until = request.keys, dict[bytes, "NodeId"](), host.ctx.time.now + self.patience
-        in_order = self.expects_conflict
-        if self._needs_token():
-            keys, in_order = [TOKEN, *keys], True
+        detours, until = dict[bytes, "NodeId"](), host.ctx.time.now + self.patience
+        in_order, wants_token, token_exists = self.expects_conflict, self._needs_token(), True
         while self.cancelled is None:
             home = self._home()
             if home < 0:
                 return Outcome(End.LATER)
             transaction = Transaction(host, self.request, host.token(), home)
+            # A slot that is moving is no home, and so cannot be fenced.
+            token = token_exists and (wants_token or transaction.slot not in (-1, home))
             try:
-                outcome = yield from self._conduct(transaction, keys, detours, in_order)
-                if outcome.kind != End.OUTDATED or keys is request.keys:
+                keys = [TOKEN, *request.keys] if token else request.keys
+                outcome = yield from self._conduct(transaction, keys, detours, in_order or token)
+                if outcome.kind != End.OUTDATED or not token:
                     return outcome
-                keys = request.keys  # perhaps only the token's shard runs an earlier release
+                token_exists = False  # perhaps only the token's shard runs an earlier release
                 continue
             except Restart as restart:
                 reply, at_once, silent, in_order = restart.reply, restart.at_once, restart.silent, True
             if silent is not None:  # it may be frozen: wait for it without locks
                 yield from host.ask([(silent, Mark())], within=max(1, (timeout_at or until) - host.ctx.time.now))
             self._counts.conflicts += 1
-            if transaction.roamed and keys is request.keys:
-                keys = [TOKEN, *keys]
+            wants_token |= transaction.roamed
             if timeout_at is not None and host.ctx.time.now >= timeout_at:
                 return Outcome(End.DONE, reply=self._nothing)
             if host.ctx.time.now >= until:

@@ -39,6 +39,7 @@ from .messages import (
     Known,
     Listen,
     Lock,
+    LockSlot,
     Mark,
     Message,
     Notice,
@@ -120,6 +121,7 @@ class Machine:
         self._inside = False
         self._handlers: dict[type, Callable[[Session | None, Any], Answer]] = {
             Lock: participant.lock,
+            LockSlot: participant.lock,
             Run: participant.run,
             Release: participant.release,
             Known: self._known,

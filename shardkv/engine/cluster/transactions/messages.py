@@ -31,6 +31,7 @@ EXPORT: Final = " export"  #: the words are keys; the reply has a copy of each
 MERGE: Final = " merge"  #: run the commands in the data beside copies of other shards' keys
 INSTALL: Final = " install"  #: store the copies that MERGE has changed
 GATHER: Final = " gather"  #: run the command that the data name, with the shards' replies to its requests so far
+INPUT: Final = " input"  #: the reply is the data; it runs only at home
 
 
 class Source(NamedTuple):
@@ -117,6 +118,11 @@ class Lock:
     def __post_init__(self) -> None:
         check_slot(self.home)
         check_slot(self.anchor, -1)
+
+
+@dataclass(slots=True)
+class LockSlot(Lock):
+    """Also keep other transactions out of the home slot. A node says this only to itself."""
 
 
 @dataclass(slots=True)

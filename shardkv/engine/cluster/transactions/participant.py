@@ -23,6 +23,7 @@ from .messages import (
     Known,
     Lock,
     Locked,
+    LockSlot,
     Lost,
     Queued,
     Ran,
@@ -65,7 +66,8 @@ class Participant:
             return refusal
         if self._queued:
             self._withdraw(wish.id)
-        claim = Claim(dict.fromkeys(wish.keys), EVERYTHING if wish.whole else 0, wish.id, urgent=wish.on_demand)
+        slots = EVERYTHING if wish.whole else 1 << wish.home if isinstance(wish, LockSlot) else 0
+        claim = Claim(dict.fromkeys(wish.keys), slots, wish.id, urgent=wish.on_demand)
         if self._locks.is_free(claim):
             return self._grant(wish)
         if not wish.ticket:
@@ -134,6 +136,8 @@ class Participant:
             hold = Hold(wish.id, wish.home, anchor, grant, ctx.time.now, wish.logged)
         hold.on_demand |= wish.on_demand
         self._ledger.hold(hold, wish.keys, wish.whole)
+        if isinstance(wish, LockSlot):
+            locks.fence(wish.id)
         refusal = ctx.readiness.write_refusal() if wish.logged and not ctx.readiness.calm else None
         absent: list[bytes] = []
         reserved: list[bytes] = []

@@ -1,4 +1,9 @@
-"""Scripts and functions as plans: Lua runs at the coordinator, and each ``redis.call`` becomes steps."""
+"""Scripts and functions as plans: Lua runs at the coordinator, and each ``redis.call`` becomes steps.
+
+Whether a script keeps to one node is known only at its end, and an ordinary script cannot be suspended when it reaches
+for another shard. So it runs here, but as it would in Redis: while all its keys are on this node nothing else runs, and
+its effects are logged at once. Only after ``busy-reply-threshold``, or with keys elsewhere, does it take turns.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +23,7 @@ from ....state.sharding.routing import EXCLUDED, ONE_SLOT
 from .coordinator import Failed, Transaction
 from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
-from .interpreters import Interpreter
+from .interpreters import Interpreter, Wish
 from .messages import Source, Words
 from .plans import Call, Plan, plan_of
 from .steps import Steps
@@ -42,7 +47,7 @@ class Scripts:
         self._runs: OrderedDict[str, int] = OrderedDict()  #: how often each kept to its keys; -1 once it has not
 
     def needs_token(self, name: str) -> bool:
-        """Whether a script may lock keys of other slots on demand."""
+        """Whether a script may lock keys on demand, other than in the one slot of its declared keys."""
         return self._runs.get(name, 0) < _TRUSTED_AFTER
 
     def plan(self, transaction: Transaction, call: Call, source: Source) -> Plan:
@@ -53,6 +58,7 @@ class Scripts:
             interpreter = yield from pool.take()
             transaction.check_term()
             transaction.script_since = host.ctx.time.now
+            interpreter.keeps_state = transaction.slot >= 0 and self._runs.get(source.name, 0) >= 0
             result = yield from _Run(transaction, call, source, session, interpreter).run()
             return result[1] if type(result) is tuple else encode(result, call.resp3)
         except ReplyError as error:
@@ -87,7 +93,8 @@ class _Run:
         flags = ScriptFlags(source.flags)
         self._running = Running(source.name, call.words, session, 0.0, flags, call.command.name.endswith("_ro"))
         self._running.starved = transaction.starved and not flags & ScriptFlags.ALLOW_OOM
-        self._slice_ends = ctx.time.stopwatch() + _SLICE_SECONDS
+        began = ctx.time.stopwatch()
+        self._slice_ends, self._busy_at = began + _SLICE_SECONDS, began + ctx.config.busy_reply_threshold / 1000
         interpreter.may_call = lambda words: ctx.scripts.permits(session, words)
         if not flags & ScriptFlags.COMPATIBLE:
             self._check_flags(flags)
@@ -108,19 +115,25 @@ class _Run:
         call, interpreter = self._call, self._interpreter
         seed = int.from_bytes(self._transaction.id) * 2654435761 % 2**31
         try:
-            words = interpreter.start(self._source, call.words, call.resp3, seed)
+            wish = interpreter.start(self._source, call.words, call.resp3, seed)
             while interpreter.suspended:
                 yield from self._take_turns()
-                words = interpreter.resume((yield from self._command(words)) if words else None)
+                wish = interpreter.resume((yield from self._fulfil(wish)))
             return interpreter.take_result()
         finally:
             interpreter.stop()
 
+    def _fulfil(self, wish: Wish) -> Waits[Any]:
+        if isinstance(wish, bytes):
+            return (yield from self._transaction.recall(wish))
+        return (yield from self._command(wish)) if wish else None
+
     def _take_turns(self) -> Waits[None]:
         transaction, stopwatch = self._transaction, self._ctx.time.stopwatch
         if stopwatch() > self._slice_ends:
-            yield from transaction.host.sleep(0)
-            transaction.check_term()
+            if stopwatch() >= self._busy_at or not transaction.is_local:
+                yield from transaction.host.sleep(0)
+                transaction.check_term()
             self._slice_ends = stopwatch() + _SLICE_SECONDS
         if transaction.killed:
             kind = "FUNCTION" if self._interpreter.functions else "SCRIPT"

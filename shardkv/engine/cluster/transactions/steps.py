@@ -21,7 +21,7 @@ from ....resp.replies import NO_REPLY
 from ....state.faults import log_fault
 from ....state.session import Session
 from ....state.sharding.sharding import Gathering
-from .messages import BYTES_MAX, EXPORT, GATHER, INSTALL, MERGE, Step, Words
+from .messages import BYTES_MAX, EXPORT, GATHER, INPUT, INSTALL, MERGE, Step, Words
 
 if TYPE_CHECKING:
     from ....acl.user import User
@@ -84,6 +84,8 @@ class Steps:
         try:
             ctx.db = session.db = ctx.keys.databases.open(index)
             ctx.dirty, ctx.effects, session.resp3 = 0, None, resp3
+            if name == INPUT:
+                return bytes(data)
             if name == EXPORT:
                 return self._export(words)
             if name == MERGE:
