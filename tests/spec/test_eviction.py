@@ -543,12 +543,13 @@ def test_a_limit_in_the_configuration_file_is_obeyed_from_the_start() -> None:
 # ---- client-side caches
 
 
-def test_every_reader_of_an_evicted_key_is_told_without_asking(kv: EngineClient) -> None:
+@pytest.mark.parametrize("mode", [(), ("NOLOOP",)])
+def test_every_reader_of_an_evicted_key_is_told_without_asking(kv: EngineClient, mode: tuple[str, ...]) -> None:
     """Keys are evicted between commands, when the latest reader may seem to be waiting for a reply."""
     limited(kv, "allkeys-lru")
     clients = {kv.other(resp3=True): set() for _ in range(2)}
     for client in clients:
-        client("CLIENT", "TRACKING", "ON")
+        client("CLIENT", "TRACKING", "ON", *mode)
     for number in range(400):
         for name, (client, cached) in enumerate(clients.items()):
             hits, page = f"hits:{name}", f"page:{name}:{number}"

@@ -82,5 +82,5 @@ class Observers:
                 watched(database, key)
                 self.awaken(database, key)
                 if self.messages.tracking:
-                    self.messages.changed(key, written=False)
+                    self.messages.changed(key, written=False, evicted=event == "evicted")
                 self.notice(database, key, event)

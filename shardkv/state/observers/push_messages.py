@@ -173,9 +173,10 @@ class Messages:
         if session.tracking is not None and command.flags & Flags.READONLY and command.group != "scripting":
             self.remember(session, [words[position] for position in command.key_positions(words)])
 
-    def changed(self, key: bytes, *, written: bool = True) -> None:
-        """Invalidate a key. ``written`` is False for expiration and eviction."""
-        running = 0 if self._call.client is None else self._call.client.id
+    def changed(self, key: bytes, *, written: bool = True, evicted: bool = False) -> None:
+        """Invalidate a key. ``written`` is False for expiration and eviction. An evicted key has nothing to do with the
+        running command, so its client is told in spite of NOLOOP."""
+        running = 0 if evicted or self._call.client is None else self._call.client.id
         clients, first = self.tracking.changed(key, running if written else 0, running)
         for client in clients:
             self._invalidate(client, [key])
