@@ -158,6 +158,7 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(BIN)/python -m tests.faults.crossings
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
+	$(BIN)/python -m tests.faults.histories
 
 .PHONY: bench
 bench: servers ## side by side with redis-server: throughput and CPU, held to the budget

@@ -30,9 +30,13 @@ READS = 0.6  # of all operations
 
 
 class Caller:
-    """A client of a cluster. ``home`` is where it goes if others do not answer."""
+    """A client of a cluster. ``home`` is where it goes if others do not answer. ``greeting`` is sent on each
+    connection."""
 
-    def __init__(self, addresses: Sequence[tuple[str, int]], home: tuple[str, int], rng: random.Random) -> None:
+    def __init__(
+        self, addresses: Sequence[tuple[str, int]], home: tuple[str, int], rng: random.Random, *greeting: str
+    ) -> None:
+        self._greeting = greeting
         self._addresses = addresses
         self._home = home
         self._rng = rng
@@ -49,6 +53,8 @@ class Caller:
                 client = self._clients.get(place)
                 if client is None:
                     client = self._clients[place] = Client(*place, timeout=PATIENCE)
+                    if self._greeting:
+                        client(*self._greeting)
                 if asked:
                     client("ASKING")
                 reply = client(*words)

@@ -29,7 +29,7 @@ from .slot_moves import close_slots, move_slot
 from .world import NODE_TIMEOUT_MS, TAGS, World
 
 SIDES = tuple(f"host{number}" for number in range(6))
-AT_ONCE = 3
+AT_ONCE = 0.5  # of the nodes, at most
 CALM = 1.0  # node timeouts between two faults, at most
 LONGEST = 4.0  # node timeouts that a fault lasts, at most
 
@@ -39,9 +39,11 @@ Undo = Callable[[], object]
 class Storm:
     """Injects faults at times and on nodes chosen by ``rng``."""
 
-    def __init__(self, world: World, network: Network, rng: random.Random, *, moves_whole: bool) -> None:
-        """``moves_whole``: also use atomic slot migration."""
-        self._moves_whole = moves_whole
+    def __init__(
+        self, world: World, network: Network | None, rng: random.Random, *, moves_whole: bool, moves: bool = True
+    ) -> None:
+        """``moves``: migrate slots; ``moves_whole``: atomically, too. Without a ``network`` there is no partition."""
+        self._moves_slots, self._moves_whole = moves, moves_whole
         self._moves: list[threading.Thread] = []
         self._world = world
         self._network = network
@@ -60,10 +62,11 @@ class Storm:
             spared = [server for server in self._world.servers if server not in hit]
             if not hit and self._rng.random() < 0.1:
                 self._cut_the_power()
-            elif self._rng.random() < 0.35:
-                self._move_a_slot()
-            elif len(hit) < AT_ONCE:
-                self._begin(self._rng.choice(spared), self._rng.uniform(0, LONGEST * timeout))
+            elif self._moves_slots and self._rng.random() < 0.35:
+                self.move_a_slot(whole=self._moves_whole and self._rng.random() < 0.5)
+            elif len(hit) < len(self._world.servers) * AT_ONCE:
+                server = self._rng.choice(spared)
+                self._begin(self._rng.choice([*self._faults(server)]), server, self._rng.uniform(0, LONGEST * timeout))
         self._end_until(float("inf"))
         for move in self._moves:
             move.join()
@@ -72,36 +75,47 @@ class Storm:
         while self._under_way and self._under_way[0][0] <= moment:
             heapq.heappop(self._under_way)[3]()
 
-    def _begin(self, server: Server, lasts: float) -> None:
-        side = self._world.side_of(server)
+    def strike(self, name: str, server: Server, seconds: float) -> None:
+        """One fault, from its beginning to its end."""
+        self._begin(name, server, seconds)
+        time.sleep(seconds)
+        self._end_until(float("inf"))
+
+    def _faults(self, server: Server) -> dict[str, tuple[Undo, Undo]]:
+        side, network = self._world.side_of(server), self._network
         faults: dict[str, tuple[Undo, Undo]] = {
             "killed": (server.kill, lambda: self._world.start(server)),
             "ended in good order": (server.terminate, lambda: self._world.start(server)),
             "frozen": (lambda: server.signal(signal.SIGSTOP), lambda: server.signal(signal.SIGCONT)),
-            "cut off": (lambda: self._network.cut(side), lambda: self._network.heal(side)),
-            "muted": (lambda: self._network.mute(side), lambda: self._network.unmute(side)),
-            "told to take over": (lambda: self._take_over(server), lambda: None),
+            "told to take over": (lambda: self._tell(server, "CLUSTER", "FAILOVER"), lambda: None),
+            "told to rewrite its AOF": (lambda: self._tell(server, "BGREWRITEAOF"), lambda: None),
         }
-        name = self._rng.choice(list(faults))
-        begin, end = faults[name]
+        if network is not None:
+            faults["cut off"] = (lambda: network.cut(side), lambda: network.heal(side))
+            faults["muted"] = (lambda: network.mute(side), lambda: network.unmute(side))
+        return faults
+
+    def _begin(self, name: str, server: Server, lasts: float) -> None:
+        begin, end = self._faults(server)[name]
         self._count(name)
         begin()
         heapq.heappush(self._under_way, (time.monotonic() + lasts, sum(self.counted.values()), server, end))
 
-    def _take_over(self, server: Server) -> None:
+    def _tell(self, server: Server, *words: str) -> None:
         try:
             with server.client(timeout=1.0) as client:
-                client("CLUSTER", "FAILOVER")  # refused by a primary
+                client(*words)  # it may refuse
         except OSError:
             pass  # it may be out of reach for its peers, and busy
 
-    def _move_a_slot(self) -> None:
-        whole = self._moves_whole and self._rng.random() < 0.5
+    def move_a_slot(self, *, whole: bool) -> threading.Thread:
+        """Begin a migration in a thread."""
         self._count("slot moved as a whole" if whole else "slot moved key by key")
         rng = random.Random(self._rng.random())
         work = partial(move_slot, self._world.servers, rng.choice(TAGS), rng, whole=whole)
         self._moves.append(threading.Thread(target=work))
         self._moves[-1].start()
+        return self._moves[-1]
 
     def _cut_the_power(self) -> None:
         self._count("all without power")

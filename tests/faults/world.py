@@ -18,7 +18,7 @@ TAGS = ("b", "c", "a")
 
 
 class World:
-    """Six servers; a context manager that starts them, makes them a cluster, and ends them.
+    """One server for each of ``sides``; a context manager that starts them, makes them a cluster, and ends them.
 
     On a ``network`` each lives on one of the ``sides``, by default the first of them, a primary, on the left and all
     others on the right. Clients are on the right.
@@ -45,7 +45,7 @@ class World:
         self.sides = sides
         self.cut_at = self.healed_at = 0.0
         self._inside = ExitStack()
-        self.servers = [kind(**(settings | options)) for _ in range(6)]
+        self.servers = [kind(**(settings | options)) for _ in sides]
 
     def __enter__(self) -> World:
         try:
@@ -53,16 +53,20 @@ class World:
                 self.start(server)
             if self.network is not None:
                 self._inside.enter_context(self.network.inside("right"))
-            addresses = [f"{server.host}:{server.port}" for server in self.servers]
-            words = ["redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1", "--cluster-yes"]
-            done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
-            assert done.returncode == 0, done.stdout + done.stderr
+            self.create([f"{server.host}:{server.port}" for server in self.servers])
             wait_for(self.settled, 60, "the cluster stands")
-            wait_for(lambda: [self.shard_of(tag) for tag in TAGS], 60, "every replica has data")
         except BaseException:
             self.__exit__()
             raise
         return self
+
+    def create(self, addresses: list[str]) -> None:
+        """Make the running servers a cluster."""
+        words = ["redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1", "--cluster-yes"]
+        done = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        wait_for(self.settled, 60, "the cluster stands")
+        wait_for(lambda: [self.shard_of(tag) for tag in TAGS], 60, "every replica has data")
 
     def __exit__(self, *exc: object) -> None:
         self._inside.close()

@@ -1,0 +1,58 @@
+"""The clusters that promise strict serializability."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Final
+
+from tests.faults.world import World
+from tests.support.forks import run_admin
+from tests.support.namespaces import Network
+from tests.support.ports import free_port
+from tests.support.processes import Node, OptionValue
+
+
+@dataclass(frozen=True)
+class Deployment:
+    """A cluster with one host for each node."""
+
+    shards: int
+    replicas: int  #: of each shard
+    options: Mapping[str, OptionValue] = field(default_factory=dict)
+    #: the option that has the clients' port; another than ``port`` is given a free one
+    entrance: str = "port"
+
+    @property
+    def hosts(self) -> tuple[str, ...]:
+        """Their names."""
+        return tuple(f"host{number}" for number in range(self.shards * (1 + self.replicas)))
+
+
+_SINGLE_ENDPOINT: Final = {"cluster_proxy": "yes", "cluster_proxy_cross_slot": "yes"}
+DEPLOYMENTS: Final = {
+    "quorum": Deployment(3, 1, _SINGLE_ENDPOINT | {"durability": "quorum"}),
+    "disk": Deployment(3, 0, _SINGLE_ENDPOINT),
+}
+
+
+class Deployed(World):
+    """A deployment's running nodes."""
+
+    def __init__(self, deployment: Deployment, network: Network | None) -> None:
+        options = {"appendfsync": "always", "enable_debug_command": "yes", **deployment.options}
+        super().__init__(Node, network, deployment.hosts, **options)
+        self.deployment = deployment
+        for server in self.servers:
+            if deployment.entrance not in server.options:
+                server.options[deployment.entrance] = free_port()
+
+    def create(self, addresses: list[str]) -> None:
+        """See ``World``."""
+        done = run_admin("create-cluster", *addresses, "--replicas", self.deployment.replicas, "--yes")
+        assert done.returncode == 0, done.stdout + done.stderr
+
+    @property
+    def entrances(self) -> list[tuple[str, int]]:
+        """Where clients connect, in the order of the hosts."""
+        return [(server.host, int(str(server.options[self.deployment.entrance]))) for server in self.servers]
