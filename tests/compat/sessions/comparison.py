@@ -162,7 +162,8 @@ class _Play:
             self._order("CONFIG", "SET", "maxmemory", "0")  # after a flush the node may still be counting its keys
             self._order("CONFIG", "SET", "maxmemory", "1" if self._squeezed else "1gb")
         elif luck < 0.08 and not self._squeezed:
-            self._order(*self._requests.administration(len(self._twins) - len(idle)))
+            speakers = [twin.speaker for twin in self._twins]
+            self._order(*self._requests.administration(speakers, len(self._twins) - len(idle)))
         else:
             self._send(rng.choice(idle))
         self._compare()

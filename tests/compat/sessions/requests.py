@@ -159,13 +159,15 @@ class Requests:
                 requests.append(self._command(queued=False))
         return requests
 
-    def administration(self, blocked: int) -> Request:
+    def administration(self, speakers: list[Speaker], blocked: int) -> Request:
         """A change that concerns all clients. After SWAPDB, ``blocked`` clients are served in no defined order."""
         rng, luck = self._rng, self._rng.random()
-        if luck < 0.6:
-            return ["ACL", "SETUSER", rng.choice(USERS), *rng.choices(RULES, k=rng.randint(1, 3))]
-        if luck < 0.75:
-            return ["ACL", "SETUSER", rng.choice(USERS), "+@all", "~a:*", "clearselectors"]
+        # At EXEC, Redis does not check the keys of queued commands against new rules.
+        users = sorted(set(USERS) - {speaker.user for speaker in speakers if speaker.in_multi})
+        if users and luck < 0.6:
+            return ["ACL", "SETUSER", rng.choice(users), *rng.choices(RULES, k=rng.randint(1, 3))]
+        if users and luck < 0.75:
+            return ["ACL", "SETUSER", rng.choice(users), "+@all", "~a:*", "clearselectors"]
         if luck < 0.92:
             return ["CONFIG", "SET", "notify-keyspace-events", rng.choice(EVENTS)]
         flushes = [] if self._pages else ["FLUSHDB", "FLUSHALL", *["SWAPDB 0 1"] * (blocked < 2)]
