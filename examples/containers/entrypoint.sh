@@ -50,12 +50,15 @@ if [ "$1" = shardkv-node ]; then
 	esac
 fi
 
-# The container network controls which ports are reachable, so protected mode is off
-# unless an option turns it on.
+# Two defaults differ, unless an option or the configuration file sets them. The container network controls which ports
+# are reachable, so protected mode is off. And a primary of a cluster that is stopped lets a replica take over first.
 if [ "$1" = shardkv-node ] && [ "${2-}" != launch ]; then
-	case " $* " in
-	*" --protected-mode "* | *" --version "* | *" --help "* | *" -v "* | *" -h "*) ;;
-	*) grep -qise '^[[:space:]]*protected-mode' -- "${2-}" || set -- "$@" --protected-mode no ;;
-	esac
+	for default in protected-mode=no shutdown-on-sigterm=failover; do
+		name=${default%=*}
+		case " $* " in
+		*" --$name "* | *" --version "* | *" --help "* | *" -v "* | *" -h "*) ;;
+		*) grep -qise "^[[:space:]]*$name" -- "${2-}" || set -- "$@" "--$name" "${default#*=}" ;;
+		esac
+	done
 fi
 exec "$@"

@@ -41,6 +41,7 @@ from .process.faults import Faults
 from .process.idleness import slow_down_when_idle
 from .process.kernel_settings import KernelSettings
 from .process.logs import Log
+from .process.periodic import still_idle
 from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
 from .process.service_jobs import ServiceJobs
@@ -414,9 +415,10 @@ class Node:
             stopping.by_signal = True
             self.engine.time.begin(clock.unix_ms())
             try:
-                stopping.begin(save=save, now="now" in words, force="force" in words)
+                stopping.begin(save=save, now="now" in words, force="force" in words, failover="failover" in words)
             except OSError:
                 stopping.by_signal = False  # the log has the reason, and the node goes on, as Redis does
+            still_idle()
             self.reactor.flush_woken()
 
     def _clean_up(self) -> None:

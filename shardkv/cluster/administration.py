@@ -16,6 +16,7 @@ from shardkv.resp.replies import OK, Reply, Simple
 from .core import Core
 from .effects import CountKeys, Persist
 from .failover.manual_failover import fail_over
+from .failover.resignation import resign
 from .losses import hand_over, keep
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from .orders import (
@@ -28,9 +29,11 @@ from .orders import (
     ForgetNode,
     GiveSlots,
     MeetNode,
+    NoteDiscovery,
     OfferSlots,
     Replicate,
     ResetNode,
+    Resign,
     SaveConfig,
     SendPublish,
     SetConfigEpoch,
@@ -317,6 +320,12 @@ def _save_config(core: Core, order: SaveConfig) -> Reply:
     return OK
 
 
+def _note_discovery(core: Core, order: NoteDiscovery) -> Reply:
+    core.discovered = True
+    announce(core)
+    return OK
+
+
 def _send_publish(core: Core, order: SendPublish) -> Reply:
     send_publish(core, order)
     return OK
@@ -327,6 +336,8 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     ForgetNode: _forget,
     Replicate: _replicate,
     Failover: fail_over,
+    Resign: resign,
+    NoteDiscovery: _note_discovery,
     SetVoters: set_voters,
     ResetNode: _reset,
     AddSlots: _add_slots,

@@ -13,7 +13,7 @@ from heapq import heappush
 from operator import or_
 from typing import TYPE_CHECKING
 
-from .bus.messages import COUNTER_NAMES, Header, Message, Pong
+from .bus.messages import COUNTER_NAMES, DISCOVERED, Header, Message, Pong
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .failover.replica_staleness import ReplicaStaleness
 from .nodes import HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
@@ -48,6 +48,7 @@ class Core:
         self.keys = 0
         self.loading = False
         self.mflags = 0
+        self.discovered = False
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
         self.candidacy: Candidacy | None = None
@@ -293,6 +294,7 @@ class Core:
             self.offset,
             self.keys,
             self.mflags,
+            self.discovered,
             self.settings,
         )
         if self._header is None or key != self._header_of:
@@ -312,7 +314,7 @@ class Core:
                 tls_port=me.tls_port,
                 bus_port=me.bus_port,
                 flags=me.flags & ~MYSELF,
-                mflags=self.mflags,
+                mflags=DISCOVERED * self.discovered | self.mflags,
                 ok=view.state == "ok",
                 shard_id=me.shard_id,
                 hostname=me.hostname,

@@ -149,6 +149,16 @@ class ClusterMachine:
         return due if core.manual_until is None else min(due, core.manual_until)
 
     @property
+    def discovered(self) -> bool:
+        """Whether a Sentinel client has asked this node for an address."""
+        return self._core.discovered
+
+    @property
+    def has_sentinel_clients(self) -> bool:
+        """Whether one has asked any node."""
+        return self._core.discovered or any(peer.discovered for peer in self._core.peers.values())
+
+    @property
     def failover_pending(self) -> bool:
         """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up."""
         return self._core.manual_until is not None and self._core.view.me.is_replica

@@ -11,7 +11,9 @@ from dataclasses import replace
 
 from .addresses import learn_own_address, relocate, update_address
 from .bus.messages import (
+    DISCOVERED,
     FORCEACK,
+    RESIGNING,
     Alert,
     AuthAck,
     AuthRequest,
@@ -43,6 +45,7 @@ from .events import Received
 from .failover.election import receive_vote, receive_vote_request
 from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
 from .failover.primary_watch import primary_answered, receive_alert
+from .failover.resignation import receive_resignation
 from .failure_detection import receive_fail, trust
 from .gossip import absorb, apply_forgotten, compose, forgotten, ping
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
@@ -121,9 +124,12 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.data_received = core.now
     peer.offset = header.offset
     peer.keys = header.keys
+    peer.discovered = bool(header.mflags & DISCOVERED)
     if peer.id == core.view.me.primary:
         core.replica_staleness.record_primary_offset(core.now, header.offset, core.offset)
         receive_paused(core, header)
+        if header.mflags & RESIGNING:
+            receive_resignation(core, peer)
     if link < 0 and peer.inbound != link:
         peer.inbound = link
         core.inbound[link] = peer.id

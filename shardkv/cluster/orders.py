@@ -144,6 +144,18 @@ class SetVoters:
 
 
 @dataclass(frozen=True, slots=True)
+class Resign:
+    """SHUTDOWN FAILOVER, which began ``waited`` seconds ago."""
+
+    waited: float = 0.0
+
+
+@dataclass(frozen=True, slots=True)
+class NoteDiscovery:
+    """A Sentinel client has asked for an address: let all nodes know that the cluster has such clients."""
+
+
+@dataclass(frozen=True, slots=True)
 class SetConfigEpoch:
     """CLUSTER SET-CONFIG-EPOCH."""
 
@@ -185,6 +197,8 @@ AdminCommand: TypeAlias = (
     | ResetNode
     | Replicate
     | Failover
+    | Resign
+    | NoteDiscovery
     | SetVoters
     | SetConfigEpoch
     | BumpEpoch

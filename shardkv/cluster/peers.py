@@ -59,6 +59,8 @@ class Peer:
     """Until when a replica may win the election in which we voted against this primary."""
     knows_voters: bool = False
     """Its release can go by a voter list."""
+    discovered: bool = False
+    """A Sentinel client has asked it for an address."""
     fail_time: float = 0.0
     reports: dict[NodeId, float] = field(default_factory=dict)
     """Failure reports: each reporter and the time of its last report, oldest first."""

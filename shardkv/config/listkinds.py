@@ -211,9 +211,9 @@ class ShutdownWords(Kind[tuple[str, ...]]):
     """How SHUTDOWN behaves when a signal causes it."""
 
     many = True
-    label = "default \\| save \\| nosave \\| now \\| force ..."
+    label = "default \\| save \\| nosave \\| now \\| force \\| failover ..."
 
-    _WORDS = ("default", "save", "nosave", "now", "force")
+    _WORDS = ("default", "save", "nosave", "now", "force", "failover")
 
     def parse(self, words: Sequence[str]) -> tuple[str, ...]:
         given = [word.lower() for word in words]

@@ -49,6 +49,7 @@ CHANGED: Final[dict[tuple[str, str], tuple[str, str]]] = {
         "[LIB-VER lib-ver] [DB db-id] [CAPA capa] [IP ip]",
         "Valkey 8.1 and 9 have the filters of KILL here, and more",
     ),
+    ("shutdown", "syntax"): (ROWS["shutdown"]["syntax"] + " [FAILOVER]", "Valkey 9.0 can fail over first"),
     ("bgsave", "syntax"): ("[SCHEDULE|CANCEL]", "Valkey 8.1 can cancel"),
     ("hscan", "syntax"): ("key cursor [MATCH pattern] [COUNT count] [NOVALUES]", "7.4 has NOVALUES"),
     ("zrank", "arity"): ("-3", "7.2 has WITHSCORE"),

@@ -69,6 +69,7 @@ def test_each_change_is_taken_or_refused_as_by_redis(redis: Redis) -> None:
                 ours = "OK"
             except ReplyError as error:
                 ours = error.text.replace("volatile-lrm, ", "").replace("allkeys-lrm, ", "")  # came with 8.6
+                ours = ours.replace("force, failover", "force")  # Valkey's
             if change == "cluster-announce-ip=a b":  # Redis writes it into nodes.conf, and cannot read that again
                 assert ours.endswith("argument must be an IP address or a host name")
                 continue

@@ -22,6 +22,7 @@ pytestmark = pytest.mark.wire
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 CONTAINERS = EXAMPLES / "containers"
+STOP = "--shutdown-on-sigterm failover"
 UNIT = EXAMPLES / "systemd" / "shardkv-node@.service"
 
 
@@ -59,12 +60,13 @@ def started(tmp_path: Path, *words: str, **variables: str) -> list[str]:
 @pytest.mark.parametrize(
     ("words", "runs"),
     [
-        ("shardkv-node", "shardkv-node --protected-mode no"),
-        ("--appendonly yes", "shardkv-node --appendonly yes --protected-mode no"),
-        ("redis-server --port 7000", "shardkv-node --port 7000 --protected-mode no"),
-        ("open.conf --port 7000", "shardkv-node open.conf --port 7000 --protected-mode no"),
-        ("guarded.conf", "shardkv-node guarded.conf"),
-        ("--protected-mode yes", "shardkv-node --protected-mode yes"),
+        ("shardkv-node", "shardkv-node --protected-mode no STOP"),
+        ("--appendonly yes", "shardkv-node --appendonly yes --protected-mode no STOP"),
+        ("redis-server --port 7000", "shardkv-node --port 7000 --protected-mode no STOP"),
+        ("open.conf --port 7000", "shardkv-node open.conf --port 7000 --protected-mode no STOP"),
+        ("guarded.conf", "shardkv-node guarded.conf STOP"),
+        ("--protected-mode yes", "shardkv-node --protected-mode yes STOP"),
+        ("--shutdown-on-sigterm save", "shardkv-node --shutdown-on-sigterm save --protected-mode no"),
         ("--version", "shardkv-node --version"),
         ("shardkv-node launch --nodes 3", "shardkv-node launch --nodes 3"),
         ("redis-cli -h db ping", "redis-cli -h db ping"),
@@ -73,7 +75,7 @@ def started(tmp_path: Path, *words: str, **variables: str) -> list[str]:
 def test_the_image_takes_what_that_of_redis_takes(words: str, runs: str, tmp_path: Path) -> None:
     (tmp_path / "open.conf").write_text("port 7000\n# protected-mode yes\n")
     (tmp_path / "guarded.conf").write_text("port 7000\nprotected-mode yes\n")
-    assert started(tmp_path, *words.split()) == runs.split()
+    assert started(tmp_path, *words.split()) == runs.replace("STOP", STOP).split()
 
 
 def test_any_answer_is_a_sign_of_health(tmp_path: Path) -> None:
@@ -175,9 +177,9 @@ def test_quotes_that_a_compose_file_passes_as_text_are_removed(option: str, quot
 @pytest.mark.parametrize(
     ("words", "runs"),
     [
-        ("shardkv-node", "shardkv-node OPTIONS --protected-mode no"),
-        ("redis-stack-server --port 7000", "shardkv-node OPTIONS --port 7000 --protected-mode no"),
-        ("a.conf --protected-mode yes", "shardkv-node a.conf OPTIONS --protected-mode yes"),
+        ("shardkv-node", "shardkv-node OPTIONS --protected-mode no STOP"),
+        ("redis-stack-server --port 7000", "shardkv-node OPTIONS --port 7000 --protected-mode no STOP"),
+        ("a.conf --protected-mode yes", "shardkv-node a.conf OPTIONS --protected-mode yes STOP"),
         ("redis-cli ping", "redis-cli ping"),
     ],
 )
@@ -186,7 +188,7 @@ def test_the_image_reads_the_variables_of_redis_stack(words: str, runs: str, tmp
         tmp_path, *words.split(), REDIS_ARGS="--requirepass * --appendonly yes", REDISEARCH_ARGS="TIMEOUT 9"
     )
     options = "--loadmodule redisearch.so TIMEOUT 9 --requirepass * --appendonly yes"
-    assert found == runs.replace("OPTIONS", options).split()
+    assert found == runs.replace("OPTIONS", options).replace("STOP", STOP).split()
 
 
 def test_the_image_refuses_to_launch_without_the_options_of_a_variable(tmp_path: Path) -> None:
@@ -200,4 +202,4 @@ def test_redis_server_in_a_shell_command_starts_a_node(tmp_path: Path) -> None:
     (tmp_path / "entrypoint.sh").chmod(0o755)
     (tmp_path / "redis-server").symlink_to("entrypoint.sh")
     runs = started(tmp_path, "sh", "-c", "redis-server --requirepass secret")
-    assert runs == ["shardkv-node", "--requirepass", "secret", "--protected-mode", "no"]
+    assert runs == ["shardkv-node", "--requirepass", "secret", "--protected-mode", "no", *STOP.split()]

@@ -180,7 +180,8 @@ def prepare(plan: LaunchPlan) -> None:
             node.home.mkdir(parents=True, exist_ok=True)
         secret = cluster_secret(plan.folder)
         seeds = " ".join(node.seed for node in plan.nodes)  # in case this host's addresses change
-        text = f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n{LOCAL_OPTIONS if plan.local else ''}"
+        text = f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\nshutdown-on-sigterm failover\n"
+        text += LOCAL_OPTIONS if plan.local else ""
         for node in plan.nodes:
             write_private(node.home / NODE_CONF, text)
     except OSError as error:

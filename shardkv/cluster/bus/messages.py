@@ -19,6 +19,10 @@ PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""
 FORCEACK: Final = 2
 """Header.mflags: vote for the sender even though its primary is not failing (a manual failover)."""
+RESIGNING: Final = 16
+"""Header.mflags: the sender is about to stop, and asks the receiver to take over (``failover/resignation.py``)."""
+DISCOVERED: Final = 32
+"""Header.mflags: a Sentinel client has asked the sender for an address since it started."""
 
 
 @dataclass(frozen=True, slots=True)

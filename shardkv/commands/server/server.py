@@ -160,6 +160,7 @@ def info(ctx: Context, *sections: bytes) -> Verbatim:
     maybe(flag("NOW")),
     maybe(flag("FORCE")),
     maybe(flag("ABORT")),
+    maybe(flag("FAILOVER")),
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.NO_MULTI | Flags.ALLOW_BUSY,
     group="server",
     since="1.0.0",
@@ -167,21 +168,28 @@ def info(ctx: Context, *sections: bytes) -> Verbatim:
     history={"7.0.0": "Added the `NOW`, `FORCE` and `ABORT` modifiers."},
 )
 def shutdown(
-    ctx: Context, nosave_save: str | None = None, now: bool = False, force: bool = False, abort: bool = False
+    ctx: Context,
+    nosave_save: str | None = None,
+    now: bool = False,
+    force: bool = False,
+    abort: bool = False,
+    failover: bool = False,
 ) -> Reply:
     """Shuts the server down, saving first if save rules are set or SAVE is given. ABORT cancels a shutdown that is
-    waiting for replicas.
+    waiting for replicas. With FAILOVER a primary of a cluster first lets a replica take over.
     """
     stopping = ctx.replication.stopping
     if abort:
-        if nosave_save or now or force:
+        if nosave_save or now or force or failover:
             raise ReplyError("ERR syntax error")
         stopping.abort()
         return OK
+    if failover and ctx.sharding.cluster is None:
+        raise ReplyError("ERR SHUTDOWN FAILOVER is only supported in cluster mode.")
     failed = ReplyError("ERR Errors trying to SHUTDOWN. Check logs.")
     save = None if nosave_save is None else nosave_save == "SAVE"
     try:
-        ends = stopping.begin(save=save, now=now, force=force)
+        ends = stopping.begin(save=save, now=now, force=force, failover=failover)
     except OSError:
         raise failed from None
-    return NO_REPLY if ends else ctx.block((), None, lambda ctx: None, failed)
+    return NO_REPLY if ends else ctx.block((), None, lambda ctx: None, failed, done=failover)

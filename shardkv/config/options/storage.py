@@ -65,7 +65,11 @@ class Snapshots(Table, title="snapshotting"):
         no_effect="they are always validated",
     )
     shutdown_on_sigint = Option(ShutdownWords(), ("default",), "The SHUTDOWN options used on SIGINT.")
-    shutdown_on_sigterm = Option(ShutdownWords(), ("default",), "The SHUTDOWN options used on SIGTERM.")
+    shutdown_on_sigterm = Option(
+        ShutdownWords(),
+        ("default",),
+        "The SHUTDOWN options used on SIGTERM. failover: a primary of a cluster first lets a replica take over.",
+    )
     shutdown_timeout = Option(Integer(0), 10, "Seconds that a shutdown waits for replicas to catch up.")
 
 

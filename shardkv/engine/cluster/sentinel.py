@@ -3,13 +3,18 @@ cluster support finds another node when its own fails.
 
 A service name stands for the primary that owns the name's slot, or for the next healthy one. All nodes therefore give
 the same answer, and different names spread their clients over the cluster.
+
+Clients follow a failover in different ways. Some ask again when their connection breaks, some take the address from
+``+switch-master`` (Jedis, go-redis), and some ask again on other events (node-redis, Lettuce).
 """
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.nodes import FAILING, UNKNOWN_YET, Node
+from ...cluster.orders import NoteDiscovery
 from ...cluster.routing import client_port
 from ...cluster.settings import Endpoint
 from ...config.quoting import to_bytes, to_text
@@ -19,12 +24,18 @@ from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.replies import NullArray
 from ...state.context import Context
+from ...state.session import Session
+from ...state.sharding.sharding import is_cluster_aware
 
 if TYPE_CHECKING:
     from ...cluster.view import ClusterView
 
 #: How many other nodes SENTINEL SENTINELS lists at most. Clients connect to all of them.
 _LISTED_MAX: Final = 8
+#: Clients go on to their next Sentinel after this error, and not after a null or an entry that is marked as down.
+_UNKNOWN: Final = "IDONTKNOW This node knows no healthy master now; ask another"
+#: Connections that have last sent one of these belong to tools, which may be moving the name's slot.
+_OF_TOOLS: Final = ("cluster", "migrate", "restore-asking", "sentinel")
 _ARITY: Final = {
     b"masters": 2,
     b"myid": 2,
@@ -56,15 +67,16 @@ def _serving(view: ClusterView, name: bytes) -> Node | None:
     return min((node for node in primaries if not node.failing), key=distance, default=None)
 
 
-def _address(ctx: Context, node: Node, tls: bool) -> list[bytes]:
+def _address(ctx: Context, node: Node, client: Session) -> list[bytes]:
+    """The host and port at which a client reaches a node."""
     assert ctx.sharding.cluster is not None
     by_name = ctx.sharding.cluster.machine.settings.preferred_endpoint is Endpoint.HOSTNAME
-    host = (by_name and node.hostname) or node.ip or ctx.session.local_address.rpartition(":")[0].strip("[]")
-    return [host.encode(), b"%d" % client_port(node, tls)]
+    host = (by_name and node.hostname) or node.ip or client.local_address.rpartition(":")[0].strip("[]")
+    return [host.encode(), b"%d" % client_port(node, client.secure)]
 
 
 def _entry(ctx: Context, node: Node, role: bytes, name: bytes = b"") -> dict[bytes, bytes]:
-    host, port = _address(ctx, node, ctx.session.secure)
+    host, port = _address(ctx, node, ctx.session)
     flags = role + b",s_down" if node.failing else role
     return {
         b"name": name or host + b":" + port,
@@ -97,7 +109,7 @@ def _master(ctx: Context, name: bytes) -> dict[bytes, bytes]:
 
 
 def _replicas(ctx: Context, primary: Node) -> list[dict[bytes, bytes]]:
-    host, port = _address(ctx, primary, ctx.session.secure)
+    host, port = _address(ctx, primary, ctx.session)
     link = {b"role-reported": b"slave", b"master-link-status": b"ok", b"master-host": host, b"master-port": port}
     return [_entry(ctx, node, b"slave") | link for node in _view(ctx).replicas_of(primary.id)]
 
@@ -115,18 +127,23 @@ def _sentinel(ctx: Context, words: list[bytes]) -> Any:
     view = _view(ctx)
     if asked == b"myid":
         return view.myself.encode()
+    assert ctx.sharding.cluster is not None
+    if not ctx.sharding.cluster.machine.discovered:
+        ctx.sharding.cluster.order(NoteDiscovery())
     if asked == b"masters":
         return [_master(ctx, name) for name in _names(ctx)]
-    node = _serving(view, words[2]) if words[2] in _names(ctx) else None
-    if asked == b"get-master-addr-by-name":
-        return NullArray if node is None else _address(ctx, node, ctx.session.secure)
     if words[2] not in _names(ctx):
+        if asked == b"get-master-addr-by-name":
+            return NullArray
         raise ReplyError("ERR No such master with that name")
-    if asked == b"master":
-        return _master(ctx, words[2])
     if asked == b"sentinels":
         return [_entry(ctx, other, b"sentinel", other.id.encode()) for other in _others(view)]
-    return [] if node is None else _replicas(ctx, node)
+    node = _serving(view, words[2])
+    if node is None:
+        raise ReplyError(_UNKNOWN)
+    if asked == b"get-master-addr-by-name":
+        return _address(ctx, node, ctx.session)
+    return _master(ctx, words[2]) if asked == b"master" else _replicas(ctx, node)
 
 
 SENTINEL: Final = make_command(
@@ -135,13 +152,28 @@ SENTINEL: Final = make_command(
 SENTINEL.internal = True
 
 
+@dataclass(slots=True)
+class _Service:
+    """What clients were last told of a name."""
+
+    master: Node
+    replicas: dict[object, Node]  #: the healthy ones, by ``_place``
+    down: bool = False
+
+
+def _place(node: Node) -> object:
+    """All that ``_address`` takes from a node."""
+    return node.ip, node.hostname, node.port, node.tls_port
+
+
 class Announcer:
-    """Publishes ``+switch-master`` to this node's subscribers when a service gets another node."""
+    """Does what Sentinel does when a service changes: publishes its events to this node's subscribers, and disconnects
+    the clients of a former master."""
 
     def __init__(self, ctx: Context) -> None:
         self._ctx = ctx
         self._seen: object = None
-        self._serving: dict[bytes, Node] = {}
+        self._services: dict[bytes, _Service] = {}
 
     def look(self) -> None:
         """Call when the cluster view may have changed."""
@@ -151,10 +183,56 @@ class Announcer:
             return
         self._seen = view.token
         for name in _names(ctx):
-            old, new = self._serving.get(name), _serving(view, name)
-            if new is not None:
-                self._serving[name] = new
-                if old is not None and old.id != new.id:
-                    tls = ctx.config.tls_cluster
-                    text = b" ".join((name, *_address(ctx, old, tls), *_address(ctx, new, tls)))
-                    ctx.observers.messages.deliver(b"+switch-master", text, False)
+            old, master = self._services.get(name), _serving(view, name)
+            was_here = old is not None and old.master.id == view.myself and not old.down
+            if master is not None:
+                replicas = {_place(node): node for node in view.replicas_of(master.id) if not node.failing}
+                new = self._services[name] = _Service(master, replicas)
+                if old is not None:
+                    self._announce(name, old, new)
+            elif old is not None and not old.down:
+                old.down = True
+                self._publish(b"+sdown", b"master", name, old.master)
+            if was_here and (master is None or master.id != view.myself):
+                self._disconnect_clients()
+
+    def _announce(self, name: bytes, old: _Service, new: _Service) -> None:
+        def of_replica(event: bytes, node: Node) -> None:
+            self._publish(event, b"slave", node.id.encode(), node, b"@", name, new.master)
+
+        if old.master.id != new.master.id or _place(old.master) != _place(new.master):
+            former = _view(self._ctx).nodes.get(old.master.id)
+            if not old.down and (former is None or former.failing or former.id == new.master.id):
+                self._publish(b"+sdown", b"master", name, old.master)
+            self._publish(b"+switch-master", name, old.master, new.master)
+            for node in ({_place(old.master): old.master} | new.replicas).values():  # as Sentinel, even if it is down
+                of_replica(b"+slave", node)
+            return
+        if old.down:
+            self._publish(b"-sdown", b"master", name, new.master)
+        for place, node in (old.replicas | new.replicas).items():
+            if (place in old.replicas) != (place in new.replicas):
+                of_replica(b"+slave" if place in new.replicas else b"+sdown", node)
+
+    def _publish(self, event: bytes, *parts: bytes | Node) -> None:
+        """A node stands for its host and port, which depend on how the subscriber is connected."""
+        ctx = self._ctx
+
+        def text(client: Session) -> bytes:
+            return b" ".join(b" ".join(_address(ctx, p, client)) if isinstance(p, Node) else p for p in parts)
+
+        ctx.observers.messages.deliver_each(event, text)
+
+    def _disconnect_clients(self) -> None:
+        """Make applications ask again, so that all their connections are on one node. Nothing tells Sentinel clients
+        from other plain clients, which are therefore spared only in a cluster that has none."""
+        ctx = self._ctx
+        assert ctx.sharding.cluster is not None
+        if not ctx.sharding.cluster.machine.has_sentinel_clients:
+            return
+        for client in list(ctx.clients.sessions.values()):
+            internal = client.is_replica or client.is_primary or client.unlimited or client.monitoring
+            if not (internal or is_cluster_aware(client) or client.last_command.startswith(_OF_TOOLS)):
+                client.close_after_reply = True
+                client.refresh()
+                ctx.world.wake(client)

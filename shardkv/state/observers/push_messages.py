@@ -112,6 +112,14 @@ class Messages:
         self._call.client = None
         self.publish(channel, payload, sharded=sharded)
 
+    def deliver_each(self, channel: bytes, payload: Callable[[Session], bytes]) -> None:
+        """Deliver a message of this node whose text depends on the subscriber."""
+        for session in self.channels.listeners(channel, Way.EXACT):
+            self._spread([session], (b"message", channel, payload(session)))
+        for pattern, subscribers in self.channels.matching(channel):
+            for session in subscribers:
+                self._spread([session], (b"pmessage", pattern, channel, payload(session)))
+
     def _spread(self, sessions: Sequence[Session], items: Sequence[bytes]) -> int:
         forms: dict[bool, bytes] = {}
         for session in sessions:

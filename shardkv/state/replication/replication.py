@@ -95,7 +95,7 @@ class Replication:
         )
         self.syncs = Synchronizing(config, world, readiness, time, sessions, sharding, downstream, lambda: self.stale)
         self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover)
-        self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream)
+        self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream, sharding)
         clients.on_disconnect = self.gone
         readiness.on_unpause = self._unpaused
 

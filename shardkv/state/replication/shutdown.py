@@ -1,12 +1,14 @@
 """SHUTDOWN waits for lagging replicas, for at most ``shutdown-timeout``.
 
-Writes are paused meanwhile, and SHUTDOWN ABORT cancels it. A second SHUTDOWN waits for the first.
+Writes are paused meanwhile, and SHUTDOWN ABORT cancels it. A second SHUTDOWN waits for the first. With FAILOVER, a
+primary of a cluster first lets a replica take over (``cluster/failover/resignation.py``).
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
+from ...cluster.orders import Resign
 from ...config import Config
 from ...errors import ReplyError
 from ...replication.primary import Phase, Replica
@@ -15,6 +17,7 @@ from ..client_pause import FOREVER, Reason
 from ..clients.sessions import Sessions
 from ..observers.blocking import BlockedClients
 from ..readiness import Readiness
+from ..sharding.sharding import Sharding
 from ..world import World
 from .downstream import Downstream
 
@@ -32,6 +35,16 @@ class _Order:
     offset: int
 
 
+@dataclass(frozen=True, slots=True)
+class _Failover:
+    """A shutdown that waits for a successor: its options, and its start in Unix milliseconds."""
+
+    save: bool | None
+    now: bool
+    force: bool
+    since: int
+
+
 class Stopping:
     """The pending shutdown, if any. ``by_signal``: a signal has requested it."""
 
@@ -44,7 +57,10 @@ class Stopping:
         sessions: Sessions,
         waiting: BlockedClients,
         downstream: Downstream,
+        sharding: Sharding,
     ) -> None:
+        self._sharding = sharding
+        self._failover: _Failover | None = None
         self._config = config
         self._world = world
         self._readiness = readiness
@@ -58,19 +74,33 @@ class Stopping:
     @property
     def waiting(self) -> bool:
         """Whether a shutdown is waiting for replicas."""
-        return self._order is not None
+        return self._order is not None or self._failover is not None
 
     @property
     def left(self) -> int | None:
         """The milliseconds until its deadline, or None."""
+        if self._failover is not None:
+            return self._config.shutdown_timeout * 1000  # it has not begun to run
         return None if self._order is None else max(0, self._order.until - self._time.now)
 
-    def begin(self, *, save: bool | None, now: bool, force: bool) -> bool:
+    def begin(self, *, save: bool | None, now: bool, force: bool, failover: bool = False) -> bool:
         """Shut down. ``save`` None saves if there are save points, ``now`` does not wait for replicas, and ``force``
-        ignores errors. Returns False while waiting. Raises OSError, and then the node keeps running."""
-        if self._order is not None:
+        ignores errors. ``failover``: let a replica take over first. Returns False while waiting. Raises OSError, and
+        then the node keeps running."""
+        if self.waiting:
             return False
         self._log("warning", "User requested shutdown...")
+        if failover and self._readiness.busy is None and self._resigns(0):
+            self._log("notice", "Asking a replica to take over before shutting down.")
+            self._failover = _Failover(save, now, force, self._time.now)
+            return False
+        return self._stop(save, now=now, force=force)
+
+    def _resigns(self, milliseconds: int) -> bool:
+        cluster = self._sharding.cluster
+        return cluster is not None and cluster.order(Resign(milliseconds / 1000)) == 1
+
+    def _stop(self, save: bool | None, *, now: bool, force: bool) -> bool:
         seconds = self._config.shutdown_timeout
         # A busy script would keep the replicas from catching up.
         if now or not seconds or not self._lagging() or self._readiness.busy is not None:
@@ -84,6 +114,8 @@ class Stopping:
 
     def look(self, now: int) -> None:
         """Shut down if the replicas have caught up or the deadline has passed."""
+        if self._failover is not None and not self._resigns(max(0, now - self._failover.since)):
+            self._end_failover(self._failover)
         order = self._order
         if order is None or (now < order.until and self._lagging()):
             return
@@ -94,16 +126,25 @@ class Stopping:
         else:
             self._order = None
 
+    def _end_failover(self, order: _Failover) -> None:
+        self._failover = None
+        replaced = self._sharding.cluster is not None and self._sharding.cluster.machine.view.me.is_replica
+        self._log("notice", "A replica has taken over." if replaced else "No replica has taken over.")
+        try:
+            self._stop(order.save, now=order.now or replaced, force=order.force)
+        except OSError:
+            self._cancel()  # the log has the reason
+
     def abort(self) -> None:
         """SHUTDOWN ABORT. Raises ReplyError if no shutdown is pending."""
-        if self._order is None:
+        if not self.waiting:
             raise ReplyError("ERR No shutdown in progress.")
         self._log("notice", "Shutdown manually aborted.")
         self._cancel()
 
     def _cancel(self) -> None:
         """Reply with an error to the clients blocked in SHUTDOWN, and resume writes."""
-        self._order = None
+        self._order = self._failover = None
         self.by_signal = False
         for session in list(self._sessions.values()):
             if session.blocked is not None and session.blocked.command.name == "shutdown":

@@ -110,7 +110,7 @@ class Sharding:
 
     def may_forward(self, session: Session, command: Command) -> bool:
         """Whether ``cluster-proxy`` may forward this client's command."""
-        if _is_cluster_aware(session):
+        if is_cluster_aware(session):
             return False
         if self.spanning:
             return True
@@ -120,7 +120,7 @@ class Sharding:
 
     def is_relayed(self, session: Session) -> bool:
         """Whether a subscriber hears shard channels wherever their slots are, or is a node that listens for such."""
-        return session.shares_link or (self.spanning and not _is_cluster_aware(session))
+        return session.shares_link or (self.spanning and not is_cluster_aware(session))
 
     def gave_map(self, session: Session) -> None:
         """A client has fetched the slot map, so it probably routes its own requests."""
@@ -136,7 +136,8 @@ def identity_of(session: Session) -> bytes:
     return b" ".join((host, session.library_name, session.library_version, user))
 
 
-def _is_cluster_aware(session: Session) -> bool:
+def is_cluster_aware(session: Session) -> bool:
+    """Whether a client has shown that it routes its own requests."""
     return session.redirects or session.knows_cluster or session.readonly or session.asking or session.imports
 
 

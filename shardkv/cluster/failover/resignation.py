@@ -1,0 +1,53 @@
+"""A primary that is about to stop hands its slots over (SHUTDOWN FAILOVER).
+
+It asks one replica to begin an ordinary manual failover, which loses no write, and keeps running meanwhile: it has to
+report its final offset, and perhaps to vote. The request is a flag in a ping, which earlier releases ignore. A replica
+that cannot take over ignores it too, so each gets a short turn.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from shardkv.resp.replies import Reply
+
+from ..bus.messages import RESIGNING, Ping
+from ..core import Core
+from ..nodes import FAIL, FAILING, NOFAILOVER
+from ..orders import Failover, Resign
+from ..peers import Peer
+from ..quorum.leading import may_stand
+from .manual_failover import fail_over
+
+_TURN = 0.25
+"""Seconds that a replica has to answer before the next one is asked."""
+_PATIENCE = 1.0
+"""Seconds after which the primary stops without a successor, unless one has answered."""
+
+
+def resign(core: Core, order: Resign) -> Reply:
+    """Ask a replica to take over. Returns 1 while that may still happen, and is called again until it returns 0."""
+    view = core.view
+    if not view.me.is_primary or not view.me.slots:
+        return 0
+    replicas = [
+        core.peers[node.id] for node in view.replicas_of(view.myself) if not node.flags & (FAILING | NOFAILOVER)
+    ]
+    replicas = sorted((peer for peer in replicas if peer.link_up), key=lambda peer: (-peer.offset, peer.id))
+    if any(peer.id == core.pausing_for for peer in replicas):
+        return 1
+    if not replicas or order.waited >= max(_PATIENCE, _TURN * len(replicas)):
+        return 0
+    chosen = replicas[int(order.waited / _TURN) % len(replicas)]
+    core.send_to(chosen.id, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
+    return 1
+
+
+def receive_resignation(core: Core, primary: Peer) -> None:
+    """Begin a manual failover, if this replica follows the primary's stream and may be elected."""
+    view = core.view
+    willing = not view.me.flags & NOFAILOVER and core.manual_until is None
+    reachable = primary.link is not None and not view.nodes[primary.id].flags & FAIL
+    if willing and reachable and core.replica_staleness.linked and may_stand(core):
+        core.log("notice", f"Primary {primary.id} is shutting down: taking over.")
+        fail_over(core, Failover())

@@ -1,0 +1,54 @@
+"""A primary that is about to stop asks a replica to take over."""
+
+from __future__ import annotations
+
+from itertools import count
+
+import pytest
+from shardkv_testing.simulation.network import Cluster
+
+from shardkv.cluster.orders import Resign
+
+
+def resign(world: Cluster, name: str) -> float:
+    """Seconds until it may stop. Clients write meanwhile."""
+    for step in count():
+        if step % 10 == 0 and not world.order(name, Resign(step / 100)):
+            break
+        if world.view(name).me.slots:
+            world.write(name)
+        world.wait(0.01)
+    world.crash(name)
+    return step / 100
+
+
+def test_the_shard_has_a_primary_at_once_and_loses_nothing(shards: Cluster) -> None:
+    assert resign(shards, "n0") <= 0.2
+    assert sum(bool(shards.view(name).me.slots) for name in ("n3", "n6")) == 1
+    shards.wait(1)
+    assert not shards.lost()
+    shards.check()
+
+
+@pytest.mark.parametrize(("silent", "other"), [("n3", "n6"), ("n6", "n3")])
+def test_a_replica_that_does_not_answer_is_passed_over(shards: Cluster, silent: str, other: str) -> None:
+    shards.partition([silent], [name for name in shards.hosts if name != silent])
+    assert resign(shards, "n0") <= 0.6
+    assert shards.view(other).me.slots
+    assert not shards.lost()
+
+
+def test_it_waits_a_second_at_most_for_an_answer(pairs: Cluster) -> None:
+    pairs.partition(["n3"], [name for name in pairs.hosts if name != "n3"])
+    assert resign(pairs, "n0") <= 1
+
+
+def test_it_gives_up_if_the_replica_gets_no_majority(pairs: Cluster) -> None:
+    pairs.crash("n1")
+    pairs.crash("n2")
+    assert resign(pairs, "n0") <= 6
+    assert not pairs.view("n3").me.slots
+
+
+def test_a_replica_has_nothing_to_wait_for(pairs: Cluster) -> None:
+    assert resign(pairs, "n3") == 0
