@@ -15,6 +15,7 @@ from .cluster.members import add_node, failover, remove_node, replicate
 from .cluster.reshard import rebalance_command, reshard_command
 from .cluster.restore import restore
 from .cluster.status import status
+from .cluster.voters_command import voters
 from .completion import completion
 from .files.check_aof import check_aof
 from .files.check_rdb import check_rdb
@@ -50,6 +51,7 @@ VERBS = (
     rebalance_command,
     failover,
     replicate,
+    voters,
     call,
     backup,
     restore,

@@ -16,7 +16,7 @@ from rich.table import Table
 
 from .cluster.plan import Plan, Step
 from .cluster.survey import NodeReport
-from .cluster.view import SLOTS, NodeLine, count_slots, show_ranges
+from .cluster.view import SLOTS, count_slots, show_ranges
 from .exits import Failure
 from .fitting import Column, FittingTable
 
@@ -112,6 +112,11 @@ def plan_table(plan: Plan) -> Table:
         for replica in primary.replicas:
             beside = " (same host)" if replica.host == primary.member.host else ""
             table.add_row(f"  {replica.address}", f"replica of {primary.member.address}{beside}", "", "")
+    for witness in plan.witnesses:
+        table.add_row(str(witness.address), "witness", "", "")
+    if plan.voters:
+        table.caption = f"Voters: {', '.join(str(voter.address) for voter in plan.voters)}"
+        table.caption_justify = "left"
     return table
 
 
@@ -119,9 +124,10 @@ def plan_warnings(plan: Plan) -> list[str]:
     """The warnings to show before the confirmation prompt."""
     if not plan.conflicts:
         return []
+    replicas = sum(len(primary.replicas) for primary in plan.primaries)
     return [
-        f"Note: {len(plan.conflicts)} of {len(plan.members) - len(plan.primaries)} replicas are on the host of their "
-        "primary; the given hosts allow no better placement."
+        f"Note: {len(plan.conflicts)} of {replicas} replicas are on the host of their primary; "
+        "the given hosts allow no better placement."
     ]
 
 
@@ -145,6 +151,8 @@ def plan_document(plan: Plan) -> dict[str, Any]:
             }
             for primary in plan.primaries
         ],
+        "witnesses": [{"address": str(witness.address), "id": witness.id} for witness in plan.witnesses],
+        "voters": [voter.id for voter in plan.voters],
         "steps": [step_document(step) for step in plan.steps],
     }
 
@@ -173,12 +181,14 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
     heads = {node.line.id: node for node in nodes if node.line.is_primary}
     durability = [durability_of(node, heads.get(node.line.primary or "")) for node in nodes]
     lines = [node.line for node in nodes]
+    has_endpoints = any(node.endpoint_port for node in nodes)
     versions = [node.version or "" for node in nodes]
     return FittingTable(
         [
             Column("node", [f"{'' if node.line.is_primary else '  '}{node.address}" for node in nodes]),
             Column("id", [line.id[:8] for line in lines], rank=6),
-            Column("role", ["primary" if line.is_primary else "replica" for line in lines], rank=1),
+            Column("role", list(map(role_of, nodes)), rank=1),
+            *([Column("endpoint", [str(node.endpoint_port or "") for node in nodes], rank=1)] if has_endpoints else []),
             Column("slots", [shown_slots(line.slots) if line.is_primary else "" for line in lines], breaks=True),
             Column("", [slot_bar(line.slots) if line.is_primary else "" for line in lines], rank=7),
             Column("keys", ["" if node.keys is None else str(node.keys) for node in nodes], right=True),
@@ -198,16 +208,22 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
             *([Column("durability", durability, rank=2)] if any(durability) else []),
             # During an upgrade the versions are the last to be dropped from a narrow table.
             Column("version", versions, rank=1 if len(set(versions) - {""}) > 1 else 2),
-            Column("flags", [flags_of(line) for line in lines], rank=3),
+            Column("flags", list(map(flags_of, nodes)), rank=3),
             Column("state", [node.state for node in nodes]),
         ],
         title,
     )
 
 
-def flags_of(line: NodeLine) -> str:
+def role_of(node: NodeReport) -> str:
+    """primary, replica or witness."""
+    return "witness" if node.is_witness else "primary" if node.line.is_primary else "replica"
+
+
+def flags_of(node: NodeReport) -> str:
     """The flags that other columns do not already show."""
-    return ",".join(flag for flag in line.flags if flag not in ("master", "slave", "myself"))
+    flags = [flag for flag in node.line.flags if flag not in ("master", "slave", "myself")]
+    return ",".join([*flags, "voter"] if node.votes else flags)
 
 
 def shown_slots(ranges: Sequence[tuple[int, int]]) -> str:
@@ -280,6 +296,8 @@ def node_document(node: NodeReport) -> dict[str, Any]:
         "data_plane": node.data_plane,
         "durability": node.durability,
         "in_sync": list(node.in_sync),
+        "voter": node.votes,
+        "endpoint_port": node.endpoint_port,
         "state": node.state,
         "error": node.failure,
     }

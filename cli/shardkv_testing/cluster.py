@@ -56,6 +56,18 @@ class ClusterServer(Server):
         self.id = identity
         self.shard = shard  #: the index of its initial shard
 
+    @property
+    def endpoint_port(self) -> int:
+        """Where the cluster is one standalone server; 0 without ``endpoint``."""
+        return int(str(self.options.get("endpoint-port", 0)))
+
+    @property
+    def endpoint_url(self) -> str:
+        """``url`` for that port. Raises ServerFault if there is none."""
+        if not self.endpoint_port:
+            raise ServerFault("this cluster has no endpoint ports: create it with endpoint=True")
+        return f"{self.url.rpartition(':')[0]}:{self.endpoint_port}/0"
+
     def __repr__(self) -> str:
         return f"<node {self.id[:8]} on port {self.port}>"
 
@@ -85,10 +97,20 @@ class ClusterServer(Server):
 
 class Cluster(Started):
     """``shards`` primaries with ``replicas`` each, on this machine. Options are those of every node:
-    ``Cluster(shards=3, replicas=1, maxmemory="10mb")``. With ``single_endpoint`` every node behaves like one server
-    for clients without cluster support, which connect to ``url``."""
+    ``Cluster(shards=3, replicas=1, maxmemory="10mb")``. With ``endpoint`` the nodes get endpoint ports, on which they
+    are one standalone server at ``endpoint_url``; ``endpoint_port`` names the first instead of free ones. With
+    ``single_endpoint`` their own ports serve clients without cluster support. Fewer than three shards get voters."""
 
-    def __init__(self, shards: int = 3, replicas: int = 1, *, single_endpoint: bool = False, **options: object) -> None:
+    def __init__(
+        self,
+        shards: int = 3,
+        replicas: int = 1,
+        *,
+        endpoint: bool = False,
+        endpoint_port: int = 0,
+        single_endpoint: bool = False,
+        **options: object,
+    ) -> None:
         if not 1 <= shards <= SLOT_COUNT or replicas < 0:
             raise ValueError(f"no cluster has {shards} shards of 1 + {replicas} nodes")
         self.options: dict[str, Any] = {"cluster-enabled": True, "cluster-node-timeout": NODE_TIMEOUT}
@@ -99,6 +121,7 @@ class Cluster(Started):
             for number in range(shards * (1 + replicas))
         ]
         self._shards = shards
+        self._endpoint, self._endpoint_port = endpoint or bool(endpoint_port), endpoint_port
         #: Whether a primary that has lost its last slot follows the one that has taken it.
         self._follow = str(self.options.get("cluster-allow-replica-migration", "yes")).lower() in ("yes", "true")
         self.tampered = False  #: its nodes or slots have changed
@@ -126,6 +149,8 @@ class Cluster(Started):
 
     def _introduce(self) -> None:
         """Write each node's nodes.conf with all members and slots."""
+        for number, node in enumerate(self.nodes if self._endpoint else ()):
+            node.options["endpoint-port"] = self._endpoint_port + number if self._endpoint_port else free_port()
         places = [Place(node.id, node.host, node.port) for node in self.nodes]
         for node, text in zip(self.nodes, newborn_files(places, self._shards), strict=True):
             (node.folder / "nodes.conf").write_text(text)
@@ -153,6 +178,11 @@ class Cluster(Started):
     def url(self) -> str:
         """One node's URL, from which cluster clients discover the others."""
         return self._up()[0].url
+
+    @property
+    def endpoint_url(self) -> str:
+        """The endpoint port of a running node, for any client. Raises ServerFault without ``endpoint``."""
+        return self._up()[0].endpoint_url
 
     def client(self, **arguments: Any) -> RedisCluster:
         """A ``RedisCluster`` that tries again for as long as a failover takes; ``arguments`` are redis-py's."""

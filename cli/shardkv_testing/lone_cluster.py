@@ -57,6 +57,9 @@ class LoneCluster:
     def when_persisted(self, callback: Callable[[], None]) -> None:
         callback()
 
+    def endpoint_statistics(self) -> list[tuple[str, int]]:
+        return []
+
     def depart(self) -> None:
         """No keys are ever migrated."""
 

@@ -281,6 +281,7 @@ class Node:
             )
             self.cluster.open()
             self.replication.client.may_dial = self.cluster.may_sync
+        self._open_endpoint()
         self.engine.time.begin(clock.unix_ms())
         self.engine.readiness.snapshots.last_save = self.world.started // 1000
         self._show_banner()
@@ -308,6 +309,15 @@ class Node:
         welcome = partial(self.reactor.reception.listen, secure=tls.welcome)
         self.world.tls_listeners = Listeners(welcome, self.reactor.reception.stop_listening, config.tcp_backlog)
         self.world.tls_listeners.open(config.bind, config.tls_port)
+
+    def _open_endpoint(self) -> None:
+        """Listen on the endpoint port. On a standalone node it is just another port."""
+        reception, config = self.reactor.reception, self.config
+        secure = None if config.port or self.cluster else self.world.tls.welcome
+        door = None if self.cluster is None else self.cluster.endpoint.arrive
+        welcome = partial(reception.listen, secure=secure, door=door)
+        self.world.endpoint_listeners = Listeners(welcome, reception.stop_listening, config.tcp_backlog)
+        self.world.endpoint_listeners.open(config.bind, config.endpoint_port)
 
     def _show_banner(self) -> None:
         """Print the banner. A log file gets one line instead, unless ``always-show-logo`` is set."""

@@ -68,6 +68,7 @@ class NodeWorld:
     listeners: Listeners
     tls_listeners: Listeners
     metrics_listeners: Listeners
+    endpoint_listeners: Listeners
     migrating: MigrateSender
     snapshots: Snapshots
     append_only: AppendOnly
@@ -182,6 +183,7 @@ class NodeWorld:
             (self.listeners, "port", config.port),
             (self.tls_listeners, "tls-port", config.tls_port),
             (self.metrics_listeners, "metrics-port", config.metrics_port),
+            (self.endpoint_listeners, "endpoint-port", config.endpoint_port),
         ):
             if not changed & {option, "bind"}:
                 continue

@@ -325,6 +325,8 @@ class Core:
                 zone=me.zone,
                 strays=pack_bitmap(strays) if strays else b"",
                 voters=view.voter_list,
+                endpoint_port=me.endpoint_port,
+                relay_key=self.settings.relay_key if me.endpoint_port else b"",
             )
         return self._header
 

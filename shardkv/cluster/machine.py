@@ -242,8 +242,11 @@ class ClusterMachine:
         elif isinstance(event, KeysLeft):
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
+            endpoint_changed = event.settings.endpoint_port != core.settings.endpoint_port
             core.settings = event.settings
             self._announce_self()
+            if endpoint_changed:
+                announce(core)
             core.health_due = core.search.due = core.now
         tend_manual(core)
         if core.view.me.is_replica:
@@ -344,6 +347,7 @@ class ClusterMachine:
             hostname=settings.announce_hostname,
             human_nodename=settings.announce_human_nodename,
             zone=settings.zone,
+            endpoint_port=settings.endpoint_port,
             shard_id=me.shard_id or me.id,
             flags=me.flags & ~NOFAILOVER | (NOFAILOVER if settings.no_failover else 0),
         )
@@ -363,6 +367,11 @@ class ClusterMachine:
         known(self._core, node, f"ERR Unknown node {node}")
         peer = self._core.peers.get(node)
         return 0 if peer is None else reports(self._core, peer)
+
+    def relay_key(self, node: NodeId) -> bytes | None:
+        """The key for greetings to a node: empty if it has no endpoint port, None if it has not been heard."""
+        peer = self._core.peers.get(node)
+        return None if peer is None else peer.relay_key
 
     def speaker(self, link: int) -> NodeId | None:
         """The node at the other end of a link, for CLUSTER LINKS; None while unknown."""

@@ -125,6 +125,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.offset = header.offset
     peer.keys = header.keys
     peer.discovered = bool(header.mflags & DISCOVERED)
+    peer.relay_key = header.relay_key
     if peer.id == core.view.me.primary:
         core.replica_staleness.record_primary_offset(core.now, header.offset, core.offset)
         receive_paused(core, header)
@@ -308,8 +309,9 @@ def _learn_names(core: Core, node: Node, header: Header) -> None:
         "human_nodename": header.human_nodename,
         "shard_id": shard,
         "zone": header.zone,
+        "endpoint_port": header.endpoint_port,
     }
-    if (node.hostname, node.human_nodename, node.shard_id, node.zone) != tuple(announced.values()):
+    if (node.hostname, node.human_nodename, node.shard_id, node.zone, node.endpoint_port) != tuple(announced.values()):
         core.view = core.view.amend(node.id, **announced)
     me = core.view.me
     if me.primary == node.id and me.shard_id != shard:

@@ -66,6 +66,7 @@ class Node:
     config_epoch: int = 0
     slots: int = 0
     zone: str = ""  #: availability zone, for clients that prefer nearby nodes
+    endpoint_port: int = 0  #: 0: it has none (``front.py``)
 
     @property
     def is_primary(self) -> bool:

@@ -99,6 +99,8 @@ def _address(node: Node) -> str:
         extras.append(f"nodename={node.human_nodename}")
     if node.zone:
         extras.append(f"availability-zone={node.zone}")
+    if node.endpoint_port:
+        extras.append(f"endpoint-port={node.endpoint_port}")
     names = ",".join([node.hostname, *extras])
     return f"{node.ip}:{node.port}@{node.bus_port}" + (f",{names}" if names else "")
 
@@ -349,6 +351,7 @@ def _with_address(node: Node, word: str) -> Node:
         hostname=hostname,
         human_nodename=nodename,
         shard_id=shard,
+        endpoint_port=_number(named.get("endpoint-port") or "0"),
         zone=zone if valid_name(zone) else "",  # Valkey may allow other characters
     )
 

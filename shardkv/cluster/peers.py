@@ -57,6 +57,8 @@ class Peer:
     voted_for: NodeId = ""
     opposed_until: float = 0.0
     """Until when a replica may win the election in which we voted against this primary."""
+    relay_key: bytes | None = None
+    """That of its last header; None: it has not been heard."""
     knows_voters: bool = False
     """Its release can go by a voter list."""
     discovered: bool = False

@@ -42,6 +42,9 @@ class Settings:
     announce_hostname: str = ""
     announce_human_nodename: str = ""
     zone: str = ""
+    endpoint_port: int = 0
+    relay_key: bytes = b""
+    """What other nodes sign their greetings to this one with (``front.py``)."""
     seeds: tuple[tuple[str, int], ...] = ()
     """Hosts and bus ports for rediscovery; empty if addresses never change all at once."""
     forget_ttl: float = 60.0

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ..commands.server.config import apply_config
+from ..commands.server.config import apply_config, count_databases
 from ..config import Config
 from ..declaration.table import CommandTable
 from ..replication.history import History
@@ -158,9 +158,10 @@ def assemble(
 
 
 def _database_count(config: Config) -> int:
-    if config.cluster_enabled and config.cluster_databases == 1:
+    count = count_databases(config, config.databases)
+    if count == 1:
         config.assign(type(config).databases, 1)  # for CONFIG GET
-    return config.cluster_databases if config.cluster_enabled else config.databases
+    return count
 
 
 def _use_table(ctx: Context, table: CommandTable) -> None:

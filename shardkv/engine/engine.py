@@ -68,6 +68,7 @@ class Engine:
     ) -> None:
         """Route requests by this cluster's slots from now on."""
         self.sharding.cluster, self.sharding.forwarder = cluster, forwarder
+        self.sharding.on_split = partial(self.observers.waiting.refuse, self.commands.routes.split_refusal)
         if forwarder is not None and peers is not None:
             from .cluster.proxying import Proxying  # a standalone node never loads it
 

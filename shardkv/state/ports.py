@@ -35,6 +35,9 @@ class ClusterPort(Protocol):
     def when_persisted(self, callback: Callable[[], None]) -> None:
         """Call back once ``persisted`` is true."""
 
+    def endpoint_statistics(self) -> list[tuple[str, int]]:
+        """The INFO fields of the endpoint port."""
+
     def depart(self) -> None:
         """Keys are about to be migrated, so the open slots must be persisted."""
 

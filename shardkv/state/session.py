@@ -78,6 +78,8 @@ class Session:
     watched_bytes: int = 0  #: the memory of ``watching``
     watch_broken: bool = False
     # ---- cluster
+    endpoint: bool = False  #: it has come by an endpoint port, and sees a standalone server
+    relay: str = ""  #: the node of that port, if it is another
     asking: bool = False
     readonly: bool = False
     forwarded: bool = False  #: ``cluster-proxy`` has had to forward one of its requests for keys

@@ -34,6 +34,7 @@ class Facts(TypedDict):
     supervised: str  #: no, upstart, systemd
     multiplexing: str  #: epoll, kqueue, select
     io_threads_active: NotRequired[bool]
+    by_endpoint: NotRequired[bool]  #: they are for a client of the endpoint port
     tcp_port: int
     run_id: str  #: 40 hexadecimal digits, new at every start
     started: int

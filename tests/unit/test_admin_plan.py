@@ -72,10 +72,32 @@ def test_a_node_too_many_becomes_one_more_replica() -> None:
     assert sorted(len(primary.replicas) for primary in made.primaries) == [1, 1, 2]
 
 
-@pytest.mark.parametrize(("nodes", "replicas"), [(2, 0), (5, 1), (8, 2), (0, 0)])
-def test_fewer_than_three_primaries_are_refused(nodes: int, replicas: int) -> None:
-    with pytest.raises(PlanError, match="at least 3 primaries"):
+@pytest.mark.parametrize(("nodes", "replicas"), [(2, 0), (2, 1), (3, 3), (0, 0)])
+def test_too_few_nodes_are_refused(nodes: int, replicas: int) -> None:
+    with pytest.raises(PlanError, match=f"and {nodes} were given"):
         plan(members_on(*["a"] * nodes), replicas)
+
+
+@pytest.mark.parametrize(
+    ("hosts", "replicas", "voting"),
+    [
+        ("abc", 2, "abc"),
+        ("aaa", 2, "aaa"),
+        ("aabc", 1, "abc"),
+        ("abcd", 1, "abc"),
+        ("abcde", 4, "abcde"),
+        ("abc", 0, ""),
+    ],
+)
+def test_fewer_than_three_primaries_get_a_voter_on_each_host(hosts: str, replicas: int, voting: str) -> None:
+    assert sorted(voter.host for voter in plan(members_on(*hosts), replicas).voters) == list(voting)
+
+
+def test_a_witness_votes_and_gets_no_data() -> None:
+    *working, witness = members_on(*"ababc")
+    made = plan(working, 1, [witness])
+    assert sorted(voter.host for voter in made.voters) == ["a", "b", "c"]
+    assert not any(step.member == witness for step in made.attachments())
 
 
 def test_steps_are_commands_that_a_person_can_read_and_send() -> None:

@@ -98,7 +98,7 @@ def test_a_whole_cluster_has_nothing_but_warnings_about_what_cannot_fail_over() 
     findings = found(healthy())
     assert list(findings) == ["no-replica", "no-majority"]
     assert not any(finding.serious for finding in findings.values())
-    assert findings["no-majority"].text.endswith("needs 3 primaries with slots, not 2")
+    assert "needs 3 primaries with slots, not 2 (run shardkv-admin voters" in findings["no-majority"].text
     three = (line("a", 0, 0), line("b", 1, 1), line("c", 2, 16383), line("d", 0, 0, primary=A))
     assert list(found([node(one, three) for one in three])) == ["no-replica"]
 

@@ -216,7 +216,7 @@ def test_a_step_is_logged_with_its_reason_and_undo_command_and_idleness_once(tmp
 @pytest.mark.parametrize(
     ("words", "said"),
     [
-        (["--shards", "2"], "2 is not in the range x>=3"),
+        (["--shards", "2", "--replicas", "0"], "at least 3 nodes"),
         (["--seed", "127.0.0.1:1"], "with --seed there is nothing to do without --spares or --keep"),
         (["--host", "here"], "'here' is not an IP address"),
         (["--host", "0.0.0.0"], "give the one that other hosts connect to"),

@@ -173,7 +173,7 @@ def test_nodes_that_are_not_fit_are_refused_and_nothing_is_changed(start: Start)
     assert refused(admin("create-cluster", *at(clean + lonely), "--yes"), "does not run in cluster mode")
     assert refused(admin("create-cluster", *at(clean + closed), "--yes"), "cannot be reached: connection refused")
     assert refused(admin("create-cluster", *at(clean + clean[:1]), "--yes"), "are the same node")
-    assert refused(admin("create-cluster", *at(clean), "--yes"), "at least 3 primaries")
+    assert refused(admin("create-cluster", *at(clean), "--yes"), "at least 3 nodes")
     failed = admin("create-cluster", *at(clean + closed), "--yes", "--json")
     assert json.loads(failed.stdout)["result"] == "failed"
     assert "cannot be reached" in json.loads(failed.stdout)["error"]

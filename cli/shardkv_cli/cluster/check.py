@@ -15,6 +15,7 @@ from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
 from ..render import emit, errors_as_json, node_document, nodes_table, show
 from .definitions import Comparison, compare
+from .plan import FEWEST_VOTERS
 from .single_endpoint import unlike_endpoints
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
@@ -46,6 +47,7 @@ def examine(seen: Survey) -> list[Finding]:
         *missing_modules(seen),
         *shards_without_replicas(seen),
         *too_few_voters(seen),
+        *missing_endpoints(seen),
     ]
 
 
@@ -176,10 +178,24 @@ def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
 
 def too_few_voters(seen: Survey) -> Iterator[Finding]:
     """Replicas that could not be elected. A reshard can leave a cluster so, by taking a primary's last slot."""
-    voters = tuple(str(node.address) for node in seen.nodes if node.line.slots)
-    if 0 < len(voters) < 3 and replicas_of(seen):
-        text = f"no replica can take over by itself: an election needs 3 primaries with slots, not {len(voters)}"
+    listed = [node for node in seen.nodes if node.votes]
+    voters = tuple(str(node.address) for node in listed or seen.nodes if node.votes or node.line.slots)
+    if 0 < len(voters) < FEWEST_VOTERS and replicas_of(seen):
+        kind = "voters" if listed else "primaries with slots"
+        remedy = "" if len(seen.nodes) >= FEWEST_VOTERS else "add a node, and then "
+        text = (
+            f"no replica can take over by itself: an election needs {FEWEST_VOTERS} {kind}, not {len(voters)} "
+            f"({remedy}run shardkv-admin voters {seen.asked} --auto)"
+        )
         yield Finding("no-majority", text, voters, serious=False)
+
+
+def missing_endpoints(seen: Survey) -> Iterator[Finding]:
+    """Nodes that could not serve the endpoint ports of the others if they became the front."""
+    able = [node for node in seen.nodes if node.failure is None and not node.is_witness]
+    lacking = tuple(str(node.address) for node in able if not node.endpoint_port)
+    if lacking and any(node.endpoint_port for node in seen.nodes):
+        yield Finding("endpoint", f"the other nodes have an endpoint-port, but not {', '.join(lacking)}", lacking)
 
 
 def replicas_of(seen: Survey) -> Counter[str]:

@@ -15,14 +15,15 @@ import click
 import trio
 
 from ..access import Access, access_options, json_option, wait_option
-from ..address import Address, address_words
+from ..address import Address, address_word, address_words
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
 from .plan import Member, Plan, PlanError, Step, plan
-from .single_endpoint import make_single_endpoint, single_endpoint_option
+from .single_endpoint import endpoint_port_option, make_single_endpoint, open_endpoints, single_endpoint_option
 from .survey import read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
+from .voters import set_voters
 
 POLL_SECONDS = 0.1
 #: Seconds after which a node whose MEET has had no effect is met from the other side.
@@ -101,6 +102,8 @@ async def apply(design: Plan, access: Access, wait: float, progress: Progress) -
         await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
         await send("Replicas attached", design.attachments(), access, progress)
         await until("Nodes that agree", members, access, wait, progress, agrees(design))
+        if design.voters:
+            await set_voters([member.address for member in members], [voter.id for voter in design.voters], access)
         if replicas:
             await until("Replicas in sync", replicas, access, wait, progress, copies)
     except Failure as failure:
@@ -160,16 +163,11 @@ def knows_all(design: Plan) -> Judge:
 
 def agrees(design: Plan) -> Judge:
     """A node sees roles and slots as planned, and serves."""
-    expected = tuple(
-        sorted(
-            row
-            for primary in design.primaries
-            for row in (
-                (primary.member.id, "", ((primary.first, primary.last),)),
-                *((replica.id, primary.member.id, ()) for replica in primary.replicas),
-            )
-        )
-    )
+    rows: list[tuple[str, str, tuple[tuple[int, int], ...]]] = [(witness.id, "", ()) for witness in design.witnesses]
+    for primary in design.primaries:
+        rows.append((primary.member.id, "", ((primary.first, primary.last),)))
+        rows += [(replica.id, primary.member.id, ()) for replica in primary.replicas]
+    expected = tuple(sorted(rows))
 
     def missing(seen: Signature, state: str) -> str | None:
         if seen != expected:
@@ -230,10 +228,10 @@ async def until(
             await trio.sleep(POLL_SECONDS)
 
 
-def design_for(members: Sequence[Member], replicas: int) -> Plan:
+def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> Plan:
     """Like ``plan``, but raises Failure."""
     try:
-        return plan(members, replicas)
+        return plan(members, replicas, witnesses)
     except PlanError as error:
         raise Failure(f"{error} (nothing was changed)") from None
 
@@ -261,6 +259,15 @@ def document(design: Plan, result: str) -> dict[str, object]:
     callback=lambda context, parameter, words: tuple(chain.from_iterable(words)),
 )
 @click.option("--replicas", type=click.IntRange(min=0), default=0, show_default=True, help="Replicas of each primary.")
+@click.option(
+    "--witness",
+    "witnesses",
+    type=address_word,
+    multiple=True,
+    metavar="HOST:PORT",
+    help="A further node that only votes, on a host of its own.",
+)
+@endpoint_port_option
 @single_endpoint_option
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--dry-run", is_flag=True, help="Verify the nodes and show the plan, change nothing.")
@@ -270,6 +277,8 @@ def document(design: Plan, result: str) -> dict[str, object]:
 def create_cluster(
     addresses: tuple[Address, ...],
     replicas: int,
+    witnesses: tuple[Address, ...],
+    endpoint_port: int | None,
     single_endpoint: bool,
     yes: bool,
     dry_run: bool,
@@ -281,12 +290,13 @@ def create_cluster(
 
     Verifies the nodes, shows the planned primaries, slots and replicas (replicas away from their primary's host where
     possible), asks for confirmation, applies the plan, and waits until every node agrees and every replica has its
-    data. A node that holds keys or is part of a cluster already is refused, and nothing is changed.
+    data. Fewer than three primaries get voters, one on each host, so that they can fail over. A node that holds keys or
+    is part of a cluster already is refused, and nothing is changed.
     """
     with errors_as_json(as_json, command="create-cluster", result="failed"):
-        members = run(lambda: examine(addresses, access))
-        design = design_for(members, replicas)
-        if replicas or single_endpoint:
+        members = run(lambda: examine(addresses + witnesses, access))
+        design = design_for(members[: len(addresses)], replicas, members[len(addresses) :])
+        if replicas or single_endpoint or endpoint_port:
             run(lambda: refuse_without_login(members, access))
         # With --json stdout is reserved, but the plan must still be shown before the prompt.
         if not as_json or not (yes or dry_run):
@@ -298,6 +308,9 @@ def create_cluster(
             click.confirm("Create this cluster?", abort=True, err=True)
         if single_endpoint:
             for warning in run(lambda: make_single_endpoint([member.address for member in members], access)):
+                show(warning, err=True)
+        if endpoint_port:
+            for warning in run(lambda: open_endpoints([member.address for member in members], endpoint_port, access)):
                 show(warning, err=True)
         with Progress(quiet=as_json) as progress:
             run(lambda: examine_and_apply(design, access, wait, progress))

@@ -19,11 +19,12 @@ from .change_options import changing_options, confirmed, find, look, primaries_o
 from .create import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
-from .plan import Member
+from .plan import FEWEST_VOTERS, Member
 from .reshard import lines_of
 from .single_endpoint import match_endpoint
 from .survey import NodeReport, Survey, read_view, survey
 from .view import BUS_OFFSET, parse_info
+from .voters import best_voters, change_voters, voters_without
 
 PATIENCE = 60.0
 
@@ -89,6 +90,9 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
             await until(
                 "all nodes see the new replica", lambda: all_nodes_see(seen, access, member.id, primary.line.id)
             )
+    if 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:  # it had shrunk below three nodes
+        grown = await survey(first.address, access)
+        await change_voters(grown, best_voters(grown), access)
 
 
 def fewest_replicas(seen: Survey) -> NodeReport:
@@ -139,7 +143,9 @@ def add_node(
 
 
 async def remove_from_cluster(seen: Survey, leaving: NodeReport, access: Access) -> None:
-    """Make all nodes forget a node that has no slots, give its replicas new primaries, and reset it."""
+    """Make all nodes forget a node that has no slots, pass on its vote and its replicas, and reset it."""
+    if leaving.votes:
+        await change_voters(seen, voters_without(seen, leaving), access)
     others = [node for node in seen.nodes if node.line.id != leaving.line.id and node.failure is None]
     heads = [node for node in others if node.line.is_primary and node.line.slots]
     for replica in (node for node in others if node.line.primary == leaving.line.id):
@@ -253,7 +259,7 @@ async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access:
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @click.argument("node", metavar="NODE", required=False)
 @click.option("--force", is_flag=True, help="Do not coordinate with the primary, which may be down.")
-@click.option("--takeover", is_flag=True, help="Also skip the vote of the other primaries.")
+@click.option("--takeover", is_flag=True, help="Also skip the election.")
 @changing_options
 def failover(
     address: Address,

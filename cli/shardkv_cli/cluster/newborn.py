@@ -8,8 +8,10 @@ from dataclasses import dataclass, replace
 from shardkv.cluster import nodesconf
 from shardkv.cluster.nodes import MASTER, MIGRATE_TO, MYSELF, SLAVE, Node, NodeId, bitmap_of_range
 from shardkv.cluster.view import ClusterView
+from shardkv.cluster.voters.records import NO_LIST, VoterList
 from shardkv.keyspace.slots import SLOT_COUNT
 
+from .plan import FEWEST_PRIMARIES, FEWEST_VOTERS, choose_voters
 from .view import BUS_OFFSET
 
 
@@ -26,7 +28,7 @@ class Place:
 
 def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list[str]:
     """The nodes.conf of each: the first ``shards`` are primaries that share the slots evenly, the others their replicas
-    in turns, and the last ``spares`` have neither slots nor a primary."""
+    in turns, and the last ``spares`` have neither slots nor a primary. Fewer than three shards get voters."""
     nodes: dict[NodeId, Node] = {}
     working = len(places) - spares
     for number, place in enumerate(places):
@@ -43,6 +45,10 @@ def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list
         else:
             node = replace(node, flags=SLAVE, primary=primary)
         nodes[place.id] = replace(node, shard_id=primary)
+    voters = NO_LIST
+    if shards < FEWEST_PRIMARIES and len(places) >= FEWEST_VOTERS:
+        ids = (place.id for place in choose_voters(places, lambda place: place.host))
+        voters = VoterList(shards, 1, tuple(sorted(ids)))
     return [
         nodesconf.dump(
             ClusterView(
@@ -50,6 +56,7 @@ def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list
                 nodes | {place.id: replace(nodes[place.id], flags=nodes[place.id].flags | MYSELF)},
                 current_epoch=shards,
                 newborn=True,
+                voter_list=voters,
             )
         )
         for place in places

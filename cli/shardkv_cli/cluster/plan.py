@@ -6,6 +6,7 @@ Rules, in this order:
 2. A replica is not placed on the host of its primary, whenever the hosts allow that at all.
 3. Primaries are spread over the hosts, and so are the replicas of one primary.
 4. Otherwise the order in which the nodes were named is kept.
+5. With fewer than three primaries, or with witnesses, one node of each host votes.
 
 Rule 2 for M primaries with R replicas each: a host with ``c`` nodes, ``p`` of them primaries, needs its ``c - p``
 replicas to find places with the ``M - p`` primaries elsewhere, so ``(M - p) * R >= c - p``. That gives the most
@@ -19,11 +20,17 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import chain, zip_longest
+from typing import TypeVar
 
 from ..address import Address
 from .view import BUS_OFFSET, SLOTS
 
+#: So many primaries fail over by their own votes. Fewer need a voter list.
 FEWEST_PRIMARIES = 3
+FEWEST_VOTERS = 3
+MOST_VOTERS = 5
+T = TypeVar("T")
 
 
 class PlanError(ValueError):
@@ -72,12 +79,20 @@ class Plan:
     """A whole new cluster."""
 
     primaries: tuple[Primary, ...]
+    witnesses: tuple[Member, ...] = ()
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """Every node: the primaries, then the replicas."""
+        """Every node: the primaries, the replicas, the witnesses."""
         heads = tuple(primary.member for primary in self.primaries)
-        return heads + tuple(replica for primary in self.primaries for replica in primary.replicas)
+        return heads + tuple(replica for primary in self.primaries for replica in primary.replicas) + self.witnesses
+
+    @property
+    def voters(self) -> tuple[Member, ...]:
+        """None if the primaries vote."""
+        if len(self.primaries) >= FEWEST_PRIMARIES and not self.witnesses:
+            return ()
+        return tuple(choose_voters(list(dict.fromkeys(self.witnesses + self.members)), lambda member: member.host))
 
     @property
     def conflicts(self) -> tuple[tuple[Member, Member], ...]:
@@ -119,17 +134,34 @@ class Plan:
     @property
     def steps(self) -> tuple[Step, ...]:
         """All commands, in the order in which they are sent."""
-        return self.claims() + self.meetings() + self.attachments()
+        voting = Step(self.members[0], ("CLUSTER", "SETVOTERS", *(voter.id for voter in self.voters)))
+        return self.claims() + self.meetings() + self.attachments() + ((voting,) if self.voters else ())
 
 
-def plan(members: Sequence[Member], replicas: int) -> Plan:
+def choose_voters(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
+    """An odd number of the nodes, the earlier ones first: one of each host, or with fewer than three hosts, three."""
+    by_host: dict[str, list[T]] = {}
+    for node in nodes:
+        by_host.setdefault(host_of(node), []).append(node)
+    in_turns = [node for node in chain.from_iterable(zip_longest(*by_host.values())) if node is not None]
+    count = min(max(len(by_host), FEWEST_VOTERS), MOST_VOTERS, len(nodes))
+    return in_turns[: count if count % 2 else count - 1]
+
+
+def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> Plan:
     """The cluster of ``members`` with at least ``replicas`` copies of each primary; or PlanError."""
     count = len(members) // (replicas + 1)
-    if count < FEWEST_PRIMARIES:
+    if not count:
         raise PlanError(
-            f"a cluster needs at least {FEWEST_PRIMARIES} primaries: with {replicas} replica(s) each that takes "
-            f"{FEWEST_PRIMARIES * (replicas + 1)} nodes, and {len(members)} were given"
+            f"a primary with {replicas} replica(s) takes {replicas + 1} nodes, and {len(members)} were given"
         )
+    if (total := len(members) + len(witnesses)) < FEWEST_VOTERS:
+        raise PlanError(
+            f"a cluster needs at least {FEWEST_VOTERS} nodes, so that most of them survive a failure, and {total} were "
+            "given; one of them may be a --witness"
+        )
+    if len(witnesses) > MOST_VOTERS // 2:
+        raise PlanError(f"a cluster has a use for {MOST_VOTERS // 2} witnesses at most")
     if count > SLOTS:
         raise PlanError(f"{count} primaries exceed the number of slots ({SLOTS})")
     chosen, rest = choose_primaries(members, count, replicas)
@@ -138,7 +170,8 @@ def plan(members: Sequence[Member], replicas: int) -> Plan:
         tuple(
             Primary(member, first, last, epoch, tuple(copies[epoch - 1]))
             for epoch, (member, (first, last)) in enumerate(zip(chosen, slot_ranges(count), strict=True), 1)
-        )
+        ),
+        tuple(witnesses),
     )
 
 

@@ -142,7 +142,9 @@ def weights_of(
     seen: Survey, primaries: Sequence[NodeReport], words: Sequence[str], use_empty: bool
 ) -> dict[str, float]:
     """Each primary's weight. Raises Failure for an argument that is not NODE=WEIGHT."""
-    weights = {node.line.id: 1.0 if node.line.slots or use_empty else 0.0 for node in primaries}
+    weights = {
+        node.line.id: 1.0 if node.line.slots or (use_empty and not node.is_witness) else 0.0 for node in primaries
+    }
     for word in words:
         name, equals, number = word.rpartition("=")
         node = find(seen, name)

@@ -1,8 +1,9 @@
-"""``--single-endpoint``: the options with which every node of a cluster behaves like one standalone server."""
+"""``--endpoint-port`` and ``--single-endpoint``: the options with which a cluster behaves like one server."""
 
 from __future__ import annotations
 
 import shlex
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -11,8 +12,9 @@ import click
 from shardkv.errors import ReplyError
 
 from ..access import Access
-from ..address import Address
+from ..address import HIGHEST_PORT, Address
 from ..client import Client, all_or_first_failure, connect, each
+from ..exits import Failure
 
 SINGLE_ENDPOINT: Final = {"cluster-proxy": "yes", "cluster-proxy-cross-slot": "yes", "cluster-databases": "16"}
 
@@ -20,6 +22,12 @@ single_endpoint_option = click.option(
     "--single-endpoint",
     is_flag=True,
     help="Let clients without cluster support use any node as one server, with 16 databases and Sentinel discovery.",
+)
+endpoint_port_option = click.option(
+    "--endpoint-port",
+    type=click.IntRange(1, HIGHEST_PORT),
+    metavar="PORT",
+    help="Let the nodes be one standalone server on this port. Further nodes of a host use the following ports.",
 )
 
 
@@ -45,6 +53,8 @@ def is_single_endpoint(options: Mapping[str, str]) -> bool:
 
 async def match_endpoint(new: Client, member: Client) -> list[str]:
     """Give a node that joins a single endpoint the options of a member. Returns warnings. Raises Failure."""
+    if await _port_of(member) != b"0" and await _port_of(new) == b"0":
+        raise Failure(f"the cluster has endpoint ports, and {new.address} has none: start it with --endpoint-port")
     wanted, own = await endpoint_options(member), await endpoint_options(new)
     missing = {name: value for name, value in wanted.items() if own.get(name, value) != value}
     if int(missing.get("cluster-databases", "0")) < int(own.get("cluster-databases", "0")):
@@ -80,6 +90,23 @@ async def make_single_endpoint(addresses: Sequence[Address], access: Access) -> 
     saved = all_or_first_failure(await each(addresses, configure))
     unsaved = [address for address, is_saved in zip(addresses, saved, strict=True) if not is_saved]
     return [_unsaved(unsaved, SINGLE_ENDPOINT)] if unsaved else []
+
+
+async def open_endpoints(addresses: Sequence[Address], first: int, access: Access) -> list[str]:
+    """Give running nodes their endpoint ports, and save them. Returns warnings. Raises Failure."""
+    taken: Counter[str] = Counter()
+    warnings = []
+    for address in addresses:
+        options = {"endpoint-port": str(first + taken[address.host])}
+        taken[address.host] += 1
+        async with connect(address, access) as client:
+            warnings += [] if await _configure(client, options) else [_unsaved([address], options)]
+    return warnings
+
+
+async def _port_of(client: Client) -> bytes:
+    reply = await client.call("CONFIG", "GET", "endpoint-port")
+    return reply[1] if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], bytes) else b"0"
 
 
 async def _configure(client: Client, options: Mapping[str, str]) -> bool:

@@ -41,11 +41,18 @@ class NodeReport:
     awaited_slot: int = -1  #: whose owner its oldest such transaction waits for
     modules: frozenset[str] = frozenset()
     version: str | None = None  #: shardkv's, or else the server's name and version
+    votes: bool = False  #: it is on the cluster's voter list
+    endpoint_port: int = 0
 
     @property
     def own(self) -> NodeLine | None:
         """Its line about itself: the only place where open slots can be read."""
         return next((line for line in self.view or () if line.myself), None)
+
+    @property
+    def is_witness(self) -> bool:
+        """Whether it only votes."""
+        return self.votes and self.line.is_primary and not self.line.slots and self.failure is None
 
     @property
     def state(self) -> str:
@@ -71,6 +78,7 @@ async def survey(address: Address, access: Access) -> Survey:
     """Asks the node at ``address`` for its view, then every node in it. Raises Failure if the first does not answer."""
     async with connect(address, access) as client:
         lines = await read_view(client)
+        voters = await read_voters(client)
         ip = client.ip
 
     async def ask(line: NodeLine) -> NodeReport:
@@ -103,6 +111,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     awaited_slot=int(facts.get("cross_shard_awaited_slot", "-1")),
                     modules=frozenset(re.findall(r"^module:name=([^,]+)", text, re.MULTILINE)),
                     version=version_in(facts),
+                    endpoint_port=int(facts.get("endpoint_port", "0")),
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)
@@ -110,7 +119,7 @@ async def survey(address: Address, access: Access) -> Survey:
     reports = [report for report in await each(lines, ask) if isinstance(report, NodeReport)]
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
-    return Survey(address, tuple(in_order(bare)))
+    return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
 
 
 def version_in(facts: Mapping[str, str]) -> str | None:
@@ -133,6 +142,18 @@ async def read_view(client: Client) -> tuple[NodeLine, ...]:
         return parse_nodes(text)
     except ValueError as error:
         raise Failure(f"{client.address}: {error}") from None
+
+
+async def read_voters(client: Client) -> frozenset[str]:
+    """The ids on a node's voter list. Redis and earlier releases have none."""
+    if "cluster_voters:" not in await client.text("CLUSTER", "INFO"):
+        return frozenset()
+    reply = await client.ask("CLUSTER", "VOTERS")
+    return (
+        frozenset(word.decode() for word in reply if isinstance(word, bytes))
+        if isinstance(reply, list)
+        else frozenset()
+    )
 
 
 def in_order(nodes: list[NodeReport]) -> list[NodeReport]:

@@ -52,7 +52,7 @@ def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Add
 
 
 def _member(node: NodeReport, gone: bool) -> Member:
-    return Member(node.line.id, node.address, node.line.primary, frozenset(slots_of(node)), gone)
+    return Member(node.line.id, node.address, node.line.primary, frozenset(slots_of(node)), gone, node.votes)
 
 
 def _doubts(seen: Survey, lost: Collection[str]) -> Iterator[str]:

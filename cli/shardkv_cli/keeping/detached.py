@@ -39,6 +39,10 @@ def show_cluster(place: Address, access: Access, folder: Path, *, was_running: b
         emit({"command": "up", "result": result, "address": str(place), "dir": str(folder)})
         return
     show(nodes_table(seen.nodes, title="The cluster is already running" if was_running else "The cluster is ready"))
+    if ports := sorted(
+        node.endpoint_port for node in seen.nodes if node.endpoint_port and node.address.host == place.host
+    ):
+        show(f"Applications connect to redis://{Address(place.host, ports[0])}, or to any other endpoint port.")
     show(how_to_reach(place), f"Stop it with: shardkv-admin down --dir {folder}")
     if shutil.which("redis-cli") is None:
         show("redis-cli is missing here: it comes with the package redis-tools, elsewhere called redis")

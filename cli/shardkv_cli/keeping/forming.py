@@ -11,9 +11,10 @@ import trio
 
 from ..access import Access
 from ..cluster.check import disagreements
-from ..cluster.create import POLL_SECONDS, design_for, send
-from ..cluster.plan import Member
+from ..cluster.create import POLL_SECONDS, by_view, design_for, send, until
+from ..cluster.plan import FEWEST_PRIMARIES, Member, choose_voters
 from ..cluster.survey import NodeReport, Survey
+from ..cluster.voters import set_voters
 from ..exits import Failure
 from ..render import Progress
 from .home import Shape
@@ -43,11 +44,19 @@ async def form(keeper: Keeper, shape: Shape, patience: float, access: Access) ->
                 f"of {shape.hosts} hosts"
             )
         await trio.sleep(POLL_SECONDS)
-    design = design_for(list(evenly(there))[: shape.working], shape.replicas)
+    members = list(evenly(there))
+    voters = choose_voters(members, lambda member: member.host) if shape.shards < FEWEST_PRIMARIES else []
+    design = design_for(members[: shape.working], shape.replicas, [v for v in voters if v in members[shape.working :]])
     # SET-CONFIG-EPOCH only works on lone nodes.
     slots = [step for step in design.claims() if "ADDSLOTSRANGE" in step.words]
     await send("Slots", slots, access, QUIET)
     await send("Replicas attached", design.attachments(), access, QUIET)
+    if design.voters:
+        await until("Nodes that agree", design.members, access, patience, QUIET, is_up)
+        await set_voters([member.address for member in members], [voter.id for voter in design.voters], access)
+
+
+is_up: Final = by_view(lambda _, state: None if state == "ok" else f"reports the cluster's state as {state}")
 
 
 def all_nodes_met(seen: Survey) -> bool:

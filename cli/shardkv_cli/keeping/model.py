@@ -21,7 +21,8 @@ NOTHING: Final = (0.0, 0.0)
 class Member:
     """A node of the cluster. ``primary`` is the id that it follows; without one and without slots it is a spare.
 
-    ``gone``: it has failed and been silent for longer than the limit.
+    ``gone``: it has failed and been silent for longer than the limit. A spare that ``votes`` is a witness, and stays
+    one.
     """
 
     id: str
@@ -29,6 +30,7 @@ class Member:
     primary: str | None = None
     slots: frozenset[int] = frozenset()
     gone: bool = False
+    votes: bool = False
 
     @property
     def host(self) -> str:
@@ -38,7 +40,7 @@ class Member:
     @property
     def is_spare(self) -> bool:
         """Whether it is available for any role."""
-        return self.primary is None and not self.slots and not self.gone
+        return self.primary is None and not self.slots and not self.gone and not self.votes
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,7 +150,7 @@ class Release(_Change):
         return f"shardkv-admin replicate {self.primary.address} {self.replica.address} {self.primary.address}"
 
     def after(self, model: ClusterModel) -> ClusterModel:
-        return model.but(replace(self.replica, primary=None))
+        return model.but(replace(self.replica, primary=None, votes=False))
 
 
 @dataclass(frozen=True, slots=True)

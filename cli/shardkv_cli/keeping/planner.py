@@ -137,7 +137,9 @@ def _release_surplus(model: ClusterModel, wants: Goal) -> Step | None:
         # A goal of zero replicas does not remove the last one.
         if len(replicas) > max(wants.replicas, 1):
             shard = _shard(model, owner)
-            worst = max(replicas, key=lambda replica: (_nodes_on_host(replica.host, shard), replica.id))
+            worst = max(
+                replicas, key=lambda replica: (_nodes_on_host(replica.host, shard), not replica.votes, replica.id)
+            )
             return Release(worst, owner, f"{owner.address} has {len(replicas)} replicas, and needs {wants.replicas}")
     return None
 

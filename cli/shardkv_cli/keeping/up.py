@@ -13,8 +13,8 @@ import click
 
 from ..access import Access, access_options, json_option, wait_option
 from ..address import HIGHEST_PORT, Address, address_word
-from ..cluster.plan import FEWEST_PRIMARIES
-from ..cluster.single_endpoint import single_endpoint_option, with_single_endpoint
+from ..cluster.plan import FEWEST_PRIMARIES, FEWEST_VOTERS
+from ..cluster.single_endpoint import endpoint_port_option, single_endpoint_option, with_single_endpoint
 from ..exits import run
 from ..launcher import background
 from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
@@ -35,14 +35,14 @@ from .keeping_options import Keeping, keeping_options
 )
 @click.option(
     "--shards",
-    type=click.IntRange(min=FEWEST_PRIMARIES),
+    type=click.IntRange(min=1),
     show_default=f"{FEWEST_PRIMARIES}, or as many as the existing cluster has",
-    help="Primaries that share the slots.",
+    help="Primaries that share the slots. One or two get voters, so that they can fail over.",
 )
 @click.option(
     "--replicas",
     type=click.IntRange(min=0),
-    show_default="1, or as many as most existing shards have",
+    show_default="1 (2 for a single shard), or as many as most existing shards have",
     help="Replicas per primary.",
 )
 @click.option(
@@ -75,6 +75,7 @@ from .keeping_options import Keeping, keeping_options
     show_default=True,
     help="Holds a folder for each node, and the cluster secret that they share.",
 )
+@endpoint_port_option
 @single_endpoint_option
 @keeping_options
 @click.option("-d", "--detach", is_flag=True, help="Run in the background, and return once the cluster is healthy.")
@@ -93,6 +94,7 @@ def up(
     wait: float,
     port: int,
     folder: Path,
+    endpoint_port: int | None,
     single_endpoint: bool,
     keeping: Keeping,
     detach: bool,
@@ -117,7 +119,15 @@ def up(
         raise click.UsageError("--detach needs nodes to run: with --seed, give --spares")
     if single_endpoint:
         options = with_single_endpoint(options)
-    shape = Shape(shards or FEWEST_PRIMARIES, 1 if replicas is None else replicas, spares, hosts)
+    if endpoint_port:
+        options = (*options, "--endpoint-port", str(endpoint_port))
+    usual = 2 if shards == 1 else 1
+    shape = Shape(shards or FEWEST_PRIMARIES, usual if replicas is None else replicas, spares, hosts)
+    if seed is None and max(shape.working + spares, hosts) < FEWEST_VOTERS:
+        raise click.UsageError(
+            f"a cluster needs at least {FEWEST_VOTERS} nodes, so that most of them survive a failure: raise "
+            "--replicas, or add a witness with --spares 1"
+        )
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
     with errors_as_json(as_json, command="up", result="failed"):
         if seed is not None:

@@ -9,6 +9,7 @@ import sys
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -36,7 +37,7 @@ RESERVED = {
     "--pidfile": "all nodes of a host would share it",
 }
 # Port options that apply to the first node. The other nodes use the following ports.
-OWN_PORTS = ("--metrics-port", "--tls-port")
+OWN_PORTS = ("--metrics-port", "--tls-port", "--endpoint-port")
 #: Options that can open a node to other hosts, as can ``--bind``.
 OPENING = {"--requirepass", "--user", "--aclfile", "--protected-mode", "--include", "--cluster-announce-ip"}
 #: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
@@ -132,7 +133,7 @@ def probe_host(options: Sequence[str]) -> str:
 
 
 def require_free_ports(plan: LaunchPlan) -> None:
-    """Raises Failure if a client or bus port of the plan is in use."""
+    """Raises Failure if a port of the plan is in use."""
     for node in plan.nodes:
         # On macOS a listener on all addresses does not keep another one from 127.0.0.1, only from all addresses.
         hosts = [node.probe.host] if "--bind" in node.words else [node.probe.host, "0.0.0.0"]
@@ -141,6 +142,10 @@ def require_free_ports(plan: LaunchPlan) -> None:
                 holder = listener_on(port)
                 by = f" by {holder}" if holder else ""
                 raise Failure(f"port {port} is already in use{by}; choose other ports with --port")
+        for name, word in pairwise(node.words):
+            port = int(word) if name.lower() in OWN_PORTS and word.isdecimal() else 0
+            if 0 < port <= HIGHEST_PORT and any(is_busy(host, port) for host in hosts):
+                raise Failure(f"port {port} is already in use; choose other ports with {name}")
 
 
 def runs(plan: LaunchPlan) -> bool:

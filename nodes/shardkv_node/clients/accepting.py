@@ -7,7 +7,7 @@ import secrets
 import socket
 from collections.abc import Callable, Iterable
 from functools import partial
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from shardkv.resp.parser import RequestParser
 
@@ -17,17 +17,20 @@ from .connection import Connection
 from .poller import READ, Poller
 
 if TYPE_CHECKING:
+    from trio.socket import SocketType
+
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session
 
     from .tls import SecureSocket
 
     Welcome: TypeAlias = Callable[[socket.socket], SecureSocket]
+    Door: TypeAlias = Callable[[socket.socket, tuple[str, int]], None]
 
 #: How long accepting pauses when the process is out of file descriptors.
 ACCEPT_REST_SECONDS: Final = 0.1
 
-_TOO_MANY: Final = b"-ERR max number of clients reached\r\n"
+TOO_MANY: Final = b"-ERR max number of clients reached\r\n"
 _TOO_MANY_WITH_LINKS: Final = b"-ERR max number of clients + cluster connections reached\r\n"
 _DENIED: Final = (
     b"-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for "
@@ -42,6 +45,15 @@ _DENIED: Final = (
     b" the default user. NOTE: You only need to do one of the above things in order for the server to start "
     b"accepting connections from the outside.\r\n"
 )
+
+
+class Arrival(NamedTuple):
+    """A client of the endpoint port. If a node relays it: where it has connected to, that node, and its address."""
+
+    client: tuple[str, int]
+    local: tuple[str, int] | None = None
+    relay: str = ""
+    relay_address: tuple[str, int] | None = None
 
 
 class Acceptor:
@@ -65,15 +77,19 @@ class Acceptor:
         self._probe = secrets.token_bytes(16)
         self._listeners: dict[int, socket.socket] = {}
         self._secured: dict[int, Welcome] = {}  #: listeners whose clients speak TLS
+        self._diverted: dict[int, Door] = {}  #: listeners whose clients are not admitted here
         self._resting_until = 0.0
         self._told = ""  #: the logged reason why accepting fails
 
-    def listen(self, socks: Iterable[socket.socket], secure: Welcome | None = None) -> None:
-        """Accept clients from these listening sockets; ``secure`` puts each one inside TLS."""
+    def listen(self, socks: Iterable[socket.socket], secure: Welcome | None = None, door: Door | None = None) -> None:
+        """Accept clients from these listening sockets. ``secure`` puts each one inside TLS; ``door`` takes it instead
+        of ``admit``."""
         for sock in socks:
             self._listeners[sock.fileno()] = sock
             if secure is not None:
                 self._secured[sock.fileno()] = secure
+            if door is not None:
+                self._diverted[sock.fileno()] = door
             self._poller.register(sock.fileno(), READ)
 
     def stop_listening(self, socks: Iterable[socket.socket]) -> None:
@@ -82,6 +98,7 @@ class Acceptor:
             fd = sock.fileno()
             del self._listeners[fd]
             self._secured.pop(fd, None)
+            self._diverted.pop(fd, None)
             self._poller.unregister(fd)
             sock.close()
 
@@ -102,7 +119,7 @@ class Acceptor:
         if listener is None:
             return
         config = self._config
-        secure = self._secured.get(listener.fileno())
+        secure, door = self._secured.get(fd), self._diverted.get(fd)
         most = config.max_new_connections_per_cycle if secure is None else config.max_new_tls_connections_per_cycle
         for _ in range(most):
             try:
@@ -115,7 +132,10 @@ class Acceptor:
                     return
                 continue  # the client disconnected before it was accepted
             self._told = ""
-            self.admit(sock, peer, secure)
+            if door is None:
+                self.admit(sock, peer, secure)
+            else:
+                door(sock, peer)
 
     def _rest(self, error: OSError) -> None:
         """No descriptor is left: stop accepting for a moment instead of spinning."""
@@ -128,17 +148,19 @@ class Acceptor:
                 self._poller.modify(fd, 0)
         self._resting_until = stopwatch() + ACCEPT_REST_SECONDS
 
-    def admit(self, sock: socket.socket, peer: object, secure: Welcome | None) -> None:
+    def admit(self, sock: socket.socket, peer: object, secure: Welcome | None, arrival: Arrival | None = None) -> None:
         """Open a session for a connection, or send an error and close it."""
         sock.setblocking(False)
         stats = self._stats
         refusal = b""
-        cluster = self._engine.sharding.cluster
+        cluster = self._engine.sharding.cluster if arrival is None else None
         links = 0 if cluster is None else len(cluster.links())
         if self._clients() + links >= self._config.maxclients:
-            refusal = _TOO_MANY if cluster is None else _TOO_MANY_WITH_LINKS
+            refusal = TOO_MANY if cluster is None else _TOO_MANY_WITH_LINKS
         elif sock.family != socket.AF_UNIX and self.denies(peer):
             refusal = _DENIED
+        elif arrival is not None and arrival.relay and self.denies(arrival.relay_address):
+            refusal = _DENIED  # without a password, any host could join the cluster and name a local client
         if refusal:
             stats.rejected_connections += 1
             try:
@@ -153,6 +175,9 @@ class Acceptor:
         except OSError:
             sock.close()
             return
+        if arrival is not None:
+            session.endpoint, session.relay = True, arrival.relay
+            session.local_address = session.local_address if arrival.local is None else show_address(arrival.local)
         taken: socket.socket | SecureSocket = sock
         if secure is not None:
             session.secure = True
@@ -202,7 +227,7 @@ def show_address(address: object) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def keepalive(sock: socket.socket, seconds: int) -> None:
+def keepalive(sock: socket.socket | SocketType, seconds: int) -> None:
     """Probe a silent peer after ``seconds``, then three times at a third of that (0: never)."""
     if not seconds:
         return

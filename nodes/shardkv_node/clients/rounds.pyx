@@ -239,7 +239,9 @@ cdef class Rounds(ClientTable):
     cdef int send_sessions(self) except -1:
         """Send the output of the answered and woken sessions, if that is all that any of them needs."""
         sharding = self.engine.sharding
-        if self.holds or sharding.proxying or sharding.locks.changed or self.reactor.has_forwarded:
+        if self.holds or sharding.locks.changed or self.reactor.has_forwarded:
+            return 0
+        if sharding.proxying and (sharding.proxies_all or not sharding.whole):
             return 0
         for session in self.woken:
             if not self.only_has_output(<PyObject *>session):

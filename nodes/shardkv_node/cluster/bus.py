@@ -9,14 +9,15 @@ from __future__ import annotations
 
 import errno
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
-from socket import SO_KEEPALIVE, SOL_SOCKET, socket
+from socket import MSG_PEEK, SO_KEEPALIVE, SOL_SOCKET, socket
 
 import trio
 from trio.socket import from_stdlib_socket
 
+from shardkv.cluster import front
 from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
 from shardkv.cluster.bus.messages import COUNTER_NAMES, Message
 from shardkv.cluster.bus.wire import BUS, HEADER, FrameReader, frame, length
@@ -49,10 +50,12 @@ class Bus:
         source: Callable[[], str | None] = lambda: None,
         nonce: Callable[[int], bytes] = os.urandom,
         tls: Callable[[], Tls | None] = lambda: None,
+        relayed: Callable[[trio.SocketStream], Awaitable[None]] | None = None,
     ) -> None:
         """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
         empty for none; then new links prove one of the current ``passwords``. ``source``: an optional local address to
         connect from. ``nonce(n)`` returns n random bytes. ``tls``: the current TLS setup for new links, if any.
+        ``relayed`` takes the connections that another node opens for a client of its endpoint port.
         """
         self.limits = limits or BusLimits()
         self._deliver = deliver
@@ -63,6 +66,7 @@ class Bus:
         self._source = source
         self._nonce = nonce
         self._tls = tls
+        self._relayed = relayed
         self._nursery: trio.Nursery | None = None
         self._links: dict[LinkId, Link] = {}
         self._strangers: dict[Link, None] = {}  # oldest first
@@ -218,22 +222,32 @@ class Bus:
                 self._nursery.start_soon(self._serve_inbound, stream)
 
     async def _serve_inbound(self, accepted: trio.SocketStream) -> None:
-        tls = self._tls()
-        stream = accepted if tls is None else tls.accepted(accepted)
         link = Link(0, "", self._clock())
         self._make_room()
         self._strangers[link] = None
         try:
             with link.scope:
-                async with stream:
+                async with accepted:
                     deadline = trio.current_time() + self.limits.setup_timeout
-                    if await self._set_up(link, stream, Role.ACCEPTOR, deadline) and self._admit(link):
-                        await self._serve(link, stream)
+                    if await self._is_for_a_client(accepted, deadline):
+                        return
+                    tls = self._tls()
+                    async with accepted if tls is None else tls.accepted(accepted) as stream:
+                        if await self._set_up(link, stream, Role.ACCEPTOR, deadline) and self._admit(link):
+                            await self._serve(link, stream)
         finally:
             self._strangers.pop(link, None)
             self._inbound -= link.ready
         if link.ready:
             self._ended(link)
+
+    async def _is_for_a_client(self, stream: trio.SocketStream, deadline: float) -> bool:
+        """Pass a connection on if it begins with a relay's greeting."""
+        greets = False
+        with trio.move_on_at(deadline), suppress(OSError, trio.BrokenResourceError):
+            if self._relayed is not None and (greets := await stream.socket.recv(1, MSG_PEEK) == front.MAGIC):
+                await self._relayed(stream)
+        return greets
 
     def _make_room(self) -> None:
         """Close the oldest link in handshake, so that silent connections cannot lock out real nodes."""

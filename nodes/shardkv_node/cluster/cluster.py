@@ -17,9 +17,10 @@ from shardkv.acl.user import hashed
 from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
+from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration_tasks import MigrationTask
-from shardkv.cluster.nodes import Node, NodeId, bitmap_of, slots_of
+from shardkv.cluster.nodes import ALL_SLOTS, Node, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
@@ -32,6 +33,7 @@ from shardkv.state.session import Session
 from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
+from ..endpoint.port import EndpointPort
 from ..process import clock
 from ..process.periodic import is_slowed, repeat, still_idle
 from .bus import Bus
@@ -86,6 +88,8 @@ class ClusterNode:
         self._progress_needed = trio.Event()
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
+        self._relay_key = secrets.token_bytes(KEY_SIZE)
+        self.endpoint = EndpointPort(engine, reactor, tls, log, self._relay_key, self._relay_key_of)
 
     # ---- start and stop
 
@@ -95,7 +99,8 @@ class ClusterNode:
         self._lock = lock_nodes_file(self._path)
         view = first_view(self._file, self._path, self._config, self._log)
         self._strays = view.strays if view.me.is_primary else 0
-        self.machine = ClusterMachine(view, settings_of(self._config), Random(secrets.randbits(128)), self._clock())
+        settings = settings_of(self._config, self._relay_key)
+        self.machine = ClusterMachine(view, settings, Random(secrets.randbits(128)), self._clock())
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
         if not secret and not self._passwords():
@@ -113,6 +118,7 @@ class ClusterNode:
             limits=BusLimits(sendbuf=self._config.cluster_link_sendbuf_limit),
             source=lambda: self._config.bind_source_addr or None,
             tls=lambda: self._tls if self._config.tls_cluster else None,
+            relayed=self.endpoint.take_relayed,
         )
         self.driver = ClusterDriver(
             self.machine,
@@ -153,6 +159,9 @@ class ClusterNode:
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
 
+    def _relay_key_of(self, node: NodeId) -> bytes | None:
+        return self.machine.relay_key(node)
+
     def _passwords(self) -> list[bytes]:
         """The hashes of ``masterauth`` and of the default user's passwords, which include ``requirepass``."""
         masterauth = [hashed(self._config.masterauth)] if self._config.masterauth else []
@@ -181,6 +190,7 @@ class ClusterNode:
         """Serve the bus and the machine's deadlines until cancelled."""
         async with trio.open_nursery() as nursery:
             await nursery.start(self._file.run)
+            await nursery.start(self.endpoint.run)
             await nursery.start(self.bus.run, self._listening)
             self.driver.submit(self._progress())
             nursery.start_soon(self.driver.run)
@@ -271,7 +281,9 @@ class ClusterNode:
         if self._dropping.slots and view.me.is_primary:
             back = view.me.slots
             self._dropping.finish([s for s in self._dropping.slots if back >> s & 1 or s in view.importing])
+        self.endpoint.view_changed(view)
         self._engine.sharding.migrating_keys.route(served_bitmap(view))
+        self._engine.sharding.serve_all(_serves_all(view))
         self._engine.sharding.imported, self._engine.sharding.exported = imported_slots(view), exported_slots(view)
         self._engine.sharding.replica_reads.route(readable_bitmap(view))
         # A replica serves the shard channels of its primary's slots; subscriptions made after ASKING are for slots
@@ -408,11 +420,11 @@ class ClusterNode:
 
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
-        if names & {"port", "tls-port", "availability-zone", "durability"} or any(
+        if names & {"port", "tls-port", "endpoint-port", "availability-zone", "durability"} or any(
             name.startswith("cluster-") for name in names
         ):
             self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)
-            self.driver.submit(Reconfigured(settings_of(self._config)))
+            self.driver.submit(Reconfigured(settings_of(self._config, self._relay_key)))
             self._renew_lease_while_ok()
             self._route(self.view)
         if "tls-replication" in names and self._engine.readiness.is_replica and self.view.me.primary:
@@ -461,6 +473,11 @@ class ClusterNode:
     def set_migrating(self, on: bool) -> None:
         """Whether slots are being migrated."""
         self._reactor.keep_yielding("slots", on)
+        self._engine.sharding.move_slots(on)
+
+    def endpoint_statistics(self) -> list[tuple[str, int]]:
+        """See ``ClusterPort``."""
+        return self.endpoint.statistics()
 
     def flush_woken(self) -> None:
         """Send the replies that a background task has produced."""
@@ -521,3 +538,10 @@ class ClusterNode:
     def links_exceeded(self) -> int:
         """How many links were closed for exceeding the send buffer limit."""
         return self.bus.statistics().sendbuf_exceeded
+
+
+def _serves_all(view: ClusterView) -> bool:
+    """Whether this node may run requests as a standalone server does. Its replicas must be of a release that applies
+    them, which a voter list guarantees."""
+    settled = view.state == "ok" and not view.migrating and not view.importing
+    return settled and view.me.slots == ALL_SLOTS and (bool(view.voter_list.ids) or len(view.nodes) == 1)

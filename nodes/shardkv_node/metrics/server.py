@@ -109,8 +109,12 @@ class MetricsServer:
                 return await self._metrics(request)
             case b"/health":
                 return Answer(b"ok\n")
+            case b"/front":
+                cluster = self._engine.sharding.cluster
+                is_front = cluster is not None and dict(cluster.endpoint_statistics())["endpoint_front"]
+                return Answer(b"ok\n") if is_front else refusal(503, "This node is not the front.")
         shown = await (await self._shown()).answer(request)
-        return refusal(404, "Not found. The paths are /, /metrics and /health.") if shown is None else shown
+        return refusal(404, "Not found. The paths are /, /metrics, /health and /front.") if shown is None else shown
 
     async def _shown(self) -> Dashboard:
         """The dashboard. Many nodes never need it, so it is imported when it is first wanted."""

@@ -61,6 +61,9 @@ class Header:
     """A primary's stray and offered slots, as in ``slots``; empty if it has none (``strays.py``)."""
     voters: VoterList | None = None
     """The list that it goes by. None: its release has no voter lists."""
+    endpoint_port: int = 0
+    relay_key: bytes = b""
+    """What greetings to it are signed with; empty without an endpoint port (``front.py``)."""
 
 
 @dataclass(slots=True)

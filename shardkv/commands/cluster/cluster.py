@@ -23,9 +23,9 @@ container("CLUSTER", group="cluster", since="3.0.0", doc="A container for Redis 
 
 
 def cluster_port(ctx: Context) -> ClusterPort:
-    """The node's cluster interface. Raises ReplyError outside cluster mode."""
+    """The node's cluster interface. Raises ReplyError outside cluster mode, and on the endpoint port."""
     port = ctx.sharding.cluster
-    if port is None:
+    if port is None or ctx.session.endpoint:
         raise ReplyError("ERR This instance has cluster support disabled")
     return port
 

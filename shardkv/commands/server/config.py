@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...config import Config
 from ...config.quoting import to_bytes
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import block, value
@@ -12,6 +13,7 @@ from ...state.context import Context
 from .protection import is_local
 
 _DATABASES_MAX = 65536
+_STANDALONE_DATABASES = 16
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 
 container("CONFIG", group="server", since="2.0.0", doc="A container for configuration commands.")
@@ -28,7 +30,10 @@ container("CONFIG", group="server", since="2.0.0", doc="A container for configur
 )
 def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
     """Returns options, found by name or glob pattern, with their values."""
-    return {to_bytes(name): to_bytes(shown) for name, shown in ctx.config.get(patterns).items()}
+    found = ctx.config.get(patterns)
+    if ctx.session.endpoint and "cluster-enabled" in found:
+        found["cluster-enabled"] = "no"
+    return {to_bytes(name): to_bytes(shown) for name, shown in found.items()}
 
 
 @command(
@@ -60,8 +65,8 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
         raise ReplyError(f"ERR CONFIG SET failed - {fault.strerror or fault}") from None
     finally:
         apply_config(ctx)
-    if "cluster-databases" in changed and config.cluster_enabled:
-        ctx.keys.databases += [None] * (config.cluster_databases - len(ctx.keys.databases))
+    if ("cluster-databases" in changed or "endpoint-port" in changed) and config.cluster_enabled:
+        ctx.keys.databases += [None] * (count_databases(config, _STANDALONE_DATABASES) - len(ctx.keys.databases))
         config.assign(type(config).databases, config.cluster_databases)
     if "maxmemory-clients" in changed:
         ctx.clients.limits.evict()
@@ -70,6 +75,15 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
     if "requirepass" in changed:
         ctx.clients.access.set_default_password(config.requirepass)
     return OK
+
+
+def count_databases(config: Config, standalone: int) -> int:
+    """The number of databases. A cluster with an endpoint port has as many as a standalone server by default."""
+    if not config.cluster_enabled:
+        return standalone
+    if config.endpoint_port and config.cluster_databases == 1:
+        config.assign(type(config).cluster_databases, standalone)
+    return config.cluster_databases
 
 
 def _refuse_fewer_databases(ctx: Context) -> None:

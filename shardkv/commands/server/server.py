@@ -106,7 +106,7 @@ def _check_flush_type(words: list[bytes]) -> None:
 )
 def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
     """Swaps two databases: clients of one see the keys of the other at once."""
-    if ctx.sharding.cluster is not None and not (ctx.sharding.locks.stepping or ctx.applying_stream):
+    if ctx.sharding.confines(ctx.session) and not (ctx.sharding.locks.stepping or ctx.applying_stream):
         raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
     numbers = [_named_index(first, "first"), _named_index(second, "second")]
     selected = ctx.session.db.index

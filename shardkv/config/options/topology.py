@@ -184,6 +184,12 @@ class Cluster(Table, title="cluster"):
         "as 200.",
     )
     cluster_port = Option(PORT, 0, "The cluster bus port. 0: the client port plus 10000.", mutable=IMMUTABLE)
+    endpoint_port = Option(
+        PORT,
+        0,
+        "A port on which the cluster is one standalone server. It speaks TLS with tls-cluster, or if port is 0. The "
+        "cluster then has as many databases as a standalone server, unless cluster-databases is set. 0: none.",
+    )
     cluster_auth_secret = Option(
         Secret(),
         b"",

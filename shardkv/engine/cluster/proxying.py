@@ -28,7 +28,6 @@ from ...state.client_pause import POSTPONED
 from ...state.ports import ForwarderPort, Peers
 from ...state.session import Blocked, Session
 from ...state.sharding.routing import EXCLUDED, WHOLE_KEYSPACE, Elsewhere, uses_patterns
-from ...state.sharding.sharding import follows_redirects
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import Planner
 from .sentinel import Announcer
@@ -66,8 +65,9 @@ class Proxying:
     def configure(self) -> None:
         """Call after the options have changed."""
         sharding, config = self._ctx.sharding, self._ctx.config
-        sharding.proxying = config.cluster_proxy
-        sharding.spanning = config.cluster_proxy and config.cluster_proxy_cross_slot
+        sharding.proxies_all = config.cluster_proxy
+        sharding.proxying = config.cluster_proxy or bool(config.endpoint_port)
+        sharding.spanning = (config.cluster_proxy and config.cluster_proxy_cross_slot) or bool(config.endpoint_port)
         sharding.ordering = config.cluster_proxy_ordered_pipelines
 
     def view_changed(self) -> None:
@@ -203,7 +203,7 @@ class Proxying:
     def take_run(self, session: Session, requests: list[list[bytes]], at: int) -> int:
         """Forward a plain client's pipeline from index ``at``, continuing into ``session.waiting``. Local requests
         among them run at once. Returns the next index, which is ``at`` if there is only one such request."""
-        if follows_redirects(session):
+        if self._ctx.sharding.follows_redirects(session):
             return at
         ctx, waiting = self._ctx, session.waiting
         replies: list[bytes] = []

@@ -1,8 +1,9 @@
-"""With ``cluster-proxy``, every node answers the discovery commands of Sentinel clients, so that a client without
-cluster support finds another node when its own fails.
+"""With ``endpoint-port`` or ``cluster-proxy``, every node answers the discovery commands of Sentinel clients, so that a
+client without cluster support finds another node when its own fails.
 
 A service name stands for the primary that owns the name's slot, or for the next healthy one. All nodes therefore give
-the same answer, and different names spread their clients over the cluster.
+the same answer, and different names spread their clients over the cluster. With endpoint ports every name stands for
+the front, and clients get its endpoint port.
 
 Clients follow a failover in different ways. Some ask again when their connection breaks, some take the address from
 ``+switch-master`` (Jedis, go-redis), and some ask again on other events (node-redis, Lettuce).
@@ -13,6 +14,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
+from ...cluster import front
 from ...cluster.nodes import FAILING, UNKNOWN_YET, Node
 from ...cluster.orders import NoteDiscovery
 from ...cluster.routing import client_port
@@ -25,7 +27,6 @@ from ...keyspace.slots import key_slot
 from ...resp.replies import NullArray
 from ...state.context import Context
 from ...state.session import Session
-from ...state.sharding.sharding import is_cluster_aware
 
 if TYPE_CHECKING:
     from ...cluster.view import ClusterView
@@ -55,28 +56,20 @@ def _view(ctx: Context) -> ClusterView:
 
 def _serving(view: ClusterView, name: bytes) -> Node | None:
     """The node for a service. None if this node is cut off from the majority, so that clients ask another."""
-    primaries = [node for node in view.nodes.values() if node.slots]
-    if len(view.reachable_voters()) < view.quorum:
-        return None
-    slot = key_slot(name)
-
-    def distance(node: Node) -> int:
-        following = node.slots >> slot or node.slots << 16384 - slot
-        return (following & -following).bit_length()
-
-    return min((node for node in primaries if not node.failing), key=distance, default=None)
+    return front.serving(view, front.FRONT_SLOT if view.me.endpoint_port else key_slot(name))
 
 
-def _address(ctx: Context, node: Node, client: Session) -> list[bytes]:
+def _address(ctx: Context, node: Node, client: Session, *, as_sentinel: bool = False) -> list[bytes]:
     """The host and port at which a client reaches a node."""
     assert ctx.sharding.cluster is not None
     by_name = ctx.sharding.cluster.machine.settings.preferred_endpoint is Endpoint.HOSTNAME
     host = (by_name and node.hostname) or node.ip or client.local_address.rpartition(":")[0].strip("[]")
-    return [host.encode(), b"%d" % client_port(node, client.secure)]
+    port = node.endpoint_port if node.endpoint_port and not as_sentinel else client_port(node, client.secure)
+    return [host.encode(), b"%d" % port]
 
 
 def _entry(ctx: Context, node: Node, role: bytes, name: bytes = b"") -> dict[bytes, bytes]:
-    host, port = _address(ctx, node, ctx.session)
+    host, port = _address(ctx, node, ctx.session, as_sentinel=role == b"sentinel")
     flags = role + b",s_down" if node.failing else role
     return {
         b"name": name or host + b":" + port,
@@ -94,6 +87,11 @@ def _others(view: ClusterView) -> list[Node]:
     return sorted(nodes, key=lambda node: (not node.slots, node.id))[:_LISTED_MAX]
 
 
+def _readable(view: ClusterView, primary: Node) -> list[Node]:
+    """The replicas that clients may read from. A replica's endpoint port would only lead them to the primary."""
+    return [node for node in view.replicas_of(primary.id) if not node.endpoint_port]
+
+
 def _master(ctx: Context, name: bytes) -> dict[bytes, bytes]:
     view = _view(ctx)
     node = _serving(view, name)
@@ -101,7 +99,7 @@ def _master(ctx: Context, name: bytes) -> dict[bytes, bytes]:
     return entry | {
         b"role-reported": b"master",
         b"config-epoch": b"%d" % view.current_epoch,
-        b"num-slaves": b"%d" % len(view.replicas_of(node.id) if node else ()),
+        b"num-slaves": b"%d" % len(_readable(view, node) if node else ()),
         b"num-other-sentinels": b"%d" % len(_others(view)),
         b"quorum": b"%d" % view.quorum,
         b"down-after-milliseconds": b"%d" % ctx.config.cluster_node_timeout,
@@ -111,7 +109,7 @@ def _master(ctx: Context, name: bytes) -> dict[bytes, bytes]:
 def _replicas(ctx: Context, primary: Node) -> list[dict[bytes, bytes]]:
     host, port = _address(ctx, primary, ctx.session)
     link = {b"role-reported": b"slave", b"master-link-status": b"ok", b"master-host": host, b"master-port": port}
-    return [_entry(ctx, node, b"slave") | link for node in _view(ctx).replicas_of(primary.id)]
+    return [_entry(ctx, node, b"slave") | link for node in _readable(_view(ctx), primary)]
 
 
 def _sentinel(ctx: Context, words: list[bytes]) -> Any:
@@ -163,7 +161,7 @@ class _Service:
 
 def _place(node: Node) -> object:
     """All that ``_address`` takes from a node."""
-    return node.ip, node.hostname, node.port, node.tls_port
+    return node.ip, node.hostname, node.port, node.tls_port, node.endpoint_port
 
 
 class Announcer:
@@ -232,7 +230,7 @@ class Announcer:
             return
         for client in list(ctx.clients.sessions.values()):
             internal = client.is_replica or client.is_primary or client.unlimited or client.monitoring
-            if not (internal or is_cluster_aware(client) or client.last_command.startswith(_OF_TOOLS)):
+            if not (internal or ctx.sharding.is_redirected(client) or client.last_command.startswith(_OF_TOOLS)):
                 client.close_after_reply = True
                 client.refresh()
                 ctx.world.wake(client)

@@ -72,6 +72,7 @@ cdef class Lane(Keyspace):
     cdef PyObject *session
     cdef bint reads_only  #: its other requests go through the gates
     cdef public bint clustered  #: all keys of a request have one slot
+    cdef bint whole  #: ``Sharding.whole``: ``routing`` and ``clustered`` then depend on the client
     cdef object rest, engine_now
     cdef object restore  #: see ``cluster/restore_asking.py``
     # ---- a transaction
@@ -109,6 +110,7 @@ cdef class Lane(Keyspace):
     cdef int run(self, Turn *turns, int count) except -1
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept
     cpdef bint accepts(self, object session) noexcept
+    cdef int route_for(self, PyObject *session) except -1
     cdef bint enter(self, Turn *turn) except -1
     cdef bint queueing(self, PyObject *session) noexcept
     cdef bint permits(self, PyObject *session, CommandEntry known, Request *request) except -1

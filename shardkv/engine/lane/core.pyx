@@ -220,6 +220,7 @@ cdef class Lane(Keyspace):
         self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
         self.routing = engine.sharding.routing
         self.clustered = engine.sharding.cluster is not None
+        self.whole = engine.sharding.whole
         self.slow = engine.statistics.instruments.slow
         self.large_reply = engine.statistics.instruments.large_reply
         self.slot_counts = engine.statistics.slot_counts
@@ -394,12 +395,24 @@ cdef class Lane(Keyspace):
             return self.calm or self.readable_slots is not None
         return self.queueing(<PyObject *>session)
 
+    cdef int route_for(self, PyObject *session) except -1:
+        """Turn routing off for a client of the endpoint port if all slots are here, and on for any other. Locks and
+        remote watches are left to Python, which routed requests go to."""
+        if self.whole:
+            self.routing = self.clustered = (
+                field_get(session, SESSION.endpoint) != Py_True
+                or has_locks(self)
+                or len(<dict>self.engine.sharding.forwarder.watching)
+            )
+        return 0
+
     cdef bint enter(self, Turn *turn) except -1:
         """Open the session's database; False if its requests must pass the gates."""
         cdef PyObject *session
         if not self.stale:
             return True
         session = self.session = turn.session
+        self.route_for(session)
         slots = None
         if not self.applying_stream:
             if field_get(session, SESSION.on_lane) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):

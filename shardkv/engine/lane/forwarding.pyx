@@ -25,6 +25,7 @@ cdef enum:
 cdef Py_ssize_t REQUESTS_MOST = RUN_MAX, BYTES_MOST = RUN_BYTES
 cdef Py_ssize_t INDEX = field_offset(Database, b"index")
 cdef Py_ssize_t DB = field_offset(Session, b"db"), OUT = field_offset(Session, b"out")
+cdef Py_ssize_t ENDPOINT = field_offset(Session, b"endpoint")
 cdef Py_ssize_t REDIRECTS = field_offset(Session, b"redirects"), KNOWS_CLUSTER = field_offset(Session, b"knows_cluster")
 cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking"), FORWARDED = field_offset(Session, b"forwarded")
 cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands"), LAST_COMMAND = field_offset(Session, b"last_command")
@@ -120,6 +121,7 @@ cdef class Forwarding:
     cdef dict repeatable  #: by command; see ``Proxying.repeatable``
     cdef dict blocked  #: that of ``BlockedClients``
     cdef list spare  #: ``Blocked`` records to use again
+    cdef bint proxies_all
     cdef uint64_t runs
     #: by slot: the latest run that has forwarded a request for it, and the latest that has forwarded a write
     cdef uint64_t[SLOTS] used_by, written_by
@@ -136,6 +138,8 @@ cdef class Forwarding:
         if not self.bundles and not self.look():
             return False
         if field_get(session, REDIRECTS) == Py_True or field_get(session, KNOWS_CLUSTER) == Py_True:
+            return False
+        if not (self.proxies_all or field_get(session, ENDPOINT) == Py_True):
             return False
         if field_get(session, TRACKING) != Py_None or lane.reads_only:
             return False
@@ -162,6 +166,7 @@ cdef class Forwarding:
             return False
         self.view = self.sharding.cluster.view
         self.owners, self.ordering = self.view.owners, self.sharding.ordering
+        self.proxies_all = self.sharding.proxies_all
         return self.view.state == "ok"
 
     cdef bint take_next(self, Run run, Turn *turn, Turn *rest) except -1:

@@ -190,6 +190,7 @@ cdef class Launcher:
             return self.fall_back(ctx, words)
         session, declared = field(ctx, SESSION), field(script, self.flags_at)
         cdef int flags = declared
+        self.lane.route_for(<PyObject *>session)
         launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
         if (
             not launch.handle

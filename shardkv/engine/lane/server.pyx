@@ -64,7 +64,7 @@ cdef int config_get(Lane lane, Request *request) except -1:
     cdef Word *name = &request.word[2]
     config = lane.engine.config
     option = config.names.get(name.text[: name.size].decode("latin-1"))
-    if request.count != 3 or option is None or option.file_only:
+    if request.count != 3 or option is None or option.file_only or option.name == "cluster-enabled":
         return FALLBACK
     cdef bytes value = encoded(config.shown(option))
     add_reply(lane, b"%1\r\n" if lane.resp3 else b"*2\r\n", 4)

@@ -110,7 +110,7 @@ class ScriptChecks:
     def local(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
         """In a cluster a script may use only keys of this node, and by default of one slot. It may not write a
         migrating key, because it cannot wait for the migration."""
-        if not self._sharding.routing or run.session.is_primary or not command.keys:
+        if not self._sharding.routes(run.session) or run.session.is_primary or not command.keys:
             return None
         refusal = self._routes.refusal(run.session, command, words, run.slot)
         if refusal is POSTPONED:

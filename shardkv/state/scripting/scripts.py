@@ -249,13 +249,14 @@ class Scripts:
     def _run(self, ctx: Call, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
         """Run a script or function, and return its reply. Raises ReplyError."""
         session, selected = ctx.session, ctx.db.index
-        if self._sharding.cluster is not None and keys:
+        if keys and self._sharding.confines(session):
             run.slot = key_slot(run.words[3])
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
         calm = session.on_lane and not session.readonly and self._readiness.calm
-        run.free = calm and not self._sharding.routing and not session.restricted
-        run.direct = calm and (not self._sharding.routing or bool(run.flags & _ANY_SLOT))
+        routed = self._sharding.routes(session)
+        run.free = calm and not routed and not session.restricted
+        run.direct = calm and (not routed or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []
         self._calls.begin(run, sandbox)
@@ -291,7 +292,7 @@ class Scripts:
             raise _MASTER_DOWN
         if flags & ScriptFlags.COMPATIBLE:
             return
-        if flags & ScriptFlags.NO_CLUSTER and self._sharding.cluster is not None:
+        if flags & ScriptFlags.NO_CLUSTER and self._sharding.confines(run.session):
             raise ReplyError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
         if flags & ScriptFlags.NO_WRITES:
             run.read_only = True

@@ -36,6 +36,7 @@ _MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
 #: Commands that tell a migration whether keys are left. They wait likewise: a locked key may be about to be created.
 _LISTS_SLOTS: Final = frozenset({"cluster|countkeysinslot", "cluster|getkeysinslot"})
 NAMES_A_SLOT: Final = _MOVES_SLOTS | _LISTS_SLOTS
+_CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
 
 
 class Elsewhere(Enum):
@@ -66,6 +67,8 @@ class Routes:
         """None if the request is served here; otherwise a redirection, POSTPONED for a write to migrating keys, or
         ``Elsewhere.TOO`` if the proxy sends it to all shards. EXEC is routed by its queued commands.
         ``admitted``: the slot of the running request, for which its ASKING still holds."""
+        if self._sharding.stands_alone(session):
+            return None
         if self._sharding.spanning and self._spans(session, command, words):
             return Elsewhere.TOO
         keys = _keys_of(session, command, words)
@@ -80,7 +83,7 @@ class Routes:
             if self._sharding.cluster is not None:
                 for key in keys:
                     if key_slot(key) != slot:
-                        return ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
+                        return _CROSS_SLOT
                 return None
             if not self._sharding.migrating_keys:
                 return None
@@ -171,7 +174,9 @@ class Routes:
         for each, request in (session.queue or ()) if command.name == "exec" else ((command, words),):
             named = [request[position] for position in each.key_positions(request)]
             keys += named
-            if named and (each.runs_script or each.name in ("sort", "sort_ro")):
+            if (each.runs_script or uses_patterns(each, request)) and self._sharding.stands_alone(session):
+                slots = EVERYTHING
+            elif named and (each.runs_script or each.name in ("sort", "sort_ro")):
                 slots |= 1 << key_slot(named[0])
             elif each.name in NAMES_A_SLOT:
                 slots |= self._slot_to_drain(each, request[2])
@@ -200,9 +205,16 @@ class Routes:
     def waiting_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
         """The error for a client blocked on a slot that is no longer served here, or None."""
         assert self._sharding.cluster is not None
+        if self._sharding.stands_alone(session):
+            return None
         cluster = self._sharding.cluster
         asker = RequestTraits(write=blocked.command.is_write, readonly=session.readonly, tls=session.secure)
         return refuse_waiting(cluster.view, cluster.machine.settings, key_slot(next(iter(blocked.keys))), asker)
+
+    def split_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
+        """The error for a client that blocks on keys of several slots, when this node no longer serves them all."""
+        keys = _keys_of(session, blocked.command, blocked.words) if session.endpoint else ()
+        return _CROSS_SLOT if len(set(map(key_slot, keys))) > 1 else None
 
     def _redirect(
         self, session: Session, command: Command, keys: list[bytes], slots: list[int], words: list[bytes], asking: bool

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
@@ -46,12 +46,16 @@ class Sharding:
         self.cluster: ClusterPort | None = None
         self.forwarder: ForwarderPort | None = None
         self.transactions: TransactionsPort | None = None
-        self.proxying = False  #: requests for other nodes are forwarded (``cluster-proxy``)
+        self.proxying = False  #: requests for other nodes are forwarded: those of the endpoint port
+        self.proxies_all = False  #: and those of the node's own ports (``cluster-proxy``)
         self.spanning = False  #: and may span slots (``cluster-proxy-cross-slot``)
         self.ordering = False  #: a pipeline has requests of only one slot in flight
         #: the clients that have fetched the slot map from this node, as far as ``identity_of`` tells them apart
         self.map_readers: dict[bytes, None] = {}
         self.routing = False  #: requests may have to be redirected or postponed
+        self.whole = False  #: all slots are served here and none is leaving, so the endpoint port needs no routing
+        self.on_split: Callable[[], None] = lambda: None  #: called when that ends
+        self._serves_all = self._moves_slots = False
         self.served = bytearray(b"\x01" * SLOT_COUNT)  #: 1 for each slot that needs no routing check
         self.exported: frozenset[int] = frozenset()  #: slots in the MIGRATING state
         self.imported: frozenset[int] = frozenset()  #: slots in the IMPORTING state
@@ -68,9 +72,35 @@ class Sharding:
         self.replica_reads.clustered = self.cluster is not None
         self._readiness.object_if(Objection.KEYS_IN_TRANSIT, self.migrating_keys.guarded)
         routing = self.cluster is not None or bool(self.migrating_keys)
-        if routing != self.routing:
-            self.routing = routing
+        whole = self._serves_all and not self._moves_slots and not self.migrating_keys
+        split = self.whole and not whole
+        if (routing, whole) != (self.routing, self.whole):
+            self.routing, self.whole = routing, whole
             self._readiness.update_lane()
+        if split:
+            self.on_split()
+
+    def serve_all(self, on: bool) -> None:
+        """Whether the view lets this node serve every slot."""
+        self._serves_all = on
+        self.configure()
+
+    def move_slots(self, on: bool) -> None:
+        """Whether an atomic migration runs."""
+        self._moves_slots = on
+        self.configure()
+
+    def stands_alone(self, session: Session) -> bool:
+        """Whether a client's requests run as on a standalone server, although this is a cluster."""
+        return session.endpoint and self.whole and (self.forwarder is None or session not in self.forwarder.watching)
+
+    def routes(self, session: Session) -> bool:
+        """Whether a client's requests may have to be redirected or postponed."""
+        return self.routing and not self.stands_alone(session)
+
+    def confines(self, session: Session) -> bool:
+        """Whether the rules of a cluster apply to a command that runs here, such as one slot for its keys."""
+        return self.cluster is not None and not self.stands_alone(session)
 
     def lease_over(self) -> None:
         """Make the cluster renew the lease or stop serving."""
@@ -110,7 +140,7 @@ class Sharding:
 
     def may_forward(self, session: Session, command: Command) -> bool:
         """Whether ``cluster-proxy`` may forward this client's command."""
-        if is_cluster_aware(session):
+        if self.is_redirected(session):
             return False
         if self.spanning:
             return True
@@ -120,11 +150,19 @@ class Sharding:
 
     def is_relayed(self, session: Session) -> bool:
         """Whether a subscriber hears shard channels wherever their slots are, or is a node that listens for such."""
-        return session.shares_link or (self.spanning and not is_cluster_aware(session))
+        return session.shares_link or (self.spanning and not self.is_redirected(session))
+
+    def is_redirected(self, session: Session) -> bool:
+        """Whether a client gets the redirections of Redis Cluster."""
+        return not session.endpoint and (not self.proxies_all or _is_cluster_aware(session))
+
+    def follows_redirects(self, session: Session) -> bool:
+        """Whether a client is redirected whatever it asks: by its port, or because it has said so (CLIENT CAPA)."""
+        return not session.endpoint and (not self.proxies_all or session.redirects or session.knows_cluster)
 
     def gave_map(self, session: Session) -> None:
         """A client has fetched the slot map, so it probably routes its own requests."""
-        if self.proxying and not session.knows_cluster:
+        if self.proxies_all and not session.knows_cluster:
             self.map_readers[identity_of(session)] = None
             if len(self.map_readers) > _MAP_READERS_MAX:
                 del self.map_readers[next(iter(self.map_readers))]
@@ -136,11 +174,6 @@ def identity_of(session: Session) -> bytes:
     return b" ".join((host, session.library_name, session.library_version, user))
 
 
-def is_cluster_aware(session: Session) -> bool:
+def _is_cluster_aware(session: Session) -> bool:
     """Whether a client has shown that it routes its own requests."""
     return session.redirects or session.knows_cluster or session.readonly or session.asking or session.imports
-
-
-def follows_redirects(session: Session) -> bool:
-    """Whether a client has declared that it follows redirections (CLIENT CAPA)."""
-    return session.redirects or session.knows_cluster

@@ -12,7 +12,6 @@ from ....resp.info_text import field_lines, one_word
 from ....state.context import Context
 from ....state.versions import REDIS_VERSION, SHARDKV_VERSION
 from ....state.world import Facts
-from ...clients.connection import mode_of
 from ...hashes.expired_fields import hashes_that_expire
 from .clients import clients
 from .fields import Fields, two_decimals
@@ -34,7 +33,7 @@ def _server(ctx: Context, facts: Facts) -> Fields:
         ("redis_git_sha1", "00000000"),
         ("redis_git_dirty", 0),
         ("redis_build_id", "0"),
-        ("redis_mode", mode_of(ctx)),
+        ("redis_mode", _mode(ctx, facts)),
         ("shardkv_version", SHARDKV_VERSION),
         ("shardkv_data_plane", "pure" if ctx.readiness.lane is None else "compiled"),
         ("python_version", facts["python"]),
@@ -61,6 +60,11 @@ def _server(ctx: Context, facts: Facts) -> Fields:
         *_listeners(config.bind, config.port, config.tls_port, config.unixsocket),
         *([("shutdown_in_milliseconds", stopping.left)] if stopping.waiting else ()),
     ]
+
+
+def _mode(ctx: Context, facts: Facts) -> str:
+    """The mode that INFO's client sees. Metrics have no client."""
+    return "standalone" if ctx.sharding.cluster is None or facts.get("by_endpoint") else "cluster"
 
 
 @lru_cache(maxsize=1)
@@ -216,7 +220,10 @@ def _errorstats(ctx: Context, facts: Facts) -> Fields:
 
 
 def _cluster(ctx: Context, facts: Facts) -> Fields:
-    yield "cluster_enabled", int(ctx.sharding.cluster is not None)
+    cluster = ctx.sharding.cluster
+    yield "cluster_enabled", int(_mode(ctx, facts) == "cluster")
+    if cluster is not None and ctx.config.endpoint_port:
+        yield from cluster.endpoint_statistics()
     transactions = ctx.sharding.transactions
     if transactions is not None and (ctx.sharding.spanning or ctx.sharding.ledger):
         yield from transactions.statistics()
@@ -292,6 +299,8 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
     if ctx.statistics.instruments.hot_keys.latest is None:
         wanted.discard("hotkeys")
     facts = ctx.world.facts()
+    if ctx.session.endpoint:
+        facts = facts | {"by_endpoint": True, "tcp_port": ctx.config.endpoint_port}
     texts = []
     for name, title in _TITLES.items():
         if name in wanted:

@@ -1,0 +1,63 @@
+"""Changes the voters of a running cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import trio
+
+from ..access import Access
+from ..address import Address
+from ..client import connect, each
+from ..exits import Failure
+from .plan import FEWEST_VOTERS, choose_voters
+from .survey import NodeReport, Survey, read_voters
+
+#: Seconds for each voter that joins or leaves. While a node is down, such a step takes a node timeout.
+STEP_SECONDS = 60.0
+_POLL_SECONDS = 0.05
+
+
+async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Access, *, force: bool = False) -> None:
+    """Have the first of these running nodes change the voters, and wait until all go by them. Raises Failure."""
+
+    async def voters_at(place: Address) -> frozenset[str]:
+        async with connect(place, access) as client:
+            return await read_voters(client)
+
+    async with connect(places[0], access) as client:
+        await client.ask("CLUSTER", "SETVOTERS", *(["FORCE"] if force else []), *ids)
+    known, deadline = None, 0.0
+    while (answers := await each(places, voters_at)) != [frozenset(ids)] * len(places):
+        if isinstance(answers[0], frozenset) and answers[0] != known:
+            known, deadline = answers[0], trio.current_time() + STEP_SECONDS
+        if trio.current_time() > deadline:
+            raise Failure(f"the nodes have not agreed on the new voters; the log of {places[0]} says why")
+        await trio.sleep(_POLL_SECONDS)
+
+
+def running(seen: Survey) -> list[NodeReport]:
+    """The nodes that can be given a vote: voters first, and spares last."""
+    nodes = [node for node in seen.nodes if node.failure is None and node.line.joined]
+    return sorted(nodes, key=lambda node: (not node.votes, not (node.line.slots or node.line.primary)))
+
+
+def best_voters(seen: Survey) -> list[NodeReport]:
+    """One running node of each host, with as few changes as possible."""
+    return choose_voters(running(seen), lambda node: node.address.host)
+
+
+def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
+    """The voters after one has left. Another node gets its vote, if possible on a host that has none."""
+    kept = [node for node in seen.nodes if node.votes and node.line.id != leaving.line.id]
+    hosts = {node.address.host for node in kept}
+    others = [node for node in running(seen) if not node.votes]
+    kept += sorted(others, key=lambda node: node.address.host in hosts)[:1]
+    if len(kept) < FEWEST_VOTERS:  # two voters would stop when either fails
+        return sorted(kept, key=lambda node: (node.failure is not None, not node.line.slots))[:1]
+    return kept
+
+
+async def change_voters(seen: Survey, voters: Sequence[NodeReport], access: Access, *, force: bool = False) -> None:
+    """Make these nodes the voters. Raises Failure."""
+    await set_voters([node.address for node in running(seen)], [node.line.id for node in voters], access, force=force)

@@ -1,0 +1,201 @@
+"""``endpoint.pipes.Pipes`` in a thread without the GIL, so that relayed clients never wait for this node's own work.
+
+The thread owns the descriptors and all state. The main thread sends it new pairs through a pipe.
+"""
+
+cimport cython
+from libc.errno cimport EAGAIN, errno
+from libc.stdlib cimport calloc, free, malloc
+from libc.string cimport memcpy
+from posix.unistd cimport close, read
+
+from .system cimport (
+    EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLRDHUP, MSG_DONTWAIT, MSG_NOSIGNAL,
+    SHUT_RDWR, epoll_create1, epoll_ctl, epoll_event, epoll_wait, recv, send, shutdown,
+)
+
+import os
+import struct
+import threading
+
+cdef extern from "<sys/epoll.h>" nogil:
+    const unsigned int EPOLLOUT, EPOLLHUP, EPOLLERR
+
+cdef extern from "<sys/socket.h>" nogil:
+    const int SHUT_WR
+
+cdef enum:
+    PIECE = 64 * 1024
+    PIECES_MOST = 4  #: of one socket before the others get their turn
+    EVENTS = 64
+    ALL = -1  #: in place of a pair's descriptors: close all pairs
+
+
+cdef struct End:
+    int fd
+    bint readable  #: there may be input; events are edge-triggered
+    bint hung_up  #: the end of input follows what has arrived, so a short read does not mean that all is read
+    bint ended  #: nothing more is copied from it
+    char *held  #: input that the other end has not taken yet
+    size_t held_at, held_size
+    Pair *pair
+
+
+cdef struct Pair:
+    End client, front
+    bint closed
+    Pair *before
+    Pair *after
+
+
+cdef inline bint watch(int epoll, int operation, End *end) noexcept nogil:
+    cdef epoll_event event
+    event.events = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET
+    event.data.ptr = end
+    return epoll_ctl(epoll, operation, end.fd, &event) == 0
+
+
+cdef ssize_t send_some(End *target, const char *data, size_t size) noexcept nogil:
+    """The bytes that the socket has accepted, or -1."""
+    cdef ssize_t sent = send(target.fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL)
+    return 0 if sent < 0 and errno == EAGAIN else sent
+
+
+@cython.final
+cdef class ThreadPipes:
+    """Raises OSError if the thread cannot start."""
+
+    cdef int epoll, orders, mailbox  #: the pipe's two ends
+    cdef long opened  #: written by the main thread only
+    cdef long closed  #: written by the thread only
+    cdef Pair *pairs
+    cdef Pair *dead  #: closed pairs that events of this round may still name
+    cdef char[PIECE] piece
+
+    def __init__(self):
+        self.orders, self.mailbox = os.pipe()
+        self.epoll = epoll_create1(EPOLL_CLOEXEC)
+        cdef epoll_event event
+        event.events, event.data.ptr = EPOLLIN, NULL
+        try:
+            if self.epoll < 0 or epoll_ctl(self.epoll, EPOLL_CTL_ADD, self.orders, &event):
+                raise OSError(errno, os.strerror(errno))
+            threading.Thread(target=self.run, name="relay", daemon=True).start()
+        except (OSError, RuntimeError) as error:
+            for fd in (self.epoll, self.orders, self.mailbox):
+                close(fd)
+            raise OSError(f"no thread for relaying: {error}") from None
+
+    def __len__(self):
+        return self.opened - self.closed
+
+    def add(self, int client, int front):
+        """See Pipes."""
+        self.opened += 1
+        os.write(self.mailbox, struct.pack("ii", client, front))
+
+    def close_all(self):
+        """See Pipes."""
+        os.write(self.mailbox, struct.pack("ii", ALL, ALL))
+
+    def run(self):
+        """The thread. It ends with the process."""
+        cdef epoll_event[EVENTS] events
+        cdef Pair *pair
+        cdef int i
+        with nogil:
+            while True:
+                for i in range(epoll_wait(self.epoll, events, EVENTS, -1)):
+                    if events[i].data.ptr == NULL:
+                        self.take_orders()
+                    else:
+                        self.handle(<End *>events[i].data.ptr, events[i].events)
+                while self.dead != NULL:
+                    pair, self.dead = self.dead, self.dead.after
+                    free(pair)
+
+    cdef void take_orders(self) noexcept nogil:
+        cdef int[2 * EVENTS] fds
+        cdef ssize_t i, size = read(self.orders, fds, sizeof(fds))
+        for i in range(size // <ssize_t>(2 * sizeof(int))):
+            if fds[2 * i] != ALL:
+                self.open_pair(fds[2 * i], fds[2 * i + 1])
+                continue
+            while self.pairs != NULL:
+                self.close_pair(self.pairs)
+
+    cdef void open_pair(self, int client, int front) noexcept nogil:
+        cdef Pair *pair = <Pair *>calloc(1, sizeof(Pair))
+        if pair == NULL:
+            close(client)
+            close(front)
+            self.closed += 1
+            return
+        pair.client.fd, pair.front.fd = client, front
+        pair.client.pair = pair.front.pair = pair
+        pair.after, self.pairs = self.pairs, pair
+        if pair.after != NULL:
+            pair.after.before = pair
+        if not (watch(self.epoll, EPOLL_CTL_ADD, &pair.client) and watch(self.epoll, EPOLL_CTL_ADD, &pair.front)):
+            self.close_pair(pair)
+
+    cdef void close_pair(self, Pair *pair) noexcept nogil:
+        self.close_end(&pair.client)
+        self.close_end(&pair.front)
+        if pair.before == NULL:
+            self.pairs = pair.after
+        else:
+            pair.before.after = pair.after
+        if pair.after != NULL:
+            pair.after.before = pair.before
+        pair.closed, pair.after, self.dead = True, self.dead, pair
+        self.closed += 1
+
+    cdef void close_end(self, End *end) noexcept nogil:
+        """A forked child may have the descriptor too, so closing it alone would end neither events nor connection."""
+        epoll_ctl(self.epoll, EPOLL_CTL_DEL, end.fd, NULL)
+        shutdown(end.fd, SHUT_RDWR)
+        close(end.fd)
+        free(end.held)
+
+    cdef void handle(self, End *end, unsigned int events) noexcept nogil:
+        cdef Pair *pair = end.pair
+        if pair.closed:
+            return
+        end.hung_up |= events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR) != 0
+        end.readable |= end.hung_up or events & EPOLLIN != 0
+        if not pair.client.ended and not self.copy(&pair.client, &pair.front):
+            pair.client.ended = True
+            shutdown(pair.front.fd, SHUT_WR)
+        if not self.copy(&pair.front, &pair.client):
+            self.close_pair(pair)
+
+    cdef bint copy(self, End *source, End *target) noexcept nogil:
+        """Copy what can be without waiting. False after the end of input, or an error."""
+        cdef ssize_t got, sent
+        cdef int pieces = 0
+        if source.held != NULL:
+            sent = send_some(target, source.held + source.held_at, source.held_size - source.held_at)
+            source.held_at += max(sent, 0)
+            if source.held_at < source.held_size:
+                return sent >= 0
+            free(source.held)
+            source.held = NULL
+        while source.readable:
+            if pieces == PIECES_MOST:
+                return watch(self.epoll, EPOLL_CTL_MOD, source)  # reports it again
+            pieces += 1
+            got = recv(source.fd, self.piece, PIECE, MSG_DONTWAIT)
+            if got <= 0:
+                source.readable = False
+                return got < 0 and errno == EAGAIN
+            source.readable = got == PIECE or source.hung_up
+            sent = send_some(target, self.piece, got)
+            if sent < got:
+                source.held = NULL if sent < 0 else <char *>malloc(got - sent)
+                if source.held == NULL:
+                    return False
+                memcpy(source.held, self.piece + sent, got - sent)
+                source.held_at, source.held_size = 0, got - sent
+                break
+        return True

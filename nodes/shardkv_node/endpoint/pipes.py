@@ -1,0 +1,74 @@
+"""Copies bytes both ways between pairs of sockets. ``clients/relay_thread.pyx`` does the same in a thread.
+
+Each direction holds at most one piece: while the receiver does not take it, nothing more is read from the sender. When
+a client closes its sending side, so does the relay towards the front; when the front has closed, the pair is done.
+"""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+from typing import Final, Protocol
+
+import trio
+
+PIECE: Final = 64 * 1024
+
+
+class Pipes(Protocol):
+    """The length is the number of open pairs."""
+
+    def add(self, client: int, front: int) -> None:
+        """Take over two non-blocking descriptors."""
+
+    def close_all(self) -> None:
+        """Close all pairs."""
+
+    def __len__(self) -> int: ...
+
+
+class TaskPipes:
+    """``Pipes`` as tasks."""
+
+    def __init__(self, nursery: trio.Nursery) -> None:
+        self._nursery = nursery
+        self._pairs: set[trio.CancelScope] = set()
+
+    def __len__(self) -> int:
+        return len(self._pairs)
+
+    def add(self, client: int, front: int) -> None:
+        """See Pipes."""
+        pair = trio.CancelScope()
+        self._pairs.add(pair)
+        self._nursery.start_soon(self._join, pair, trio.socket.socket(fileno=client), trio.socket.socket(fileno=front))
+
+    def close_all(self) -> None:
+        """See Pipes."""
+        for pair in self._pairs:
+            pair.cancel()
+
+    async def _join(
+        self, pair: trio.CancelScope, client: trio.socket.SocketType, front: trio.socket.SocketType
+    ) -> None:
+        try:
+            with pair:
+                async with trio.open_nursery() as nursery:
+                    nursery.start_soon(_copy, client, front)
+                    await _copy(front, client)
+                    pair.cancel()
+        finally:
+            self._pairs.discard(pair)
+            for sock in (client, front):
+                with sock, suppress(OSError):
+                    sock.shutdown(socket.SHUT_RDWR)  # a forked child may have the descriptor too
+
+
+async def _copy(source: trio.socket.SocketType, target: trio.socket.SocketType) -> None:
+    """Copy to the end of input or to an error, and then tell the target that nothing more comes."""
+    with suppress(OSError):
+        while piece := memoryview(await source.recv(PIECE)):
+            while piece:
+                piece = piece[await target.send(piece) :]
+    with suppress(OSError):
+        target.shutdown(socket.SHUT_WR)

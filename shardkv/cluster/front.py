@@ -1,0 +1,86 @@
+"""The front: the node at which all connections to the endpoint ports end, and how another node hands it one.
+
+A relaying node connects to the front's bus port and sends a greeting with the client's addresses. The front answers
+with one byte, and after ``ACCEPTED`` the connection is the client's own, TLS included. The greeting is signed with a
+key that the front has made at its start and tells only on the bus, so that only a member can name a client's address.
+"""
+
+from __future__ import annotations
+
+import hmac
+from typing import Final, NamedTuple
+
+import msgpack
+
+from .bus.codec import Compiler
+from .bus.validation import valid_address
+from .nodes import Node
+from .view import ClusterView
+
+FRONT_SLOT: Final = 8652
+"""The slot of ``mymaster``, so the front is the node that Sentinel clients get for that name."""
+KEY_SIZE: Final = 16
+MAGIC: Final = b"R"
+"""A greeting's first byte. Bus frames begin with 0, and TLS with 22."""
+HEAD_SIZE: Final = 3
+"""The magic and the length of the rest."""
+_SIGNATURE_SIZE: Final = 16
+
+ACCEPTED: Final = b"+"
+LATER: Final = b"-"
+"""This node is not the front now, or does not know the relay or its key."""
+MISMATCH: Final = b"!"
+"""Only one of the two nodes has TLS on its endpoint port."""
+
+
+def serving(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
+    """The owner of a slot, or while that has failed, of the next one. None if there is no such primary, or if this node
+    is cut off from most voters and so cannot know."""
+    if len(view.reachable_voters()) < view.quorum:
+        return None
+
+    def distance(node: Node) -> int:
+        following = node.slots >> slot or node.slots << 16384 - slot
+        return (following & -following).bit_length()
+
+    return min((node for node in view.nodes.values() if node.slots and not node.failing), key=distance, default=None)
+
+
+class Greeting(NamedTuple):
+    """Who relays, from which address the client has connected, and to which. ``secure``: it is to speak TLS."""
+
+    relay: str
+    client: tuple[str, int]
+    local: tuple[str, int]
+    secure: bool
+
+
+_read, _write = Compiler().record(Greeting)
+
+
+def pack_greeting(greeting: Greeting, key: bytes) -> bytes:
+    """The bytes that a relay sends first."""
+    body = msgpack.packb(_write(greeting))
+    signed: bytes = _signature(body, key) + body
+    return MAGIC + len(signed).to_bytes(HEAD_SIZE - len(MAGIC), "big") + signed
+
+
+def rest_size(head: bytes) -> int:
+    """How many bytes of a greeting follow its head."""
+    return int.from_bytes(head[len(MAGIC) :], "big")
+
+
+def read_greeting(rest: bytes, key: bytes) -> Greeting | None:
+    """The greeting in the bytes after the head. None if it is not signed with the key, or invalid."""
+    signature, body = rest[:_SIGNATURE_SIZE], rest[_SIGNATURE_SIZE:]
+    if not hmac.compare_digest(signature, _signature(body, key)):
+        return None
+    try:
+        greeting: Greeting = _read(msgpack.unpackb(body, use_list=False))
+    except ValueError:
+        return None
+    return greeting if all(valid_address(ip, port, 0, 1) for ip, port in (greeting.client, greeting.local)) else None
+
+
+def _signature(body: bytes, key: bytes) -> bytes:
+    return hmac.digest(key, body, "sha256")[:_SIGNATURE_SIZE]
