@@ -8,6 +8,7 @@ import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.orders import Resign
+from tests.sim.durable_world import DurableWorld
 
 
 def resign(world: Cluster, name: str) -> float:
@@ -52,3 +53,17 @@ def test_it_gives_up_if_the_replica_gets_no_majority(pairs: Cluster) -> None:
 
 def test_a_replica_has_nothing_to_wait_for(pairs: Cluster) -> None:
     assert resign(pairs, "n3") == 0
+
+
+def test_with_quorum_durability_it_stays_until_its_successor_leads(seed: int) -> None:
+    world = DurableWorld(6, seed, syncs=True, node_timeout=15.0)
+    world.form_shards(3, 1)
+    world.wait(2)
+    world.delay = 0.005
+    assert world.order("n0", Resign()) == 1
+    world.until(lambda: not world.order("n0", Resign(0.1)), 1, "it may stop", every=0.001)
+    world.crash("n0")
+    view = world.view("n3")
+    assert view.in_sync[view.me.shard_id].since[1] == view.myself
+    world.wait(2)
+    assert world.serving(0) == ["n3"]

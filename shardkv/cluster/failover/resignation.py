@@ -28,8 +28,8 @@ _PATIENCE = 1.0
 def resign(core: Core, order: Resign) -> Reply:
     """Ask a replica to take over. Returns 1 while that may still happen, and is called again until it returns 0."""
     view = core.view
-    if not view.me.is_primary or not view.me.slots:
-        return 0
+    if not view.me.slots:
+        return int(order.waited < core.settings.manual_failover_timeout and _is_still_needed(core))
     replicas = [
         core.peers[node.id] for node in view.replicas_of(view.myself) if not node.flags & (FAILING | NOFAILOVER)
     ]
@@ -41,6 +41,16 @@ def resign(core: Core, order: Resign) -> Reply:
     chosen = replicas[int(order.waited / _TURN) % len(replicas)]
     core.send_to(chosen.id, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
     return 1
+
+
+def _is_still_needed(core: Core) -> bool:
+    """With quorum durability, whether the successor has yet to lead. It would wait a node timeout for this node's
+    lease, if the messages that give it up were not sent."""
+    me = core.view.me
+    successor, noted = core.peers.get(me.primary or ""), core.view.in_sync.get(me.shard_id)
+    if successor is None or noted is None or not noted.copies:
+        return False
+    return successor.link_up and noted.since[1] == me.id
 
 
 def receive_resignation(core: Core, primary: Peer) -> None:

@@ -171,6 +171,8 @@ class Stopping:
         if replicas:
             synced = len(replicas) - len(behind)
             self._log("notice", f"{synced} of {len(replicas)} replicas are in sync when shutting down.")
+        if self._readiness.is_replica and self._config.durability == "quorum":
+            self._downstream.transport.break_link()  # or its primary's replies would wait while it saves
         self._world.shutdown(save=save, force=force)
 
     def _log(self, level: str, text: str) -> None:

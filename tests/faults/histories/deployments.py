@@ -40,7 +40,8 @@ class Deployed(World):
     """A deployment's running nodes."""
 
     def __init__(self, deployment: Deployment, network: Network | None) -> None:
-        options = {"appendfsync": "always", "enable_debug_command": "yes", **deployment.options}
+        options = {"appendfsync": "always", "enable_debug_command": "yes", "shutdown_on_sigterm": "failover"}
+        options |= deployment.options
         super().__init__(Node, network, deployment.hosts, **options)
         self.deployment = deployment
         for server in self.servers:
