@@ -214,14 +214,14 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
     members = noted.copies if noted.number else ()
     patience = core.settings.node_timeout / 2
     certain = lead.awaited == lead.last_order.serial
-    return (
-        Copy(core.view.myself, lead.copy_id),
-        *(
-            state.copy
-            for state in lead.replicas
-            if state.late < patience and (state.copy in members or (state.whole and certain))
-        ),
+    keeping_up = (
+        state.copy
+        for state in lead.replicas
+        if state.late < patience and (state.copy in members or (state.whole and certain))
     )
+    # A replica that takes over closes its link before this node hears of the election, and could not lead if dropped.
+    successor = (copy for copy in members if copy.node == core.pausing_for)
+    return Copy(core.view.myself, lead.copy_id), *dict.fromkeys((*keeping_up, *successor))
 
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
