@@ -60,6 +60,12 @@ class LoneCluster:
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         return []
 
+    def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
+        callback()
+
+    def slot_state_changed(self) -> None:
+        """It is never a replica."""
+
     def depart(self) -> None:
         """No keys are ever migrated."""
 

@@ -17,6 +17,7 @@ from .core import Core
 from .effects import CountKeys, Persist
 from .failover.manual_failover import fail_over
 from .failover.resignation import resign
+from .handover import begin_taking, doubt
 from .losses import hand_over, keep
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from .orders import (
@@ -24,6 +25,7 @@ from .orders import (
     AdminCommand,
     BumpEpoch,
     DelSlots,
+    DoubtSlots,
     Failover,
     FlushSlots,
     ForgetNode,
@@ -201,6 +203,8 @@ def _set_slot_stable(core: Core, order: SetSlotStable) -> Reply:
     core.view = core.view.but(
         migrating=_less(core.view.migrating, order.slot), importing=_less(core.view.importing, order.slot)
     )
+    for target in core.doubts:
+        core.view = core.view.withdraw_offer(target, core.view.doubted & 1 << order.slot)
     return OK
 
 
@@ -232,15 +236,12 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
 
 def _take_slot(core: Core, view: ClusterView, slot: int) -> None:
     """Assign the slot to this node, which was importing it (a crash may have lost the importing state)."""
-    others = [node for node in (view.holder(slot), view.importing.get(slot)) if node not in (None, view.myself)]
+    others = [node for node in (view.holder(slot), view.importing.get(slot)) if node and node != view.myself]
     if not others:
         core.view = view.assign(view.myself, 1 << slot)
         return
-    core.view = view.take(1 << slot, others).but(importing=_less(view.importing, slot))
-    # The new owner's claim must beat the old one's on every node, so bump the epoch without consensus.
-    if bump_without_consensus(core):
-        core.log("warning", f"configEpoch updated after importing slot {slot}")
-    announce_soon(core)
+    core.view = view
+    begin_taking(core, 1 << slot, others)
 
 
 def _take_slots(core: Core, order: TakeSlots) -> Reply:
@@ -250,10 +251,8 @@ def _take_slots(core: Core, order: TakeSlots) -> Reply:
         raise ReplyError("ERR Target node is not a master")
     if order.slots & ~source.slots:
         raise ReplyError("ERR the slots are not owned by the source node, according to this node")
-    core.view = view.take(order.slots, [source.id])
-    bump_without_consensus(core)
-    core.log("notice", f"Atomic migration: took over {order.slots.bit_count()} slot(s) from {order.source}")
-    announce(core)
+    core.log("notice", f"Atomic migration: taking over {order.slots.bit_count()} slot(s) from {order.source}")
+    begin_taking(core, order.slots, [source.id])
     return OK
 
 
@@ -262,7 +261,12 @@ def _offer_slots(core: Core, order: OfferSlots) -> Reply:
         core.view = core.view.withdraw_offer(order.target, order.slots)
     else:
         known(core, order.target, f"ERR Unknown node {order.target}")
-        core.view = core.view.offer(order.target, order.slots)
+        core.view = core.view.without_taken_mark(order.slots).offer(order.target, order.slots)
+    return OK
+
+
+def _doubt_slots(core: Core, order: DoubtSlots) -> Reply:
+    doubt(core, order.target, order.slots, order.patience)
     return OK
 
 
@@ -349,6 +353,7 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     SetSlotNode: _set_slot_node,
     TakeSlots: _take_slots,
     OfferSlots: _offer_slots,
+    DoubtSlots: _doubt_slots,
     GiveSlots: _give_slots,
     SetConfigEpoch: _set_config_epoch,
     BumpEpoch: _bump_epoch,

@@ -13,8 +13,9 @@ from heapq import heappush
 from operator import or_
 from typing import TYPE_CHECKING
 
-from .bus.messages import COUNTER_NAMES, DISCOVERED, Header, Message, Pong
+from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, Header, Message, Pong
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
+from .failover.position import Position
 from .failover.replica_staleness import ReplicaStaleness
 from .nodes import HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Peer, Search
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
     from .failover.candidacy import Candidacy
     from .settings import Settings
+    from .slot_state import SlotState
 
 _LONGEST_REDIAL = 1.0
 _OPEN_SLOTS_TOLD = 256
@@ -47,6 +49,7 @@ class Core:
         self.offset = 0
         self.keys = 0
         self.loading = False
+        self.position = Position(loading=True)
         self.mflags = 0
         self.discovered = False
         self.replica_staleness = ReplicaStaleness()
@@ -61,11 +64,11 @@ class Core:
         self.manual_until: float | None = None
         self.manual_target: int | None = None
         self.pausing_for: NodeId | None = None
-        self.checking_replicas = bool(view.me.slots and view.replicas_of(view.myself))
+        self.checking_replicas = bool(view.me.slots and view.shard_mates)
         self.newborn = False
         """The cluster has never served a client, so this node cannot have missed any change."""
         self.aside_for: NodeId | None = None
-        self.insist_at = now
+        self.aside_since = self.insist_at = now
         self.watch_due = now
         self.alerted = False
         self.adopt_due = now
@@ -77,7 +80,17 @@ class Core:
         """The node that took the last slot. This node replicates it once it has no keys left."""
         self.split = False
         """Another node of this shard has also become a primary."""
-        self.offered_before = bool(view.offered)
+        self.slot_state: SlotState | None = None
+        """On a primary its own, on a replica the one in its data (``succession.py``)."""
+        self.stated_view: ClusterView | None = None
+        self.replicated: SlotState | None = None
+        """The last state that all awaited copies have."""
+        self.unsettled = False
+        self.left: Mapping[NodeId, int] = {}
+        self.taking: Mapping[NodeId, int] = {}
+        self.doubts = dict.fromkeys(view.offered, now)
+        """The targets of the slots in doubt, and since when each one's answer counts (``handover.py``)."""
+        self.doubt_due = now if view.offered else float("inf")
         self.primary_strays = 0
         """The slots that this replica's primary has named in ``Header.strays``."""
         self.inherited = view.strays if view.me.is_replica else 0
@@ -295,6 +308,8 @@ class Core:
             self.keys,
             self.mflags,
             self.discovered,
+            self.unsettled,
+            self.position,
             self.settings,
         )
         if self._header is None or key != self._header_of:
@@ -314,7 +329,7 @@ class Core:
                 tls_port=me.tls_port,
                 bus_port=me.bus_port,
                 flags=me.flags & ~MYSELF,
-                mflags=DISCOVERED * self.discovered | self.mflags,
+                mflags=DISCOVERED * self.discovered | UNSETTLED * self.unsettled | self.mflags,
                 ok=view.state == "ok",
                 shard_id=me.shard_id,
                 hostname=me.hostname,
@@ -327,6 +342,7 @@ class Core:
                 voters=view.voter_list,
                 endpoint_port=me.endpoint_port,
                 relay_key=self.settings.relay_key if me.endpoint_port else b"",
+                position=self.position,
             )
         return self._header
 

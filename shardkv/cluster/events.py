@@ -6,9 +6,11 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeAlias
 
+from .failover.position import Position
 from .orders import AdminCommand
 from .quorum.in_sync import CopyState as CopyState
 from .settings import Settings
+from .slot_state import SlotState
 
 if TYPE_CHECKING:
     from .bus.messages import Message
@@ -90,6 +92,17 @@ class Progress:
     """The serial of the last ``AwaitCopies``."""
     transferring: bool = False
     """A MIGRATE or the handover of slots is under way. It ends with writes, even during a pause."""
+    position: Position | None = None
+    """None: ``offset`` stands for it."""
+    replicated: SlotState | None = None
+    """On a primary, the last ``machine.slot_state`` that the awaited copies have acknowledged."""
+
+
+@dataclass(frozen=True, slots=True)
+class Inherited:
+    """A replica's data now has this state of its primary, from the stream, a snapshot or the AOF."""
+
+    state: SlotState | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -129,5 +142,16 @@ class Resolved:
 
 
 Event: TypeAlias = (
-    Tick | Received | LinkUp | LinkLost | Ordered | Progress | Reconfigured | Strayed | Emptied | KeysLeft | Resolved
+    Tick
+    | Inherited
+    | Received
+    | LinkUp
+    | LinkLost
+    | Ordered
+    | Progress
+    | Reconfigured
+    | Strayed
+    | Emptied
+    | KeysLeft
+    | Resolved
 )

@@ -35,7 +35,7 @@ def settle_losses(core: Core, owner: Node) -> None:
         core.follow(owner.id)
         return
     if me.is_primary:
-        received = lost if related else lost & core.view.offered.get(owner.id, 0)
+        received = lost if related else lost & sum(_offers(core, owner.id).values())
         if received:
             hand_over(core, owner.id, received)
         # Two primaries of one shard that both serve hold different keys from now on.
@@ -45,9 +45,17 @@ def settle_losses(core: Core, owner: Node) -> None:
         core.successor = owner.id
 
 
+def _offers(core: Core, owner: NodeId) -> dict[NodeId, int]:
+    """The slots that were offered to a node, or to one that it has replaced."""
+    nodes = core.view.nodes
+    return {node: slots for node, slots in core.view.offered.items() if nodes[node].shard_id == nodes[owner].shard_id}
+
+
 def hand_over(core: Core, owner: NodeId, slots: int) -> None:
     """Another node owns these slots and has received all of their keys: delete them here."""
-    view = core.view.withdraw_offer(owner, slots)
+    view = core.view
+    for target in _offers(core, owner):
+        view = view.withdraw_offer(target, slots)
     core.view = view.but(strays=view.strays | slots)
     core.out.append(DropSlots(slots_of(slots)))
 
@@ -90,12 +98,7 @@ def _led(core: Core) -> bool:
 
 
 def prepare_to_serve(core: Core) -> None:
-    """Prepare to accept writes that other nodes will lack. Leave a shard that has a second primary, and withdraw slot
-    offers made before a restart."""
-    view = core.view
-    if core.split and view.me.slots:
-        view = view.amend(view.myself, shard_id=core.new_id())
-    if core.offered_before:
-        view = view.but(offered={})
-    core.split = core.offered_before = False
-    core.view = view
+    """Leave a shard that has a second primary, before accepting writes that it will lack."""
+    if core.view.me.slots:
+        core.view = core.view.amend(core.view.myself, shard_id=core.new_id())
+    core.split = False

@@ -31,9 +31,11 @@ These modules share one ``Core`` and do not import this one:
 - ``write_lease``: until when a primary may accept writes
 - ``voters``: a list of the nodes that count for a majority, their leases, and changes of the list
 - ``slot_claims``, ``losses``: slots and epochs, and the keys of lost slots
+- ``handover``, ``succession``: the moment at which slots change their owner, and migrations across a failover
 - ``strays``: keys of slots in atomic migration, across a failover
 - ``primary_watch``, ``replica_staleness``, ``election``: automatic failover
-- ``manual_failover``: CLUSTER FAILOVER, and restarted primaries that step aside
+- ``manual_failover``: CLUSTER FAILOVER
+- ``stepping_aside``: restarted primaries that have less data than a replica
 - ``replica_reads``: the staleness bound for replica reads
 - ``replica_migration``: moving replicas to orphaned primaries
 - ``durability``, ``leading``: quorum durability
@@ -47,6 +49,8 @@ nodes.conf. The only requirement is that effects are performed in order.
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import reduce
+from operator import or_
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError
@@ -61,6 +65,7 @@ from .effects import Answer, Effect, Follow, Persist, Route
 from .events import (
     Emptied,
     Event,
+    Inherited,
     KeysLeft,
     LinkLost,
     LinkUp,
@@ -73,9 +78,12 @@ from .events import (
     Tick,
 )
 from .failover.election import campaign
-from .failover.manual_failover import compare_with_replicas, send_paused_offset, tend_manual, time_out
+from .failover.manual_failover import send_paused_offset, tend_manual, time_out
+from .failover.position import Position
 from .failover.primary_watch import watch
+from .failover.stepping_aside import compare_with_replicas
 from .failure_detection import assess, reports
+from .handover import tend_doubts
 from .links import deadline, link_lost, link_up, tend
 from .losses import follow_successor, keep, prepare_to_serve
 from .message_handling import handle_message
@@ -86,7 +94,9 @@ from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
 from .settings import Settings
 from .slot_claims import announce
+from .slot_state import SlotState
 from .strays import tend_strays
+from .succession import receive_slot_state, tend_succession
 from .view import ClusterView
 from .voters.changes import change_voters
 from .voters.leases import renew_lease
@@ -94,10 +104,6 @@ from .write_lease import leased_until
 
 if TYPE_CHECKING:
     from random import Random
-
-
-_PATIENCE = 5
-"""Node timeouts for which a restarted primary waits for a better replica to take over."""
 
 
 _RELAXED_TIMEOUT = 2.0
@@ -116,7 +122,8 @@ class ClusterMachine:
         """``view`` comes from nodes.conf or ``ClusterView.alone``, with this node's own ports already set in it."""
         # PFAIL flags and the cluster state do not carry over from the previous process.
         nodes = {n.id: replace(n, flags=n.flags & ~PFAIL) if n.flags & PFAIL else n for n in view.nodes.values()}
-        self._core = Core(view.but(nodes=nodes, state="fail", newborn=False), settings, rng, now)
+        doubted = reduce(or_, view.offered.values(), 0)
+        self._core = Core(view.but(nodes=nodes, state="fail", newborn=False, doubted=doubted), settings, rng, now)
         if view.newborn:
             self._core.newborn, self._core.checking_replicas = True, False
         self._started = False
@@ -144,6 +151,7 @@ class ClusterMachine:
         due = min(deadline(core), core.health_due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
         if core.change is not None:
             due = min(due, core.change.due)
+        due = min(due, core.doubt_due)
         if core.view.me.is_replica:
             due = min(due, core.election_due, core.watch_due, lag_deadline(core))
         return due if core.manual_until is None else min(due, core.manual_until)
@@ -160,8 +168,19 @@ class ClusterMachine:
 
     @property
     def failover_pending(self) -> bool:
-        """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up."""
-        return self._core.manual_until is not None and self._core.view.me.is_replica
+        """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up, or this
+        primary for its replicas before it takes slots."""
+        return bool(self._core.taking) or (self._core.manual_until is not None and self._core.view.me.is_replica)
+
+    @property
+    def slot_state(self) -> SlotState | None:
+        """On a primary, what its replication stream and AOF must have before any further reply or write."""
+        return self._core.slot_state if self._core.view.me.is_primary else None
+
+    @property
+    def taking(self) -> int:
+        """The slots that this node will own as soon as its replicas know of it."""
+        return reduce(or_, self._core.taking.values(), 0)
 
     @property
     def steady(self) -> bool:
@@ -235,6 +254,8 @@ class ClusterMachine:
             core.out.append(Answer(event.ticket, self._perform_order(event)))
         elif isinstance(event, Progress):
             self._progress(event)
+        elif isinstance(event, Inherited):
+            receive_slot_state(core, event.state)
         elif isinstance(event, Strayed):
             core.view = core.view.but(strays=event.slots)
         elif isinstance(event, Emptied):
@@ -255,7 +276,7 @@ class ClusterMachine:
             campaign(core)
             adopt(core)
         if core.checking_replicas:
-            self._check_replicas()
+            compare_with_replicas(core)
         if core.change is not None:
             change_voters(core)
         renew_lease(core)
@@ -263,17 +284,22 @@ class ClusterMachine:
             assess(core)
             self._assessed = core.view
             self._scan_paused_until = core.now + len(core.peers) * _SCAN_PAUSE
-        if core.view.state == "ok" and (core.split or core.offered_before):
+        if core.view.state == "ok" and core.split:
             prepare_to_serve(core)
         if core.now >= core.news_due:
             announce(core)
         lead_shard(core)
+        if core.doubts:
+            tend_doubts(core)
+        tend_succession(core, before)
         tend_strays(core, before)
         return self._effects(before, starting)
 
     def _progress(self, event: Progress) -> None:
         core = self._core
         core.offset, core.keys, core.loading = event.offset, event.keys, event.loading
+        core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
+        core.replicated = event.replicated
         progressed(core, event)
         if core.view.me.is_replica:
             core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
@@ -283,26 +309,6 @@ class ClusterMachine:
             send_paused_offset(core)
         if core.successor is not None:
             follow_successor(core)
-
-    def _check_replicas(self) -> None:
-        """After a restart, keep waiting while a replica has, or may have, more data."""
-        core = self._core
-        waited = core.now - core.started
-        if not core.loading or waited >= core.settings.writable_delay:
-            compare_with_replicas(core)  # during a long load, let a replica with all the data take over
-        resigned = waited >= _PATIENCE * core.settings.node_timeout + core.settings.writable_delay
-        if (
-            not core.view.me.owns_slots
-            or resigned
-            or (waited >= core.settings.writable_delay and core.aside_for is None and not core.loading)
-        ):
-            if core.view.me.owns_slots and core.aside_for is not None:
-                core.log(
-                    "warning",
-                    f"Replica {core.aside_for} has more data than this node but did not take over. Serving clients.",
-                )
-            core.checking_replicas = False
-            core.health_due = core.now
 
     def _worth_assessing(self) -> bool:
         """Whether changes to other nodes may affect the cluster state and the next scan is allowed. Changes to this
@@ -328,7 +334,7 @@ class ClusterMachine:
         first: list[Effect] = []
         if starting or view.differs_durably(before):
             first = [Persist(view, starting or view.promises_beyond(before), view.opens_beyond(before)), Route(view)]
-        elif view.state != before.state:
+        elif view.state != before.state or view.doubted != before.doubted:
             first = [Route(view)]
         if starting and view.me.primary is not None:
             first.append(Follow(view.me.primary))

@@ -48,6 +48,7 @@ from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_resignation
 from .failure_detection import receive_fail, trust
 from .gossip import absorb, apply_forgotten, compose, forgotten, ping
+from .handover import hear_target
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
 from .publishing import receive_publish, receive_publish_part
@@ -56,6 +57,7 @@ from .quorum.leading import receive_sync_ack
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .strays import receive_strays
+from .succession import learn_moves
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import note_replica, receive_lease_grant, receive_lease_request
 
@@ -123,9 +125,9 @@ def handle_message(core: Core, event: Received) -> None:
 def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.data_received = core.now
     peer.offset = header.offset
-    peer.keys = header.keys
     peer.discovered = bool(header.mflags & DISCOVERED)
     peer.relay_key = header.relay_key
+    peer.keys, peer.position = header.keys, header.position
     if peer.id == core.view.me.primary:
         core.replica_staleness.record_primary_offset(core.now, header.offset, core.offset)
         receive_paused(core, header)
@@ -170,6 +172,8 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         _answered(core, peer, message)
     if header is not peer.heard or core.view.token is not peer.heard_in:
         _learn(core, peer, header, link)
+    if core.doubts and isinstance(message, Pong) and link > 0:
+        hear_target(core, peer, header)
     absorb(core, core.view.nodes[peer.id], message.gossip)
     if message.forgotten:
         apply_forgotten(core, message.forgotten)
@@ -200,33 +204,11 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     _learn_role(core, peer, header)
     _learn_names(core, core.view.nodes[peer.id], header)
     settled = receive_slot_claims(core, peer.id, header, link)
-    _learn_moves(core, peer, header)
+    learn_moves(core, core.view.nodes[peer.id], header)
     receive_strays(core, core.view.nodes[peer.id], header)
     settle_collision(core, peer.id, header.config_epoch)
     if settled and core.view is view and core.view.nodes[peer.id].primary == header.primary:
         peer.heard, peer.heard_in = header, view.token
-
-
-def _learn_moves(core: Core, peer: Peer, header: Header) -> None:
-    """A replica copies its primary's open slots. After a failover, migrations continue with the new primary."""
-    view = core.view
-    nodes = view.nodes
-    if peer.id == view.me.primary:
-        migrating = {slot: there for slot, there in header.migrating if there in nodes}
-        importing = {slot: there for slot, there in header.importing if there in nodes}
-    elif (
-        header.primary is not None
-        and header.primary in nodes
-        and (view.migrating or view.importing)
-        and view.me.is_primary
-    ):
-        successor = {peer.id: nodes[header.primary].id}
-        migrating = {slot: successor.get(there, there) for slot, there in view.migrating.items()}
-        importing = {slot: successor.get(there, there) for slot, there in view.importing.items()}
-    else:
-        return
-    if (migrating, importing) != (view.migrating, view.importing):
-        core.view = view.but(migrating=migrating, importing=importing)
 
 
 # Identity -----------------------------------------------------------------------------------------------------------

@@ -88,11 +88,21 @@ class TakeSlots:
 @dataclass(frozen=True, slots=True)
 class OfferSlots:
     """Recorded on the source before ``target`` is asked to take the slots: if it ever claims them, it has their keys.
-    ``withdrawn``: cancel the offer, because the target was not asked or refused."""
+    ``withdrawn``: cancel the offer, because the target was not asked."""
 
     slots: int
     target: NodeId
     withdrawn: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class DoubtSlots:
+    """``target`` is asked to take the offered slots, or has not said whether it did. For ``patience`` seconds the
+    caller waits for its reply (``handover.py``)."""
+
+    slots: int
+    target: NodeId
+    patience: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -192,6 +202,7 @@ AdminCommand: TypeAlias = (
     | SetSlotNode
     | TakeSlots
     | OfferSlots
+    | DoubtSlots
     | GiveSlots
     | ForgetNode
     | ResetNode

@@ -12,6 +12,7 @@ from .nodes import Node, NodeId
 
 if TYPE_CHECKING:
     from .bus.messages import GossipEntry, Header
+    from .failover.position import Position
 
 
 @dataclass(slots=True)
@@ -50,6 +51,7 @@ class Peer:
     """When it last answered any node according to gossip, including nodes that now consider it failed."""
     offset: int = 0
     keys: int = 0
+    position: Position | None = None
     orphaned_at: float = 0.0
     """Since when this primary has had no working replica; 0: it has one."""
     voted_at: float = 0.0

@@ -13,7 +13,7 @@ disk, and the owner reported to the operator stays the owner.
 
 from __future__ import annotations
 
-from .bus.messages import Header, Pong, Update
+from .bus.messages import UNSETTLED, Header, Pong, Update
 from .core import Core
 from .effects import CountKeys
 from .failure_detection import trust_elected
@@ -44,7 +44,7 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
     claimed = unpack_bitmap(header.slots)
     if node.is_primary:
         core.peers[sender].unclaimed = node.slots & ~claimed
-        if core.view.taken:
+        if core.view.taken and not header.mflags & UNSETTLED:
             core.view = core.view.released_by(sender, claimed)
     if claimed == speaks_for.slots:
         if node.is_primary:

@@ -50,6 +50,7 @@ class ClusterView:
     - ``taken``: slots taken by command, by previous owner, until that node is seen to release them. Its claims to them
       are ignored (``slot_claims.py``).
     - ``offered``: slots sent by atomic migration, by target. If the target claims them, it has their keys.
+    - ``doubted``: offered slots that the target may have taken. They are not served (``handover.py``).
     - ``newborn``: the cluster is known never to have served a client.
     - ``in_sync``: the record for each shard with quorum durability.
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
@@ -68,6 +69,7 @@ class ClusterView:
     in_sync: Mapping[str, InSync] = field(default_factory=dict)
     voter_list: VoterList = NO_LIST
     holders: Mapping[str, Holder] = field(default_factory=dict)
+    doubted: int = 0
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -146,6 +148,19 @@ class ClusterView:
     def replicas_of(self, primary: NodeId) -> list[Node]:
         """The replicas of a primary, in the order in which they were met."""
         return [node for node in self.nodes.values() if node.primary == primary]
+
+    @property
+    def shard_mates(self) -> list[Node]:
+        """The other nodes of this primary's shard. Just after a failover they are not known as its replicas yet."""
+        me = self.me
+        return [n for n in self.nodes.values() if n is not me and (n.primary == me.id or n.shard_id == me.shard_id)]
+
+    def successor_of(self, node: Node) -> Node:
+        """The primary that has replaced a node in its shard; the node itself if none has."""
+        if node.slots or node.primary is not None or not node.shard_id:
+            return self.nodes[node.primary or node.id]
+        related = (other for other in self.nodes.values() if other.slots and other.shard_id == node.shard_id)
+        return next(related, node)
 
     def taken_from(self, claimant: NodeId) -> int:
         """The slots that were taken from ``claimant`` by command, or from another node of its shard."""

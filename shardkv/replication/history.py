@@ -10,21 +10,27 @@ from __future__ import annotations
 from typing import Final
 
 from .backlog import Backlog
-from .stream import Stream
+from .stream import GETACK, PING, Stream
 
 NO_ID: Final = "0" * 40
+#: The AUX field of a snapshot that has ``History.written``.
+WRITTEN_FIELD: Final = b"shardkv-written"
+_NO_WRITES: Final = (GETACK, PING)
 
 
 class History:
-    """Ids, offset and backlog. ``offset`` is that of the last byte of the stream, 0 before the first."""
+    """Ids, offset and backlog. ``offset`` is that of the last byte of the stream, 0 before the first.
 
-    __slots__ = ("backlog", "id", "id2", "known", "offset", "second_offset", "stream")
+    ``written`` is that of the last write, 0 if unknown. Pings do not count, so copies with the same data agree on it,
+    also after a restart. Without a backlog it stands still, and counts all those writes as one when the next begins."""
+
+    __slots__ = ("backlog", "id", "id2", "known", "offset", "second_offset", "stream", "written")
 
     def __init__(self, replication_id: str) -> None:
         self.id = replication_id
         self.id2 = NO_ID
         self.second_offset = -1  #: the first offset that the second id does not cover
-        self.offset = 0
+        self.offset = self.written = 0
         self.known = False  #: the data matches ``id`` at ``offset``, so a partial resync may be requested
         self.backlog: Backlog | None = None
         self.stream = Stream()
@@ -34,15 +40,22 @@ class History:
     def gather(self) -> bytes:
         """Move the stream's new bytes into the backlog and return them."""
         data = self.stream.take()
-        if self.backlog is not None:
-            self.backlog.append(data)
+        self._record(data)
         return data
 
     def append(self, data: bytes) -> None:
         """Append bytes from the primary unchanged."""
         self.offset += len(data)
+        self._record(data)
+
+    def _record(self, data: bytes) -> None:
         if self.backlog is not None:
             self.backlog.append(data)
+        end = len(data)
+        while data.endswith(_NO_WRITES, 0, end):
+            end -= len(GETACK if data.endswith(GETACK, 0, end) else PING)
+        if end:
+            self.written = self.offset - len(data) + end
 
     # ---- the backlog
 
@@ -51,10 +64,17 @@ class History:
         if self.backlog is None:
             self.backlog = Backlog(size, self.offset)
 
+    def resume(self, size: int) -> None:
+        """Go on counting from loaded data that has had replicas, under a new id."""
+        if self.backlog is None and self.written > 1:
+            self.offset = max(self.offset, self.written)
+            self.keep(size)
+
     def begin(self, replication_id: str, size: int) -> None:
         """Start a history with a new id, for a primary's first replica. Earlier writes were not recorded."""
         self.id = replication_id
         self.forget_second()
+        self.written = max(self.written, self.offset) + 1
         self.backlog = None
         self.stream.restart()
         self.keep(size)
@@ -90,10 +110,10 @@ class History:
         self.id2 = replication_id
         self.second_offset = self.offset + 1
 
-    def replace(self, replication_id: str, offset: int, size: int) -> None:
+    def replace(self, replication_id: str, offset: int, size: int, written: int = 0) -> None:
         """Switch to another history after a full sync."""
         self.id = replication_id
-        self.offset = offset
+        self.offset, self.written = offset, written or offset
         self.known = True
         self.forget_second()
         self.backlog = None

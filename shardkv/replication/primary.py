@@ -43,6 +43,7 @@ class Replica:
     speaks_psync2: bool = False
     reads_redis: bool = False  #: REPLCONF capa rdb-12: field times in the form of Redis
     reads_extended: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-14
+    follows: str = field(default="", kw_only=True)  #: the id of its primary in a cluster
     version: str = ""
     snapshot_only: bool = False  #: REPLCONF rdb-only: nothing follows the snapshot
     without_data: bool = False  #: REPLCONF rdb-filter-only leaves the data out

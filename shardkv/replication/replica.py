@@ -61,6 +61,8 @@ ANNOUNCED_VERSION: Final = b"9.0.0"
 READS: Final = b"rdb-12"
 #: Announces support for Redis 8.8's data and commands, which earlier releases lack.
 READS_EXTENDED: Final = b"rdb-14"
+#: Precedes the id of the cluster node that the replica means to follow. Another one may have its address now.
+FOLLOWS: Final = b"follows-"
 #: No snapshot is larger than this.
 SIZE_MAX: Final = 1 << 50
 
@@ -111,6 +113,7 @@ class Settings:
     password: bytes
     announce_ip: bytes
     announce_port: int
+    primary: bytes = b""  #: its id in a cluster
 
 
 class ReplicaLink:
@@ -283,7 +286,9 @@ class ReplicaLink:
         requests.append(("REPLCONF listening-port", (b"REPLCONF", b"listening-port", b"%d" % settings.announce_port)))
         if settings.announce_ip:
             requests.append(("REPLCONF ip-address", (b"REPLCONF", b"ip-address", settings.announce_ip)))
-        abilities = [word for ability in (b"eof", b"psync2", READS, READS_EXTENDED) for word in (b"capa", ability)]
+        follows = [FOLLOWS + settings.primary] if settings.primary else []
+        named = (b"eof", b"psync2", READS, READS_EXTENDED, *follows)
+        abilities = [word for ability in named for word in (b"capa", ability)]
         requests.append(("REPLCONF capa", (b"REPLCONF", *abilities)))
         requests.append(("REPLCONF version", (b"REPLCONF", b"version", ANNOUNCED_VERSION)))
         self._expected = [name for name, _ in requests]

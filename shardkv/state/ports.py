@@ -38,8 +38,14 @@ class ClusterPort(Protocol):
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         """The INFO fields of the endpoint port."""
 
+    def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
+        """Call back once this node no longer waits for its replicas in order to take these slots."""
+
+    def slot_state_changed(self) -> None:
+        """Replicated or loaded data has changed ``Sharding.slot_state``."""
+
     def depart(self) -> None:
-        """Keys are about to be migrated, so the open slots must be persisted."""
+        """Keys or clients are about to be sent to a target, so the open slots must be persisted."""
 
     def settle(self) -> None:
         """Persist the state now, blocking the node. Raises ReplyError on a disk error."""

@@ -2,7 +2,7 @@
 Their replies are recorded as a history for ``linearizability.py``.
 
 Each node's data is a list of writes, whose length is the offset. A replica resyncs partially if it can; a full sync
-takes some time. A restarted node has its disk's data, which may be old.
+takes some time. A restarted node has its disk's data, which may be old. The list also has the primary's slot states.
 """
 
 from __future__ import annotations
@@ -15,13 +15,17 @@ from shardkv_testing.simulation.hosts import Host
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow
-from shardkv.cluster.events import Event, Progress
+from shardkv.cluster.events import Event, Inherited, Progress
+from shardkv.cluster.failover.position import Position
 from shardkv.cluster.quorum.in_sync import Copy, InSync
+from shardkv.cluster.slot_state import SlotState
 from shardkv.state.replication.quorum_acks import QuorumAcks
 from tests.sim.linearizability import Operation
 
 STEP = 0.02
 """Seconds between two looks at the replication links."""
+STATE = -1
+"""The key of a ``SlotState`` in a log."""
 
 
 @dataclass(slots=True)
@@ -39,9 +43,9 @@ class Reply:
 class Data:
     """What a node holds, and what replication knows of it."""
 
-    log: list[tuple[int, int]] = field(default_factory=list)
+    log: list[tuple[int, Any]] = field(default_factory=list)
     """Pairs (key, value), oldest first."""
-    disk: list[tuple[int, int]] = field(default_factory=list)
+    disk: list[tuple[int, Any]] = field(default_factory=list)
     life: str = ""
     whole: bool = False
     """As a replica: it has fully synced since its start."""
@@ -51,6 +55,19 @@ class Data:
     quorum_acks: QuorumAcks = field(default_factory=QuorumAcks)
     waiting: deque[Reply] = field(default_factory=deque)
     frozen_until: float = 0.0
+    state: SlotState | None = None
+    """The last one in the log, which ends at the offset ``stated``."""
+    stated: int = 0
+    loaded: int | None = None
+    """The length of a restarted primary's log, while it compares that with its replicas'."""
+
+    def find_state(self, start: int = 0) -> bool:
+        """Look for a state from this offset on, and return whether there is one."""
+        for offset in range(len(self.log), start, -1):
+            if self.log[offset - 1][0] == STATE:
+                self.state, self.stated = self.log[offset - 1][1], offset
+                return True
+        return False
 
 
 class DurableWorld(Cluster):
@@ -65,7 +82,7 @@ class DurableWorld(Cluster):
         """By key: when the last released reply was produced, and its leader."""
         self.overlaps: list[str] = []
         self.syncs = syncs
-        super().__init__(count, seed, quorum=True, **settings)
+        super().__init__(count, seed, **{"quorum": True, **settings})
 
     # Nodes ----------------------------------------------------------------------------------------------------------
 
@@ -76,7 +93,11 @@ class DurableWorld(Cluster):
         store.waiting.clear()
         store.whole, store.linked = False, ""
         self._renew(store)
+        store.state, store.loaded = None, len(store.log)
+        store.find_state()
         super()._boot(host)
+        if host.disk.me.is_replica:
+            self._handle(host, Inherited(store.state))
 
     def _renew(self, store: Data) -> None:
         """Give its data a new copy id."""
@@ -95,6 +116,10 @@ class DurableWorld(Cluster):
         mine = Copy(self.id(name), self.stores[name].copy_id)
         return not any(mine in noted.copies and not lives & set(noted.copies) for noted in newest.values())
 
+    def cut_aof(self, name: str, length: int) -> None:
+        """A power cut has left only this much of a dead node's log on its disk."""
+        self.stores[name].disk = self.stores[name].log[:length]
+
     def freeze(self, name: str, seconds: float) -> None:
         """SIGSTOP, and SIGCONT later."""
         self.stores[name].frozen_until = self.now + seconds
@@ -109,7 +134,21 @@ class DurableWorld(Cluster):
             self._at(until, self._thaw, host, host.lives, event)
             return
         super()._handle(host, event)
+        self._write_state(host)
         self._release(host)
+
+    def _write_state(self, host: Host) -> None:
+        assert host.machine is not None
+        store, state = self.stores[host.name], host.machine.slot_state
+        if state is not None and state is not store.state:
+            self.append(host.name, STATE, state)
+            store.find_state()
+
+    def append(self, name: str, key: int, value: Any) -> None:
+        """A primary writes."""
+        store = self.stores[name]
+        store.log.append((key, value))
+        store.quorum_acks.written = len(store.log)
 
     def _thaw(self, host: Host, life: int, event: Event) -> None:
         if host.lives == life and host.machine is not None:
@@ -157,7 +196,7 @@ class DurableWorld(Cluster):
             store.linked = primary.name
             if not (store.whole or there) or source.log[:there] != store.log:
                 self._renew(store)
-                store.log, store.whole = [], False
+                store.log, store.whole, store.state = [], False, None
                 store.loaded_at = self.now + self.rng.random()
                 return
         if not store.whole and self.now < store.loaded_at:
@@ -167,6 +206,8 @@ class DurableWorld(Cluster):
             news = news[: self.rng.randrange(len(news))]
         store.log += news
         store.whole = True
+        if store.find_state(there):
+            self._handle(host, Inherited(store.state))
         if self.syncs:
             self.save(host.name)
         host.byte_at = self.now
@@ -196,9 +237,17 @@ class DurableWorld(Cluster):
         silence = self.now - host.byte_at if store.whole else None
         states = store.quorum_acks.states(linked, self.now)
         serial = store.quorum_acks.order.serial
+        size, state = len(store.log), store.state
+        own = state is not None and host.machine is not None and state.shard == host.machine.view.me.shard_id
+        if host.machine is None or not host.machine.checks_replicas:
+            store.loaded = None
+        position = (
+            Position(state.epoch, store.loaded or size, live=store.whole) if state is not None and own else Position()
+        )
+        replicated = state if store.quorum_acks.safe >= store.stated else None
+        copies = (store.copy_id, states, serial)
         self._handle(
-            host,
-            Progress(len(store.log), len(store.log), silence, bool(store.linked), False, store.copy_id, states, serial),
+            host, Progress(size, size, silence, bool(store.linked), False, *copies, False, position, replicated)
         )
 
     def save(self, name: str) -> None:
@@ -242,8 +291,7 @@ class DurableWorld(Cluster):
             operation.value = next((value for key, value in reversed(store.log) if key == operation.key), None)
         else:
             assert operation.value is not None
-            store.log.append((operation.key, operation.value))
-            store.quorum_acks.written = len(store.log)
+            self.append(host.name, operation.key, operation.value)
         view = host.machine.view
         noted = view.in_sync.get(view.me.shard_id)
         ballot = noted.ballot if noted is not None else (0, "")

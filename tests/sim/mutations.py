@@ -1,14 +1,17 @@
-"""Mutations that each disable one rule of quorum durability. ``test_durability.py`` must detect them."""
+"""Mutations that each disable one rule of quorum durability, of migrations or of restarts. A test must detect each."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TypeAlias
 
 import pytest
 
+from shardkv.cluster import administration, handover, machine, succession
+from shardkv.cluster import core as core_module
 from shardkv.cluster.core import Core
-from shardkv.cluster.failover import election
+from shardkv.cluster.failover import election, stepping_aside
+from shardkv.cluster.failover.position import Position
 from shardkv.cluster.quorum import durability, leading
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.state.replication.quorum_acks import QuorumAcks
@@ -65,6 +68,51 @@ def trust_the_restarted(patch: pytest.MonkeyPatch) -> None:
 
     for module in (leading, election):
         patch.setattr(module, "may_stand", may_stand)
+
+
+def learn_moves_from_the_bus(patch: pytest.MonkeyPatch) -> None:
+    """A replica knows of migrations only what its primary's header has told it."""
+    patch.setattr(machine, "receive_slot_state", lambda core, state: None)
+
+
+def take_at_once(patch: pytest.MonkeyPatch) -> None:
+    """A target takes slots before its replicas know of it."""
+
+    def begin_taking(core: Core, slots: int, previous: Iterable[str]) -> None:
+        core.taking = dict.fromkeys(previous, slots)
+        handover.complete_taking(core)
+
+    patch.setattr(administration, "begin_taking", begin_taking)
+
+
+def inherit_no_handover(patch: pytest.MonkeyPatch) -> None:
+    """A promoted replica does not doubt the slots that its primary has offered."""
+    patch.setattr(succession, "doubt", lambda *_: None)
+
+
+def never_doubt(patch: pytest.MonkeyPatch) -> None:
+    """A source serves slots that it has asked the target to take."""
+    patch.setattr(administration, "doubt", lambda *_: None)
+
+
+def believe_the_unsettled(patch: pytest.MonkeyPatch) -> None:
+    """What a primary does not claim, its successor is taken not to claim either."""
+    patch.setattr(core_module, "UNSETTLED", 0)
+
+
+def never_step_aside(patch: pytest.MonkeyPatch) -> None:
+    """A restarted primary keeps whatever its disk has."""
+    patch.setattr(stepping_aside, "_has_more", lambda core, peer: False)
+
+
+def wait_for_no_replica(patch: pytest.MonkeyPatch) -> None:
+    """A restarted primary compares itself only with the replicas that were quicker to start."""
+    patch.setattr(stepping_aside, "_is_awaited", lambda core, peer: False)
+
+
+def compare_offsets_only(patch: pytest.MonkeyPatch) -> None:
+    """What a deposed primary went on to write counts like the writes of its successor."""
+    patch.setattr(Position, "rank", property(lambda position: (0, position.offset)))
 
 
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]

@@ -7,9 +7,12 @@ from __future__ import annotations
 
 import os
 from collections import Counter
+from dataclasses import replace
 
 import pytest
 
+from shardkv.cluster.effects import AwaitCopies
+from shardkv.cluster.nodes import Node
 from shardkv.pubsub.channels import Way
 from tests.sim.transaction_histories import History
 from tests.sim.transaction_mutations import MUTATIONS, Mutation, grants_on_demand_are_not_logged
@@ -92,6 +95,23 @@ def test_a_deposed_coordinator_cannot_use_a_new_grant(
         world.fail_over(0, kill=False)
         world.run(10_000)
         assert world.ask(world.connect(world.owner(15495)), "GET a") == [b"$1\r\n%b\r\n" % count], f"seed {seed}"
+
+
+def test_a_coordinator_that_has_lost_its_slots_does_not_count_its_record_as_replicated(seed: int) -> None:
+    """A third node has told it of its successor, so it waits for no copy any more, and is not a replica yet."""
+    with TransactionWorld(seed) as world:
+        old = world.owner(3300)
+        old._acknowledge = old.learn = lambda *_: None
+        world.connect(old).request([[b"MSET", b"b", b"1", b"c", b"1"]], lambda replies: None)
+        world.run(5000, lambda: old.transactions.host.ledger.records)
+        del old.stream[old.acknowledged :]
+        world.fail_over(0, kill=False)
+        heir = world.owner(3300)
+        slotless, owner = Node(old.id, shard_id="0"), replace(heir.view.me, shard_id="0")
+        old.view = heir.view.with_nodes([slotless, owner]).but(myself=old.id)
+        old.handle(old.quorum_acks.obey, AwaitCopies((), 2, float("inf")))
+        world.run(30_000)
+        assert world.ask(world.connect(heir), "GET b", "GET c") == [b"$-1\r\n"] * 2, f"seed {seed}"
 
 
 def test_without_quorum_a_deposed_coordinator_cannot_repeat_a_step_on_a_shard_that_it_had_locked(seed: int) -> None:

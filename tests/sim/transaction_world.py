@@ -54,7 +54,7 @@ class SmallEngine(Engine):
 class Process(NoWorld):
     """One life of a node. It is the ``World``, the ``ClusterPort`` and the ``Peers`` of its engine."""
 
-    machine = SimpleNamespace(settings=Settings())
+    machine = SimpleNamespace(settings=Settings(), has_sentinel_clients=False)
 
     def __init__(self, world: TransactionWorld, shard: int, log: Sequence[Words]) -> None:
         super().__init__()

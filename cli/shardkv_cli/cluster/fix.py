@@ -1,6 +1,7 @@
 """``shardkv-admin fix``: closes open slots and assigns uncovered ones. Ambiguous cases are left alone.
 
-If a slot is open on both source and target, its migration is finished. If it is open only on the source, it is closed.
+If a slot is open on both source and target, or the target has taken it, its migration is finished. If it is open only
+on the source, it is closed, but not while the target is unreachable: the source would create its keys a second time.
 If it is open only on the target, its keys are moved back to the owner first. If several nodes import a slot, the move
 to the last one is finished, and that node also gets the others' keys. An unassigned slot goes to the primary that has
 keys in it, or to the one with the fewest slots.
@@ -17,7 +18,7 @@ import click
 
 from ..access import Access
 from ..address import Address, address_word
-from ..exits import run
+from ..exits import Failure, run
 from ..render import Progress, errors_as_json
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
@@ -30,7 +31,7 @@ from .view import SLOTS
 @dataclass(frozen=True, slots=True)
 class Repair:
     """One slot to be fixed: ``finish`` the move to ``target``, ``close`` it at ``source``, ``return`` its keys from
-    ``target`` to ``source``, or ``assign`` it to the node that has its keys."""
+    ``target`` to ``source``, ``assign`` it to the node that has its keys, or ``wait`` for its target."""
 
     how: str
     slot: int
@@ -44,6 +45,7 @@ class Repair:
             "finish": f"slot {self.slot}: finish its move from {source} to {target}",
             "close": f"slot {self.slot}: close it at {source}",
             "return": f"slot {self.slot}: move its keys from {target} back to {source}",
+            "wait": f"slot {self.slot}: leave it open at {source}, because its target cannot be asked for its keys",
             "assign": f"slot {self.slot}: assign it to a primary",
         }[self.how]
 
@@ -74,14 +76,18 @@ def repairs(seen: Survey) -> list[Repair]:
     for node in heads:
         for slot, there in node.own.migrating if node.own is not None else ():
             target = by_id.get(there)
-            importing = target is not None and target.own is not None and slot in dict(target.own.importing)
-            if not importing:
+            if target is None or target.own is None:
+                found[slot] = [Repair("wait", slot, node)]
+            elif any(first <= slot <= last for first, last in target.own.slots):
+                found[slot] = [Repair("finish", slot, node, target)]
+            elif slot not in dict(target.own.importing):
                 found.setdefault(slot, [Repair("close", slot, node)])
     claimed = {
         slot for node in seen.nodes for first, last in node.line.slots for slot in range(first, last + 1)
     } | owners.keys()
     found |= {slot: [Repair("assign", slot)] for slot in range(SLOTS) if slot not in claimed}
-    return [repair for slot in sorted(found) for repair in found[slot]]
+    todo = [repair for slot in sorted(found) for repair in found[slot]]
+    return sorted(todo, key=lambda repair: repair.how == "wait")
 
 
 def _importers(heads: Sequence[NodeReport]) -> dict[int, list[NodeReport]]:
@@ -96,6 +102,11 @@ def _importers(heads: Sequence[NodeReport]) -> dict[int, list[NodeReport]]:
 async def apply_repair(mover: Mover, repair: Repair, heads: Sequence[NodeReport]) -> None:
     """Perform one repair."""
     slot = repair.slot
+    if repair.how == "wait":
+        raise Failure(
+            f"Slot {slot} stays open: its target is not a reachable primary, and may have some of its keys. Run fix "
+            "again when the target or its replica serves, or remove a lost target with CLUSTER FORGET."
+        )
     if repair.how == "assign":
         owner = await _best_owner(mover, slot, heads)
         await mover.client(owner).ask("CLUSTER", "ADDSLOTS", slot)

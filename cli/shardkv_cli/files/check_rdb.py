@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from shardkv.cluster import slot_state
 from shardkv.persist.rdb.events import Aux, Ended, Event, Library, Opened, Select
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.state.sharding import ledger, revisions
@@ -57,7 +58,7 @@ class Findings:
             case Opened(version, valkey):
                 self.version = f"{version}{' of Valkey' if valkey else ''}"
             case Aux(name, text):
-                packed = name in (revisions.FIELD, ledger.FIELD)
+                packed = name in (revisions.FIELD, ledger.FIELD, slot_state.FIELD)
                 self.remarks[readable(name)] = f"{len(text)} bytes" if packed else readable(text)
             case Select(index):
                 self.database = index

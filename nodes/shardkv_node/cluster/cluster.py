@@ -16,7 +16,17 @@ import trio
 from shardkv.acl.user import hashed
 from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.effects import AwaitCopies
-from shardkv.cluster.events import Emptied, KeysLeft, Progress, Received, Reconfigured, Resolved, Strayed, Tick
+from shardkv.cluster.events import (
+    Emptied,
+    Inherited,
+    KeysLeft,
+    Progress,
+    Received,
+    Reconfigured,
+    Resolved,
+    Strayed,
+    Tick,
+)
 from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration_tasks import MigrationTask
@@ -25,6 +35,7 @@ from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.view import ClusterView
+from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.state.client_pause import FOREVER, Reason
@@ -47,6 +58,7 @@ from .settings import settings_of
 from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
 from .slot_migration import SlotJob, SlotJobs
+from .slot_state_stream import SlotStateStream
 from .startup import first_view, lock_nodes_file
 from .transaction_links import TransactionLinks
 
@@ -81,6 +93,8 @@ class ClusterNode:
         self.driver: ClusterDriver
         self._file = NodesFile(self._path, log, self._on_persisted, reactor)
         self._awaiting: list[Callable[[], None]] = []
+        self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
+        self._routed: ClusterView | None = None
         self._loading = True
         self._strays = 0  #: slots to empty once loading has finished
         self._inherited = 0  #: the machine's ``inherited_strays`` that are hidden
@@ -135,6 +149,7 @@ class ClusterNode:
             log=self._log,
             clock=self._clock,
         )
+        self._slot_states = SlotStateStream(self._engine, self.machine)
         self._jobs = SlotJobs(self, self._engine, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
         if view.newborn:
@@ -174,6 +189,7 @@ class ClusterNode:
         filled = {slot for database in self._engine.keys.databases.opened for slot in database.live}
         strays = [slot for slot in filled if (self._strays & ~self.machine.view.me.slots) >> slot & 1]
         self._loading, self._strays = False, 0
+        self.slot_state_changed()
         if strays:
             self._log("warning", f"{len(strays)} slot(s) hold keys of a migration that was interrupted: deleting them.")
             self._dropping.begin(strays)
@@ -207,6 +223,10 @@ class ClusterNode:
     def _report_progress(self) -> None:
         """Report ``Progress`` to the machine periodically."""
         self.driver.submit(self._progress())
+        self._slot_states.write()
+        taking, self._taking = self._taking, []
+        for slots, callback in taking:
+            self.when_taken(slots, callback)
         self._renew_lease_while_ok()
         self._jobs.look()
         self._proxy.announce()
@@ -274,6 +294,7 @@ class ClusterNode:
         self._reactor.flush_woken()
 
     def _route(self, view: ClusterView) -> None:
+        self._slot_states.write()
         if view.me.is_replica and not self._engine.readiness.is_replica:
             self._begin_demotion()
         if self.machine.inherited_strays != self._inherited:
@@ -284,12 +305,15 @@ class ClusterNode:
         self.endpoint.view_changed(view)
         self._engine.sharding.migrating_keys.route(served_bitmap(view))
         self._engine.sharding.serve_all(_serves_all(view))
+        self._engine.sharding.migrating_keys.seal(slots_of(view.doubted))
         self._engine.sharding.imported, self._engine.sharding.exported = imported_slots(view), exported_slots(view)
         self._engine.sharding.replica_reads.route(readable_bitmap(view))
         # A replica serves the shard channels of its primary's slots; subscriptions made after ASKING are for slots
         # still being imported.
         shard = view.my_shard_primary.id
         self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
+        before, self._routed = self._routed or view, view
+        leave_slots(self._engine.context, before, view)
         self._definitions.view_changed(view)
         self._proxy.view_changed()
 
@@ -306,6 +330,7 @@ class ClusterNode:
         self._proxy.view_changed()
         if primary is None:
             replication.promote()
+            self._slot_states.write()
             return
         node = self.machine.view.nodes.get(primary)
         if node is None:
@@ -315,6 +340,7 @@ class ClusterNode:
         if node.ip and replication.address != address:
             replication.replicate_from(*address)
         else:
+            replication.options_changed(frozenset())  # it may be another node at the same address
             replication.downstream.transport.resume_stream()  # its address may have only just been confirmed
 
     def _replication_address(self, node: Node) -> tuple[str, int]:
@@ -361,10 +387,14 @@ class ClusterNode:
         offset, copy_id = replication.history.offset, "" if loading else replication.copy_id
         transferring = bool(self._engine.sharding.migrating_keys)
         silence, linked = replication.silence, replication.linked
-        return Progress(offset, keys, silence, linked, loading, copy_id, copies, serial, transferring)
+        position, replicated = self._slot_states.position(loading=loading), self._slot_states.replicated
+        return Progress(
+            offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated
+        )
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
+        self._slot_states.write()
         until = order.until - self._clock() + clock.stopwatch()
         self._engine.replication.downstream.await_copies(replace(order, until=until))
         answers = self._engine.replication.quorum_acks
@@ -437,6 +467,10 @@ class ClusterNode:
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
         reply = self.driver.order(order)
+        self._slot_states.write()
+        if self.machine.failover_pending:
+            self._progress_needed.set()
+            self._reactor.yield_soon()
         if self.driver.bus_effects != bus_effects:
             self._reactor.yield_soon()  # let the bus send its messages
         if isinstance(order, ResetNode) and was_replica and not isinstance(reply, ReplyError):
@@ -463,6 +497,18 @@ class ClusterNode:
 
     def when_persisted(self, callback: Callable[[], None]) -> None:
         self._awaiting.append(callback)
+
+    def when_taken(self, slots: int, callback: Callable[[], None]) -> None:
+        """See ``ClusterPort``."""
+        if slots & self.machine.taking:
+            self._taking.append((slots, callback))
+        else:
+            callback()
+
+    def slot_state_changed(self) -> None:
+        """See ``ClusterPort``. Of the states in the node's own files, only the last one counts."""
+        if not self._loading and (self._engine.replication.is_replica or self.machine.view.me.is_replica):
+            self.driver.submit(Inherited(self._engine.sharding.slot_state))
 
     def settle(self) -> None:
         """See ``ClusterPort``."""

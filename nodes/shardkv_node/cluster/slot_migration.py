@@ -21,7 +21,7 @@ from hiredis import Reader, pack_command
 from hiredis import ReplyError as TargetError
 
 from shardkv.cluster.nodes import ranges_of, slots_of
-from shardkv.cluster.orders import GiveSlots, OfferSlots, TakeSlots
+from shardkv.cluster.orders import DoubtSlots, GiveSlots, OfferSlots, TakeSlots
 from shardkv.cluster.routing import client_port
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
@@ -61,7 +61,12 @@ _POLL_SECONDS: Final = 0.01
 _ACK_POLL_SECONDS: Final = 0.001
 
 _LOAD: Final = (b"CLUSTER", b"SYNCSLOTS", b"LOAD")
-_EMPTIED: Final = frozenset({b"FLUSHALL", b"FLUSHDB"})
+#: Writes to whole databases, and what a migration that they end reports.
+_WHOLESALE: Final = {
+    b"FLUSHALL": "Data was flushed during the migration",
+    b"FLUSHDB": "Data was flushed during the migration",
+    b"SWAPDB": "Databases were swapped during the migration",
+}
 
 
 def ranges_word(slots: int) -> bytes:
@@ -173,7 +178,7 @@ class SlotJobs:
                 raise ReplyError("ERR Slots are not served by this node.")
             if any(slots >> slot & 1 for slot in view.migrating):
                 raise ReplyError("ERR One of these slots is in migrating state: its keys are being moved one by one.")
-            if any(job.slots & slots for job in self.jobs if not job.over):
+            if slots & view.doubted or any(job.slots & slots for job in self.jobs if not job.over):
                 raise ReplyError("ERR I am already migrating slots in one of these ranges.")
         for slots, target in groups:
             self._orders.send_nowait(self._job("EXPORT", slots, view.myself, target, "connecting", name))
@@ -202,8 +207,7 @@ class SlotJobs:
         """CLUSTER CANCELSLOTMIGRATIONS."""
         going_on = [job for job in self.jobs if not job.over and job.operation == "EXPORT"]
         for job in going_on:
-            job.enter("cancelled", "Cancelled by the operator")
-            job.scope.cancel()
+            self.cancel_named(job.name)
         self._listen()
         return bool(going_on)
 
@@ -238,13 +242,13 @@ class SlotJobs:
         return list(slots_of(coming))
 
     def _propagated(self, database: Database | None, words: list[bytes]) -> None:
-        """Record changed keys of migrating slots. A flush fails the migrations."""
+        """Record changed keys of migrating slots. A flush or a swap fails the migrations."""
         if database is None:
             return
-        if words[0].upper() in _EMPTIED:
+        if reason := _WHOLESALE.get(words[0].upper()):
             for job in self.jobs:
                 if not job.over:
-                    self._fail(job, "Data was flushed during the migration")
+                    self._fail(job, reason)
             return
         command = self._engine.commands.look_up(words) if self._exports else None
         for position in () if command is None else command.key_positions(words):
@@ -262,7 +266,7 @@ class SlotJobs:
                 self._fail(job, message)
 
     def _fail(self, job: SlotJob, message: str) -> None:
-        if not job.over:
+        if not job.over and not job.slots & self._node.machine.taking:
             job.enter("failed", message)
             self._log("warning", f"Slot migration {job.name} failed: {message}")
             job.scope.cancel()
@@ -272,15 +276,19 @@ class SlotJobs:
     async def _export(self, job: SlotJob) -> None:
         """Run one outgoing migration."""
         with job.scope:
+            reason = ""
             try:
                 async with self.connected(job.target, job.name, "target") as target:
                     await self._transfer(job, target)
             except (JobFault, KeyError) as fault:
-                self._fail(job, str(fault))
+                reason = str(fault)
             except SaveError as error:
-                self._fail(job, error.reason)
+                reason = error.reason
             except (OSError, trio.BrokenResourceError, trio.TooSlowError) as error:
-                self._fail(job, f"Connection to the target: {str(error) or type(error).__name__}")
+                reason = f"Connection to the target: {str(error) or type(error).__name__}"
+            if job.state == "failover-granted":
+                await self._learn_outcome(job)
+            self._fail(job, reason)
         self._listen()
 
     @asynccontextmanager
@@ -327,7 +335,7 @@ class SlotJobs:
         try:
             await self._hand_over(job, target)
         finally:
-            if job.state != "success":
+            if job.state not in ("failover-granted", "success"):
                 self._node.order(OfferSlots(job.slots, job.target, withdrawn=True))
 
     async def _send_snapshot(self, job: SlotJob, target: _Peer) -> None:
@@ -445,8 +453,9 @@ class SlotJobs:
                     await self._await_replicas(job, target)
                     if not job.changed:
                         break
+                self._still_mine(job)
                 job.enter("failover-granted")
-                with trio.CancelScope(shield=True):  # from here on the target decides the outcome
+                with trio.CancelScope(shield=True):
                     await self._take(job, target)
         finally:
             engine.sharding.migrating_keys.open(slots)
@@ -456,21 +465,25 @@ class SlotJobs:
             self._log("notice", f"Slot migration {job.name}: writes to its slots waited for {waited:.1f} ms")
 
     async def _take(self, job: SlotJob, target: _Peer) -> None:
+        """From here on the target decides the outcome. Without its reply the slots stay in doubt."""
+        self._node.order(DoubtSlots(job.slots, job.target, PAUSE_SECONDS))
         try:
             with trio.fail_after(PAUSE_SECONDS):
                 await target.ask([b"CLUSTER", b"SYNCSLOTS", b"TAKE"])
-        except (OSError, trio.BrokenResourceError, trio.TooSlowError):
-            # The target may have taken the slots. Keep writes paused until the bus would have reported that.
-            with trio.move_on_after(self._node.machine.settings.node_timeout):
-                while self._node.machine.view.me.slots & job.slots:  # noqa: ASYNC110  # no event reports a new view
-                    await trio.sleep(_POLL_SECONDS)
-                job.enter("success")
-                return
-            raise
+        finally:
+            self._node.order(DoubtSlots(job.slots, job.target))
         job.enter("success")
         job.changed.clear()
         self._node.order(GiveSlots(job.slots, job.target))
         self._log("notice", f"Slot migration {job.name} to {job.target} succeeded")
+
+    async def _learn_outcome(self, job: SlotJob) -> None:
+        """Wait until the bus has told whether the target's shard has taken the slots (``shardkv.cluster.handover``)."""
+        machine = self._node.machine
+        while machine.view.doubted & job.slots:  # noqa: ASYNC110  # no event reports a new view
+            await trio.sleep(_POLL_SECONDS)
+        if not machine.view.my_shard_primary.slots & job.slots:
+            job.enter("success")
 
     # ---- the target
 
@@ -484,7 +497,7 @@ class SlotJobs:
         if any(slots >> slot & 1 for slot in view.importing):
             raise ReplyError("ERR one of these slots is in importing state here: its keys are being moved one by one")
         former = [job for job in self.jobs if job.slots & slots and (not job.over or job.session is not None)]
-        if any(not job.over and job.operation != "IMPORT" for job in former):
+        if any(not job.over and job.operation != "IMPORT" for job in former) or slots & self._node.machine.taking:
             raise ReplyError("ERR these slots are already being migrated")
         for job in former:
             self._clear_away(job, "The source restarted the migration")
@@ -511,13 +524,18 @@ class SlotJobs:
         reply: Any = self._node.order(TakeSlots(job.slots, job.source))
         if isinstance(reply, ReplyError):
             raise reply
-        job.enter("success")
+        job.enter("failover-granted")
+        self._node.when_taken(job.slots, lambda: self._taken(job))
+
+    def _taken(self, job: SlotJob) -> None:
+        if job.slots & self._node.machine.view.me.slots:
+            job.enter("success")
         self._listen()
 
     def look(self) -> None:
         """Clean up imports whose connection has closed, or whose source has lost the slots. Called periodically."""
         for job in self.jobs:
-            if job.operation != "IMPORT" or job.session is None:
+            if job.operation != "IMPORT" or job.session is None or job.slots & self._node.machine.taking:
                 continue
             source = self._node.machine.view.nodes.get(job.source)
             if source is None or job.slots & ~source.slots:

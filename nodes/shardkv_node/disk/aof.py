@@ -71,6 +71,8 @@ class AppendOnly:
             self._config, self.state, self._disk, log, engine.readiness.check_disk, on_fatal, held_up
         )
         self.writer.child_is_working = lambda: children.running is not None
+        if self._config.cluster_enabled:
+            self.writer.written = engine.replication.written
         self._rewriter = AofRewriter(
             engine, snapshots, children, self.writer, self._disk, log, self._record, self._stop_recording
         )
@@ -122,6 +124,8 @@ class AppendOnly:
         finally:
             gc.enable()
             gc.freeze()
+        if self._preloaded is None:
+            engine.replication.history.written = loader.written
         engine.readiness.snapshots.settled = engine.keys.databases.changes
         engine.end_loading()
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
@@ -275,6 +279,7 @@ class AppendOnly:
 
     def _run_due(self, nursery: trio.Nursery) -> None:
         if self.writer.is_open:
+            self.writer.note_offset()
             self.writer.commit()
             if not self.state.syncing:
                 nursery.start_soon(self.writer.sync_in_background)

@@ -15,14 +15,16 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.aof_replay import Replay, ReplayFault
 from shardkv.persist.aof.manifest import Manifest
-from shardkv.persist.aof.reader import AofFault, AofReader, Run
+from shardkv.persist.aof.reader import WRITTEN_MARK, AofFault, AofReader, Run
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
+from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.state.ports import DataPlane
 
 from ..process import clock
 from .durable_files import Disk
 from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, log_repairs, restore_definitions
+from .snapshots import number
 
 if TYPE_CHECKING:
     from .aof_files import AofFolder
@@ -54,6 +56,7 @@ class AofLoader:
         self.lane = lane if engine.config.propagation_error_behavior != "panic" else None
         self.loaded = 0  #: bytes of the files before the one that is being loaded
         self.keys = 0  #: from snapshots
+        self.written = 0  #: the replication offset of the last write, if the files tell
         self.timed = False  #: the last file ends under a timestamp
 
     def steps(self, *, repair: bool = True) -> Iterator[int]:
@@ -101,6 +104,7 @@ class AofLoader:
         log_repairs(loader, f"The RDB preamble of the AOF file {path}", self._log)
         engine.keys.services.loaded()  # the commands that follow may use them
         self.keys += loader.keys
+        self.written = number(loader.remarks.get(WRITTEN_FIELD)) or 0
         return loader.offset, loader.reader.rest
 
     # ---- for the commands of one file
@@ -113,12 +117,17 @@ class AofLoader:
     def carry_out(self, replay: Replay, run: Run) -> int | None:
         """Execute commands as if nothing had expired yet; see ``Replay.feed``."""
         with self._time_of_the_aof():
+            self.written = run.written or self.written
             return replay.feed(run.commands)
 
     def carry_out_fast(self, replay: Replay, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """The same for bytes from ``begin`` on, as far as the compiled data plane can; see ``Replay.feed_bytes``."""
         with self._time_of_the_aof():
-            return replay.feed_bytes(lane, data, begin)
+            done, end = replay.feed_bytes(lane, data, begin)
+            while mark := WRITTEN_MARK.match(data, done):
+                self.written = int(mark[1])
+                done, end = replay.feed_bytes(lane, data, mark.end())
+            return done, end
 
     @contextmanager
     def _time_of_the_aof(self) -> Iterator[None]:

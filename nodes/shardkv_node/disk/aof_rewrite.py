@@ -165,11 +165,14 @@ class AofRewriter:
         revising = [replicated(revisions.packed(clock.unix_ms()))] if revisions else []
         if self._engine.sharding.ledger:
             revising.append(ledger.replicated(self._engine.sharding.ledger.packed()))
+        if self._engine.sharding.slot_state is not None:
+            revising.append(self._engine.sharding.slot_state.replicated())
         return CommandSnapshot(
             self._engine.keys.databases,
             self._engine.scripts.library_codes(),
             seconds,
             chain(self._engine.keys.services.requests(), revising),
+            self._writer.written(),
         )
 
     def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:

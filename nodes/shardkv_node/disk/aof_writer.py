@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import trio
 
 from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, Flushing, Sync
-from shardkv.persist.aof.records import Recorder
+from shardkv.persist.aof.records import Recorder, written_mark
 from shardkv.persist.aof.state import AofState
 
 from ..process import clock
@@ -39,6 +39,8 @@ class AofWriter:
         self.recorder = Recorder()
         self.flushing = Flushing()
         self.child_is_working: Callable[[], bool] = lambda: False
+        self.written: Callable[[], int] = lambda: 0  #: the offset to note after each write; 0: none
+        self._marked = 0
         self._config = config
         self._state = state
         self._disk = disk
@@ -118,6 +120,7 @@ class AofWriter:
             if flushing.delayed != self._state.delayed:
                 self._delayed()
         data = b"".join((*self._unwritten, recorder.give())) if self._unwritten else recorder.give()
+        data += self._mark()
         written, error = self._write(descriptor, data)
         self._wrote(clock.stopwatch() - now)
         flushing.size += written
@@ -133,6 +136,18 @@ class AofWriter:
             self._changed()
         if flushing.sync(policy, now, paused=self._paused) is Sync.NOW:
             self._sync_before_replies(descriptor, now)
+
+    def note_offset(self) -> None:
+        """Have the next ``commit`` write the offset, if that has advanced without a record."""
+        if not self.recorder and not self._unwritten and (mark := self._mark()):
+            self._unwritten.append(mark)
+
+    def _mark(self) -> bytes:
+        offset = self.written()
+        if offset == self._marked:
+            return b""
+        self._marked = offset
+        return written_mark(offset) if offset else b""
 
     def _hold_back(self) -> None:
         """Keep what was recorded for a later round."""

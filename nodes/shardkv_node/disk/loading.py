@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import BinaryIO, Final
 
+from shardkv.cluster import slot_state
 from shardkv.cluster.definitions import Definitions
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
@@ -82,6 +83,7 @@ def restore_definitions(
         engine.scripts.restore_libraries(loader.libraries, flush=flush, replace=replace, patient=True)
         if isinstance(loader, RdbLoader):
             engine.sharding.ledger.replace(loader.remarks.get(ledger.FIELD) if engine.config.cluster_enabled else None)
+            engine.sharding.inherit(loader.remarks.get(slot_state.FIELD))
     except ReplyError as error:
         reason = error.text.removeprefix("ERR ")
         raise RdbFault(loader.offset, f"one of its function libraries cannot be loaded: {reason}") from None

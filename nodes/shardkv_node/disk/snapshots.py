@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, BinaryIO, Final, TypeAlias
 
 import trio
 
+from shardkv.cluster import slot_state
 from shardkv.engine.engine import Engine
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.rewriting import CommandSnapshot
@@ -105,6 +106,8 @@ class Snapshots:
             remarks.append((FIELD, revisions.packed(clock.unix_ms())))
         if self._engine.sharding.ledger and not without_data:
             remarks.append((ledger.FIELD, self._engine.sharding.ledger.packed()))
+        if (state := self._engine.sharding.slot_state) is not None and not without_data:
+            remarks.append((slot_state.FIELD, state.packed()))
         databases = [] if without_data else self._engine.keys.databases
         libraries = [] if without_functions else self._engine.scripts.library_codes()
         stepwise = config.rdb_key_save_delay != 0

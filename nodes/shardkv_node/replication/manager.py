@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.engine.engine import Engine
+from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.replication.primary import Replica
 
 from ..clients.reactor import Reactor
@@ -91,6 +92,7 @@ class ReplicationManager:
         replication_id, offset = remarks.get(b"repl-id", b""), number(remarks.get(b"repl-offset"))
         selected = number(remarks.get(b"repl-stream-db")) or 0
         address = self._replication.address or self._engine.config.replicaof
+        written = number(remarks.get(WRITTEN_FIELD)) or offset or self._replication.history.written
         known = len(replication_id) == 40 and offset is not None
         if known and offset is not None:
             name = replication_id.decode("ascii", "replace")
@@ -102,6 +104,8 @@ class ReplicationManager:
             self._replication.replicate_from(*address)
             if known and self._replication.feed_in is not None and selected < self._engine.config.databases:
                 self._replication.feed_in.session.db = self._engine.keys.databases.open(selected)
+        if self._engine.config.cluster_enabled:
+            self._replication.resume(written)
         self._replication.restored = True
 
     async def run(self) -> None:
@@ -125,6 +129,8 @@ class ReplicationManager:
             yield b"repl-stream-db", b"%d" % replication.selected
             yield b"repl-id", history.id.encode()
             yield b"repl-offset", b"%d" % history.offset
+        if self._engine.config.cluster_enabled and (written := replication.written()):
+            yield WRITTEN_FIELD, b"%d" % written
 
     # ---- for the engine
 

@@ -13,6 +13,7 @@ import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.primary_stream import Diverged, PrimaryFeed, StreamFault
+from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.replication.replica import ReplicaLink
 from shardkv.replication.replica_effects import (
     Chunk,
@@ -33,6 +34,7 @@ from shardkv.state.replication.replication import Replication
 
 from ..clients.reactor import Reactor
 from ..clients.tls import SecureSocket, Tls
+from ..disk.snapshots import number
 from ..process import clock
 from .replica_intake import DirectIntake, FileIntake, IntakeFault, intake_for
 
@@ -358,10 +360,12 @@ class ReplicaClient:
         except IntakeFault as fault:
             self._fail(link, f"Failed trying to load the MASTER synchronization DB: {fault}")
             return
-        selected = intake.loader.remarks.get(b"repl-stream-db", b"0")
+        selected, written = (
+            number(intake.loader.remarks.get(name)) or 0 for name in (b"repl-stream-db", WRITTEN_FIELD)
+        )
         self._end_intake()
         sync = self._full_sync
-        replication.replaced(sync.replication_id, sync.offset, int(selected) if selected.isdigit() else 0)
+        replication.replaced(sync.replication_id, sync.offset, selected, written)
         for send_to_primary in self.loaded:
             send_to_primary()
         self._todo.extendleft(reversed(link.loaded(clock.stopwatch(), sync.offset)))

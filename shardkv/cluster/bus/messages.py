@@ -12,6 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
+from ..failover.position import Position
 from ..quorum.in_sync import Copy, InSync
 from ..voters.records import VoterList
 
@@ -19,6 +20,8 @@ PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""
 FORCEACK: Final = 2
 """Header.mflags: vote for the sender even though its primary is not failing (a manual failover)."""
+UNSETTLED: Final = 4
+"""Header.mflags: a replica that could replace the sender may know other slots than it claims (``succession.py``)."""
 RESIGNING: Final = 16
 """Header.mflags: the sender is about to stop, and asks the receiver to take over (``failover/resignation.py``)."""
 DISCOVERED: Final = 32
@@ -64,6 +67,8 @@ class Header:
     endpoint_port: int = 0
     relay_key: bytes = b""
     """What greetings to it are signed with; empty without an endpoint port (``front.py``)."""
+    position: Position | None = None
+    """How far its data has come. Earlier releases send none."""
 
 
 @dataclass(slots=True)

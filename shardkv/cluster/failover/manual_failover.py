@@ -1,12 +1,8 @@
-"""Manual failover, and restarted primaries that step aside for a replica.
+"""Manual failover, which a restarted primary may also ask for (``stepping_aside.py``).
 
 CLUSTER FAILOVER loses no writes. The replica asks its primary to pause client writes (``MfStart``), and the primary
 reports its final offset in a ping (``PAUSED``). On reaching that offset the replica starts an election, and gets votes
 although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER also skips the election.
-
-A primary that restarts with less data than one of its replicas must not serve, because a full sync would overwrite
-their data. It asks the best replica to take over (``StepAside``), and serves neither clients nor replicas until then
-(``checks_replicas``).
 """
 
 from __future__ import annotations
@@ -14,10 +10,10 @@ from __future__ import annotations
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import FORCEACK, PAUSED, Header, MfStart, Ping, StepAside
+from ..bus.messages import FORCEACK, PAUSED, Header, MfStart, Ping
 from ..core import Core
 from ..effects import PauseWrites
-from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
+from ..nodes import FAIL, NOFAILOVER, NodeId
 from ..orders import Failover
 from ..peers import Peer
 from ..quorum.leading import take_over
@@ -149,36 +145,6 @@ def receive_paused(core: Core, header: Header) -> None:
 
 
 # After a restart ----------------------------------------------------------------------------------------------------
-
-
-def compare_with_replicas(core: Core) -> None:
-    """If a replica has more data than was restored, ask it to take over. Called while ``checks_replicas``."""
-    core.aside_for = _better(core)
-    if core.aside_for is not None and core.now >= core.insist_at:
-        core.insist_at = core.now + _INSIST_EVERY
-        peer = core.peers[core.aside_for]
-        if peer.link is not None and peer.link_up:
-            core.log(
-                "warning",
-                f"Replica {peer.id} has more data than I could restore (offset {peer.offset}, {peer.keys} keys; mine "
-                f"{core.offset}, {core.keys}). Failing over to it.",
-            )
-            core.send(peer.link, StepAside(core.header))
-
-
-def _better(core: Core) -> NodeId | None:
-    """The replica with the most data, if that is more than ours."""
-    # Data restored from an AOF has no offset, so compare the numbers of keys.
-    if not core.offset and core.keys and not core.loading:
-        return None
-    best: Peer | None = None
-    for node in core.view.replicas_of(core.view.myself):
-        peer = core.peers.get(node.id)
-        if peer is None or node.flags & (FAILING | NOFAILOVER) or not peer.keys or peer.data_received < core.started:
-            continue
-        if peer.offset > core.offset and (best is None or peer.offset > best.offset):
-            best = peer
-    return best.id if best is not None else None
 
 
 def receive_step_aside(core: Core, primary: NodeId) -> None:

@@ -214,6 +214,9 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
     members = noted.copies if noted.number else ()
     patience = core.settings.node_timeout / 2
     certain = lead.awaited == lead.last_order.serial
+    if core.aside_for is not None and lead.copy_ids.get(core.aside_for):
+        # This node has not served since its restart, and that copy has more than its disk had.
+        return Copy(core.view.myself, lead.copy_id), Copy(core.aside_for, lead.copy_ids[core.aside_for])
     keeping_up = (
         state.copy
         for state in lead.replicas

@@ -30,11 +30,11 @@ def cluster_port(ctx: Context) -> ClusterPort:
     return port
 
 
-def after_persisting(ctx: Context, reply: Reply, *, done: bool = False) -> Reply:
-    """Defer the reply until the cluster state is on disk. Other clients are served meanwhile. ``done``: the reply
-    holds even if the node becomes a replica before that."""
+def after_persisting(ctx: Context, reply: Reply, *, done: bool = False, taken: int = 0) -> Reply:
+    """Defer the reply until this node has the slots that it is taking (``taken``), and the cluster state is on disk.
+    Other clients are served meanwhile. ``done``: the reply holds even if the node becomes a replica before that."""
     port = cluster_port(ctx)
-    if port.persisted or isinstance(reply, ReplyError):
+    if isinstance(reply, ReplyError) or (port.persisted and not taken & port.machine.taking):
         return reply
     if ctx.inside:
         port.settle()
@@ -45,9 +45,10 @@ def after_persisting(ctx: Context, reply: Reply, *, done: bool = False) -> Reply
 
     def send_reply() -> None:
         if session.blocked is blocked is not None:
-            ctx.observers.waiting.end(session, reply)
+            refused = taken & ~port.machine.view.me.slots
+            ctx.observers.waiting.end(session, ReplyError("ERR Target node is not a master") if refused else reply)
 
-    port.when_persisted(send_reply)
+    port.when_taken(taken, lambda: send_reply() if port.persisted else port.when_persisted(send_reply))
     return pending
 
 

@@ -128,10 +128,10 @@ def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
         if action == b"IMPORTING":
             return _order(ctx, orders.SetSlotImporting(slot, node))
         if action == b"MIGRATING":
-            # No need to wait for the disk: MIGRATE does before it deletes a key, and until then losing the state is
-            # harmless.
+            # No need to wait for the disk: MIGRATE and ASK do, and until then losing the state is harmless.
             return port.order(orders.SetSlotMigrating(slot, node))
-        return _order(ctx, orders.SetSlotNode(slot, node, count_in_slot(ctx, slot)))
+        reply = port.order(orders.SetSlotNode(slot, node, count_in_slot(ctx, slot)))
+        return after_persisting(ctx, reply, done=True, taken=port.machine.taking & 1 << slot)
     if len(words) == 4 and action == b"STABLE":
         return _order(ctx, orders.SetSlotStable(slot))
     raise ReplyError("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP")

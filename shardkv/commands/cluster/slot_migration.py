@@ -176,7 +176,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
                 _inside(ctx, rest[at], [b"DEL", rest[at + 1]])
     elif word == b"TAKE" and not rest:
         port.take_slots(job)
-        return after_persisting(ctx, OK)
+        return after_persisting(ctx, OK, taken=job.slots)
     else:
         raise SyntaxFault
     return OK

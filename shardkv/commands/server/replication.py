@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any, Final
 
+from ...cluster import slot_state
 from ...cluster.definitions import Definitions
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...replication.primary import Phase, Replica
-from ...replication.replica import READS, READS_EXTENDED
+from ...replication.replica import FOLLOWS, READS, READS_EXTENDED
 from ...resp.numbers import parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
@@ -178,6 +179,8 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
             return _set_revisions(ctx, words)
         if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [ledger.FIELD]:
             return _apply_to_ledger(ctx, words)
+        if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [slot_state.FIELD]:
+            return _set_slot_state(ctx, words)
         if name == b"ack":
             return _acknowledged(ctx, words, at)
         if name == b"getack":
@@ -230,6 +233,17 @@ def _set_revisions(ctx: Context, words: list[bytes]) -> Any:
     return NO_REPLY
 
 
+def _set_slot_state(ctx: Context, words: list[bytes]) -> Any:
+    """See ``SlotState.replicated``."""
+    try:
+        ctx.sharding.inherit(words[-1])
+    except Malformed as malformed:
+        raise ReplyError(f"ERR {malformed}") from None
+    ctx.propagate()
+    ctx.replicate(*words)
+    return NO_REPLY
+
+
 def _set_port(replica: Replica, text: bytes) -> None:
     replica.port = parse_int(text)
 
@@ -246,6 +260,8 @@ def _set_capability(replica: Replica, text: bytes) -> None:
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
     replica.reads_redis = replica.reads_redis or text.lower() == READS
     replica.reads_extended = replica.reads_extended or text.lower() == READS_EXTENDED
+    if text.startswith(FOLLOWS):
+        replica.follows = text.removeprefix(FOLLOWS).decode("latin-1")
 
 
 def _set_snapshot_only(replica: Replica, text: bytes) -> None:

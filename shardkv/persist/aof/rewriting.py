@@ -22,7 +22,7 @@ from ...values.zsets import ZSetValue
 from ..rdb.packing import Packing
 from ..rdb.payload import dump_packed
 from ..rdb.primitives import compressed_blob, short_string
-from .records import encode, timestamp
+from .records import encode, timestamp, written_mark
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database
@@ -146,9 +146,10 @@ class CommandSnapshot:
     """All databases as commands, in chunks. Iterate in a forked child, or do not change the data meanwhile.
 
     ``libraries``: function library sources. ``seconds``: the Unix time for a timestamp annotation, if any.
+    ``written``: see ``records.WRITTEN``.
     """
 
-    __slots__ = ("_databases", "_libraries", "_module_data", "_seconds", "keys", "total")
+    __slots__ = ("_databases", "_libraries", "_module_data", "_seconds", "_written", "keys", "total")
 
     def __init__(
         self,
@@ -156,11 +157,13 @@ class CommandSnapshot:
         libraries: Iterable[bytes] = (),
         seconds: int | None = None,
         module_data: Iterable[list[bytes]] = (),
+        written: int = 0,
     ) -> None:
         self._databases = [database for database in databases if database is not None and database.size]
         self._libraries = tuple(libraries)
         self._module_data = module_data  #: requests that recreate the services of modules
         self._seconds = seconds
+        self._written = written
         self.keys = 0  #: written so far
         self.total = sum(database.size for database in self._databases)
 
@@ -179,3 +182,5 @@ class CommandSnapshot:
                     commands = []
         if commands:
             yield encode(commands)
+        if self._written:
+            yield written_mark(self._written)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from ...keyspace.database import Database
 from ...keyspace.slots import key_slot
@@ -56,6 +56,13 @@ class Watches:
         for session in self._by_key.get(place, ()):
             if not session.watching.get(place):
                 session.watch_broken = True
+
+    def unseen(self, is_unseen: Callable[[int, bytes], bool]) -> None:
+        """Changes to some keys, given with their database, may happen on another node from now on."""
+        for place, sessions in self._by_key.items():
+            if is_unseen(*place):
+                for session in sessions:
+                    session.watch_broken = True
 
     def flushed(self, database: Database) -> None:
         """A database is about to be flushed."""

@@ -69,6 +69,8 @@ class Synchronizing:
         if replica.phase is not None:
             return NO_REPLY  # already a replica
         cluster = self._sharding.cluster
+        if replica.follows and (cluster is None or cluster.view.myself != replica.follows):
+            raise ReplyError("NOMASTERLINK This is not the replica's primary, but another node at its address")
         if cluster is not None and cluster.checks_replicas:
             raise ReplyError("LOADING This node is checking whether its replicas have more data")
         if self._is_stale():

@@ -89,6 +89,7 @@ class Replication:
         self.link: ReplicaLink | None = None
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
+        self._loaded: int | None = None  #: ``written`` of a restarted primary
         self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
         self.failover = Failover(
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
@@ -169,6 +170,8 @@ class Replication:
             if self.restored:
                 self.history.known = True
                 self.history.keep(self._config.repl_backlog_size)
+        if self._loaded is not None:
+            self.history.written, self._loaded = self._loaded, None
         self.address = (host, port)
         self._readiness.set_replica(True)
         self._remember(self.address)
@@ -196,6 +199,7 @@ class Replication:
             self._clients.disconnect(self.feed_in.session)
             self.feed_in = None
         self.downstream.disconnect_replicas()
+        self.history.resume(self._config.repl_backlog_size)
         self.history.branch(self.downstream.new_id())
         self.quorum_acks.begin(self.history.offset)
         self.primary.empty_since = self._time.now
@@ -212,13 +216,14 @@ class Replication:
 
     def settings(self) -> Settings:
         """The options of the link as they are now."""
-        config = self._config
+        config, cluster = self._config, self._sharding.cluster
         return Settings(
             timeout=config.repl_timeout,
             user=config.masteruser.encode("utf-8", "surrogateescape"),
             password=config.masterauth,
             announce_ip=config.replica_announce_ip.encode("utf-8", "surrogateescape"),
             announce_port=config.replica_announce_port or (config.tls_port if config.tls_replication else config.port),
+            primary=b"" if cluster is None else (cluster.machine.view.me.primary or "").encode(),
         )
 
     def offer(self) -> Endpoint | None:
@@ -254,23 +259,44 @@ class Replication:
                 self.downstream.feed(self._keys.databases.open(index), [verb, key])
             self.flush()
 
+    def resume(self, written: int) -> None:
+        """A cluster node has loaded data whose last write had this offset."""
+        self.history.written = written
+        if not self.is_replica:
+            self._loaded = written
+            self.history.resume(self._config.repl_backlog_size)
+            self.primary.empty_since = self._time.now
+            self.downstream.listen()
+
+    def written(self) -> int:
+        """``History.written``. Keys that expire while a restarted primary compares it with its replicas' do not make
+        its data any newer."""
+        self.flush()
+        if self._loaded is not None:
+            cluster = self._sharding.cluster
+            if cluster is not None and cluster.checks_replicas:
+                return self._loaded
+            self._loaded = None
+        return self.history.written
+
     def replacing(self) -> None:
         """Disconnect the sub-replicas before all data are replaced. A FAILOVER has succeeded by then."""
         self.failover.succeeded()
         self.copy_id = self.downstream.new_id()
-        self.history.known = False
+        self.history.known, self.history.written = False, 0
         self.downstream.disconnect_replicas()
 
     def mark_diverged(self) -> None:
         """The data have diverged from the primary's: rule out partial resynchronization in both directions."""
         self.copy_id = self.downstream.new_id()
         self.history.end(self.downstream.new_id())
-        self.history.known = False
+        self.history.known, self.history.written = False, 0
         self.downstream.disconnect_replicas()
 
-    def replaced(self, replication_id: str, offset: int, selected: int) -> None:
+    def replaced(self, replication_id: str, offset: int, selected: int, written: int = 0) -> None:
         """The primary's snapshot has been loaded."""
-        self.history.replace(replication_id or self.downstream.new_id(), offset, self._config.repl_backlog_size)
+        name = replication_id or self.downstream.new_id()
+        self.history.replace(name, offset, self._config.repl_backlog_size, written)
         self.history.known = bool(replication_id)
         if self.feed_in is not None:
             self.feed_in.restart()

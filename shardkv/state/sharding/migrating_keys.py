@@ -2,7 +2,8 @@
 
 Redis blocks during MIGRATE, but shardkv serves other clients. Migrating keys can be read; writes to them would be lost,
 and are postponed until the transfer ends. Their slots are marked as not served, so other slots skip this check.
-The same holds for the slots of an atomic migration during their handover.
+The same holds for the slots of an atomic migration during their handover. While the target may have taken them, they
+are *sealed*: reads wait too.
 
 Some writes change keys that they do not name. While such a key may be leaving, the transfer is *guarded*, and a gate
 postpones those writes too (``Routes.may_reach_migrating``).
@@ -36,6 +37,7 @@ class MigratingKeys:
         "_slots",
         "_world",
         "pauses",
+        "sealed",
         "transfers",
     )
 
@@ -46,7 +48,8 @@ class MigratingKeys:
         self._moving: list[tuple[Database, frozenset[bytes]]] = []  #: the database and the keys of each MIGRATE
         self._guards = 0  #: how many of them are guarded
         self._slots: dict[int, int] = {}
-        self._shut: dict[int, None] = {}
+        self._shut: dict[int, int] = {}  #: for how many reasons each slot is
+        self.sealed: frozenset[int] = frozenset()
         self._held: dict[Session, None] = {}
         self._routed = bytes(b"\x01" * SLOT_COUNT)
         self._migrate_waits = False
@@ -88,19 +91,27 @@ class MigratingKeys:
 
     def shut(self, slots: Sequence[int]) -> None:
         """Postpone writes to these slots, for the handover of an atomic migration."""
-        self._shut.update(dict.fromkeys(slots))
         for slot in slots:
+            self._shut[slot] = self._shut.get(slot, 0) + 1
             self._served[slot] = 0
         self._changed()
 
     def open(self, slots: Sequence[int]) -> None:
         """Resume writes to these slots."""
         for slot in slots:
-            self._shut.pop(slot, None)
-            if slot not in self._slots:
-                self._served[slot] = self._routed[slot]
+            self._shut[slot] -= 1
+            if not self._shut[slot]:
+                del self._shut[slot]
+                self._served[slot] = 0 if slot in self._slots else self._routed[slot]
         self._changed()
         self._release()
+
+    def seal(self, slots: Sequence[int]) -> None:
+        """Postpone all requests for these slots, instead of those that were sealed before."""
+        if slots or self.sealed:
+            before, self.sealed = self.sealed, frozenset(slots)
+            self.shut([*self.sealed - before])
+            self.open([*before - self.sealed])
 
     @property
     def guarded(self) -> bool:

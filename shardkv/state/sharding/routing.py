@@ -140,10 +140,13 @@ class Routes:
         return script is None or not is_confined(script.body)
 
     def writes_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        """Whether a request may write a migrating key that it names. In a cluster a script names its whole slot."""
+        """Whether a request may write a migrating key that it names, or names a sealed one. In a cluster a script names
+        its whole slot."""
         if command.name == "exec":
             return any(self.writes_migrating(session, *queued) for queued in session.queue or ())
         migrating, keys = self._sharding.migrating_keys, _keys_of(session, command, words)
+        if migrating.sealed and not migrating.sealed.isdisjoint(map(key_slot, keys)):
+            return True
         if not keys or not self._store.may_write(session, command, words):
             return False
         if command.runs_script and self._sharding.cluster is not None:
@@ -240,7 +243,15 @@ class Routes:
             tls=session.secure,
             late=self._sharding.replica_reads.late,
         )
-        return route(cluster.view, cluster.machine.settings, slots, keys, asker, missing)
+        refusal = route(cluster.view, cluster.machine.settings, slots, keys, asker, missing)
+        if refusal is not None and slots[0] in self._sharding.exported:
+            try:  # the target may now create the key, which a restart here must not forget
+                cluster.depart()
+                if not cluster.persisted:
+                    cluster.settle()
+            except ReplyError as error:
+                return error
+        return refusal
 
 
 def asks_shards(command: Command) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Final
 
+from ...cluster.slot_state import SlotState
 from ...config import Config
 from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT
@@ -65,6 +66,7 @@ class Sharding:
         self.revisions = Revisions(config)
         self.locks = Locks(world, readiness)
         self.ledger = Ledger(self.locks, time)
+        self.slot_state: SlotState | None = None  #: the last one in the history of the data
         self.gathering: Gathering | None = None  #: of the running command
 
     def configure(self) -> None:
@@ -101,6 +103,12 @@ class Sharding:
     def confines(self, session: Session) -> bool:
         """Whether the rules of a cluster apply to a command that runs here, such as one slot for its keys."""
         return self.cluster is not None and not self.stands_alone(session)
+
+    def inherit(self, packed: bytes | None) -> None:
+        """A primary's stream, a snapshot or the AOF sets ``slot_state``. Raises Malformed."""
+        if self.cluster is not None:
+            self.slot_state = None if packed is None else SlotState.unpack(packed)
+            self.cluster.slot_state_changed()
 
     def lease_over(self) -> None:
         """Make the cluster renew the lease or stop serving."""

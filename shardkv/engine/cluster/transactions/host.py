@@ -103,6 +103,8 @@ class Host:
         self.leading = (
             view.state == "ok"
             and view.me.is_primary
+            # A replaced primary that has yet to follow its successor waits for no copy, so nothing it logs is safe.
+            and view.successor_of(view.me).id == view.myself
             and not (readiness.is_replica or readiness.loading or ctx.replication.quorum_acks.order.refusal)
             and ctx.replication.restored
         )

@@ -94,11 +94,17 @@ class Participant:
             return LATER
         if wish.on_demand and wish.id in self._ledger.ended:
             return Lost()
-        if (wish.anchor >= 0 and not self._owns(wish.anchor)) or (wish.whole and sharding.migrating_keys):
+        if (wish.anchor >= 0 and not self._owns(wish.anchor)) or (wish.whole and self._has_keys_elsewhere()):
             return LATER
         served = sharding.served
         unsettled = [key for key in wish.keys if not served[key_slot(key)]]
         return self._refusal_while_moving(wish, unsettled) if unsettled else None
+
+    def _has_keys_elsewhere(self) -> bool:
+        """Whether keys are in transit, or at a target that has no slots yet and so is not one of all shards."""
+        view = self._host.view
+        spare = any(not view.nodes[target].slots for target in view.migrating.values())
+        return spare or bool(self._ctx.sharding.migrating_keys)
 
     def _owns(self, slot: int) -> bool:
         sharding, view = self._ctx.sharding, self._host.view

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from ....cluster.proxy.waiting import Timeout
 from ....config.quoting import to_bytes
 from ....declaration.flags import Flags
-from ....errors import ReplyError
+from ....errors import Loading, ReplyError
 from ....keyspace.slots import key_slot
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
@@ -66,6 +66,8 @@ def request_of(
     for command, words in queue:
         name, source = command.name, None
         if command.runs_script:
+            if ctx.readiness.loading and name.startswith("fcall"):
+                raise Loading()  # its library may be yet to come
             try:
                 source = Source(*ctx.scripts.source_of(command, words))
             except ReplyError as error:

@@ -1,0 +1,48 @@
+"""Carries the slot state between the cluster machine and the data's history (``shardkv.cluster.succession``)."""
+
+from __future__ import annotations
+
+from shardkv.cluster.failover.position import Position
+from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.slot_state import SlotState
+from shardkv.engine.engine import Engine
+
+
+class SlotStateStream:
+    """Writes a primary's states, and tells how far the data has come."""
+
+    def __init__(self, engine: Engine, machine: ClusterMachine) -> None:
+        self._engine = engine
+        self._machine = machine
+        self._last: SlotState | None = None
+        self._offset = 0  #: of the end of that state in the stream
+
+    def write(self) -> None:
+        """Propagate the machine's state if it is new, once the node has its data and no longer replicates."""
+        state, replication = self._machine.slot_state, self._engine.replication
+        if state is self._last or state is None or replication.is_replica or not replication.restored:
+            return
+        if state != self._engine.sharding.slot_state:
+            self._engine.sharding.slot_state = state
+            if replication.propagation.sinks:
+                words = state.replicated()
+                for sink in replication.propagation.sinks:
+                    sink(None, words)
+        replication.history.written = replication.history.written or 1
+        self._last, self._offset = state, replication.history.offset
+        replication.flush()
+
+    @property
+    def replicated(self) -> SlotState | None:
+        """The last state, if the copies that replies wait for have it."""
+        return self._last if self._engine.replication.quorum_acks.safe >= self._offset else None
+
+    def position(self, *, loading: bool) -> Position:
+        """Data that another shard has written has no position in this one."""
+        replication, state = self._engine.replication, self._engine.sharding.slot_state
+        if loading or self._engine.readiness.loading:
+            return Position(loading=True)
+        written = replication.written()
+        if not written or (state is not None and state.shard != self._machine.view.me.shard_id):
+            return Position()
+        return Position(0 if state is None else state.epoch, written, live=replication.silence is not None)

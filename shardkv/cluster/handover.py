@@ -1,0 +1,92 @@
+"""The moment at which a slot changes its owner, for which no failure of either side may leave two nodes serving it.
+
+The target takes slots only once every copy that could replace it knows that it is about to (``succession.py``), and
+such a copy takes them when it is promoted. Without ``durability quorum`` it does not wait.
+
+The source of an atomic migration still has the keys, and cannot tell a lost request from a lost reply. So the slots
+are *in doubt*, and not served, from when it asks the target to take them; after a restart or a failover, all offered
+slots are. The doubt ends when the target's shard claims them, or when its settled primary answers a ping and no longer
+holds their keys. Without ``durability quorum`` it also ends after a node timeout, as a lease does.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from .bus.messages import UNSETTLED, Header
+from .core import Core
+from .gossip import ping_without_gossip
+from .nodes import NodeId, unpack_bitmap
+from .peers import Peer
+from .slot_claims import announce, announce_soon, bump_without_consensus
+
+_ASK_EVERY = 0.05
+
+
+# The target ---------------------------------------------------------------------------------------------------------
+
+
+def begin_taking(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
+    """Take slots from their ``previous`` owners, as soon as the replicas know of it."""
+    core.taking = {**core.taking, **{node: core.taking.get(node, 0) | slots for node in previous}}
+    if not core.settings.quorum or (core.leadership.last_order.copies == () and not core.unsettled):
+        complete_taking(core)
+
+
+def complete_taking(core: Core) -> None:
+    """Take the slots. The new owner's claim must beat the old one's on every node, so the epoch is bumped."""
+    taking, core.taking = core.taking, {}
+    view, opened = core.view, core.view.importing
+    for node, slots in taking.items():
+        view = view.take(slots, [node] if node in view.nodes else [])
+    core.view = view.but(importing={slot: there for slot, there in opened.items() if not view.me.slots >> slot & 1})
+    imported = sorted(opened.keys() - core.view.importing.keys())
+    if bump_without_consensus(core) and imported:
+        core.log("warning", f"configEpoch updated after importing slot {imported[0]}")
+    (announce_soon if imported else announce)(core)
+
+
+# The source ---------------------------------------------------------------------------------------------------------
+
+
+def doubt(core: Core, target: NodeId, slots: int, patience: float = 0.0) -> None:
+    """Stop serving slots that ``target`` may have taken. It is asked after ``patience`` seconds."""
+    core.view = core.view.but(doubted=core.view.doubted | slots)
+    core.doubts[target] = core.doubt_due = core.now + patience
+
+
+def tend_doubts(core: Core) -> None:
+    """Ask the targets, and end the doubts that are over. Called after every event while there are any."""
+    doubted, is_due = 0, core.now >= core.doubt_due
+    for target, since in list(core.doubts.items()):
+        slots = core.view.offered.get(target, 0) & core.view.doubted & core.view.me.slots
+        if slots and not core.settings.quorum and core.now >= since + core.settings.node_timeout:
+            _resume(core, target, slots, "does not answer")
+        elif slots:
+            doubted |= slots
+            peer = core.peers.get(core.view.successor_of(core.view.nodes[target]).id)
+            if is_due and core.now >= since and peer is not None and peer.link_up and not peer.ping_sent:
+                ping_without_gossip(core, peer)
+        else:
+            del core.doubts[target]
+    if doubted != core.view.doubted:
+        core.view = core.view.but(doubted=doubted)
+    if is_due or not core.doubts:
+        core.doubt_due = core.now + _ASK_EVERY if core.doubts else float("inf")
+
+
+def hear_target(core: Core, peer: Peer, header: Header) -> None:
+    """A node has answered a ping, and its claims have been applied."""
+    view, claimed = core.view, unpack_bitmap(header.slots)
+    sender = view.nodes[peer.id]
+    if header.mflags & UNSETTLED or not sender.is_primary or (sender.slots and not claimed):
+        return
+    for target, since in core.doubts.items():
+        slots = view.offered.get(target, 0) & view.doubted & ~(claimed | unpack_bitmap(header.strays))
+        if slots and peer.acked >= since and view.successor_of(view.nodes[target]).id == sender.id:
+            _resume(core, target, slots, "has not taken them")
+
+
+def _resume(core: Core, target: NodeId, slots: int, reason: str) -> None:
+    core.log("warning", f"Serving {slots.bit_count()} slot(s) again that were offered to {target}, which {reason}.")
+    core.view = core.view.withdraw_offer(target, slots)

@@ -1,0 +1,78 @@
+"""What a primary writes into its replication stream about its slots (``succession.py``)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import msgpack
+
+from ..values.corruption import Malformed
+from .nodes import SLOTS, NodeId, bitmap_of_range, ranges_of
+
+#: The AUX field of a snapshot, and the option of REPLCONF.
+FIELD: Final = b"shardkv-slots"
+_BY_SLOT: Final = ("migrating", "importing")
+_BY_NODE: Final = ("left", "offered", "taking", "taken")
+
+
+@dataclass(frozen=True, slots=True)
+class SlotState:
+    """A primary's config epoch, slots and migrations, with the meaning that they have in its view.
+
+    ``left``: slots that it has lost, by new owner. ``taking``: slots that it is about to take, by previous owner."""
+
+    primary: NodeId
+    shard: str
+    epoch: int
+    slots: int
+    migrating: Mapping[int, NodeId] = field(default_factory=dict)
+    importing: Mapping[int, NodeId] = field(default_factory=dict)
+    left: Mapping[NodeId, int] = field(default_factory=dict)
+    offered: Mapping[NodeId, int] = field(default_factory=dict)
+    taking: Mapping[NodeId, int] = field(default_factory=dict)
+    taken: Mapping[NodeId, int] = field(default_factory=dict)
+
+    def packed(self) -> bytes:
+        """A map of the fields that are not empty. Readers skip those that they do not know."""
+        fields: dict[str, Any] = {"primary": self.primary, "shard": self.shard, "epoch": self.epoch}
+        fields["slots"] = list(ranges_of(self.slots))
+        fields |= {name: moves for name in _BY_SLOT if (moves := getattr(self, name))}
+        for name in _BY_NODE:
+            if by_node := getattr(self, name):
+                fields[name] = {node: list(ranges_of(slots)) for node, slots in by_node.items()}
+        packed: bytes = msgpack.packb(fields)
+        return packed
+
+    def replicated(self) -> list[bytes]:
+        """The request that sets it. Redis and earlier releases ignore an ACK from their primary without an error."""
+        return [b"REPLCONF", b"ACK", b"0", FIELD, self.packed()]
+
+    @classmethod
+    def unpack(cls, packed: bytes) -> SlotState:
+        """Raises Malformed."""
+        try:
+            fields = msgpack.unpackb(packed, strict_map_key=False)
+            moves: dict[str, Any] = {}
+            for name in _BY_SLOT:
+                moves[name] = {_below(SLOTS, slot): str(node) for slot, node in fields.get(name, {}).items()}
+            for name in _BY_NODE:
+                moves[name] = {str(node): _bitmap(ranges) for node, ranges in fields.get(name, {}).items()}
+            epoch = _below(1 << 62, fields["epoch"])
+            return cls(str(fields["primary"]), str(fields["shard"]), epoch, _bitmap(fields["slots"]), **moves)
+        except (ValueError, TypeError, KeyError, AttributeError) as error:
+            raise Malformed(f"invalid slot state: {error}") from None
+
+
+def _below(limit: int, number: object) -> int:
+    if type(number) is not int or not 0 <= number < limit:
+        raise ValueError(f"{number!r:.40} is out of range")
+    return number
+
+
+def _bitmap(ranges: list[list[int]]) -> int:
+    slots = 0
+    for first, last in ranges:
+        slots |= bitmap_of_range(_below(_below(SLOTS, last) + 1, first), last)
+    return slots

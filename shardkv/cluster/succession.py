@@ -1,0 +1,167 @@
+"""What a replica knows of its primary's slots when it replaces it.
+
+The bus may be late, and a replica that serves a slot whose keys have left creates them a second time. So a primary
+writes its ``SlotState`` into the replication stream and the AOF before it acts on it, and snapshots contain it. A copy
+that has the deletion of a migrated key therefore knows where the key went. Under ``durability quorum`` an ASK or MOVED
+waits for the copies like any reply, so every copy that can be elected knows of it.
+
+A primary is *unsettled* while such a copy may lack its latest state. Its header says so, and other nodes conclude
+nothing from the slots that it does not claim: its successor might claim them.
+
+Primaries of earlier releases write no state. Their replicas copy the open slots from the header.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from .bus.messages import Header
+from .core import Core
+from .handover import complete_taking, doubt
+from .nodes import Node, NodeId
+from .quorum.leading import leads
+from .slot_claims import announce, take_slots
+from .slot_state import SlotState
+from .view import ClusterView
+
+
+def tend_succession(core: Core, before: ClusterView) -> None:
+    """Keep a primary's state current, and a replica's view in line with it. Called after every event, with the view
+    before it."""
+    me, state = core.view.me, core.slot_state
+    if me.is_replica:
+        core.taking, core.unsettled = {}, False
+        if state is not None and core.view is not before and state.primary == me.primary:
+            _adopt(core, state, core.view.my_shard_primary.id)
+        return
+    if before.me.is_replica:
+        if state is not None and state.primary == before.me.primary and me.slots:
+            _succeed(core, state)
+        core.slot_state = None
+    elif core.view is not before:
+        _note_left(core, before)
+    _renew(core)
+    if core.taking and not core.unsettled:
+        complete_taking(core)
+        _renew(core)
+
+
+# The primary --------------------------------------------------------------------------------------------------------
+
+
+def _note_left(core: Core, before: ClusterView) -> None:
+    me = core.view.me
+    if me.slots == before.me.slots:
+        return
+    lost, left = before.me.slots & ~me.slots, dict(core.left)
+    for node in core.view.nodes.values() if lost else ():
+        if node.slots & lost and node.shard_id != me.shard_id:
+            left[node.id] = left.get(node.id, 0) | node.slots & lost
+    core.left = left
+
+
+def _renew(core: Core) -> None:
+    """A primary that may have less data than a replica, or is being replaced, must not add to its history."""
+    view, awaited = core.view, core.leadership.last_order.copies
+    may_lead = leads(core) or not (view.me.slots or view.successor_of(view.me).slots)
+    silent = core.checking_replicas or core.pausing_for is not None or not may_lead
+    if not silent and (view is not core.stated_view or core.taking):
+        core.stated_view, me = view, view.me
+        core.left = {node: slots & ~me.slots for node, slots in core.left.items() if slots & ~me.slots}
+        moves = (view.migrating, view.importing, core.left, view.offered, core.taking, view.taken)
+        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves)
+        needed = me.slots or view.importing or core.slot_state is not None
+        if needed and state != core.slot_state and view.successor_of(me).id == me.id:
+            core.slot_state = state
+    core.unsettled = silent or awaited is None or (bool(awaited) and core.replicated is not core.slot_state)
+
+
+# The replica --------------------------------------------------------------------------------------------------------
+
+
+def receive_slot_state(core: Core, state: SlotState | None) -> None:
+    """The replicated data now has this state."""
+    me = core.view.me
+    if me.is_replica:
+        core.slot_state = state
+    if state is None or state.primary not in core.peers:
+        return
+    if state.primary == me.primary and core.view.my_shard_primary.is_primary:
+        take_slots(core, state.primary, state.epoch, state.slots)
+        _adopt(core, state, state.primary)
+    elif me.is_primary and me.slots and state.shard == me.shard_id:
+        # The stream is applied until the promotion is on disk.
+        gained = state.slots & ~me.slots & core.view.nodes[state.primary].slots
+        core.view = core.view.assign(me.id, gained)
+        _adopt(core, state, me.id)
+        _succeed(core, state)
+
+
+def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
+    """Apply a state to ``owner``, which has the shard's slots."""
+    view = core.view
+    for node, slots in state.left.items():
+        if (gone := slots & view.nodes[owner].slots) and node in view.nodes:
+            heir = view.successor_of(view.nodes[node])
+            if heir.is_primary and heir.id != owner:
+                view = view.assign(heir.id, gone)
+                core.lost[heir.id] = core.lost.get(heir.id, 0) | gone
+    mine = view.nodes[owner].slots
+    migrating = {slot: there for slot, there in state.migrating.items() if there in view.nodes and mine >> slot & 1}
+    importing = {slot: there for slot, there in state.importing.items() if there in view.nodes and not mine >> slot & 1}
+    core.view = _with_moves(view, migrating, importing)
+
+
+def _succeed(core: Core, state: SlotState) -> None:
+    """Continue the former primary's handovers."""
+    view = core.view
+    for node, slots in state.taking.items():
+        if node in core.peers:
+            shards = (view.nodes[node].shard_id, state.shard)
+            held = sum(other.slots for other in view.nodes.values() if other.shard_id in shards)
+            view = view.take(slots & held, [node]) if slots & held else view
+    for node, slots in state.taken.items():
+        if node in core.peers and slots & view.me.slots:
+            view = view.take(slots & view.me.slots, [node])
+    mine = view.me.slots
+    grown = mine != core.view.me.slots
+    core.view = view.but(
+        importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1},
+        offered={node: slots & mine for node, slots in state.offered.items() if node in core.peers and slots & mine},
+    )
+    core.left = state.left
+    for node, slots in core.view.offered.items():
+        doubt(core, node, slots)
+    if grown:
+        announce(core)
+
+
+# Headers ------------------------------------------------------------------------------------------------------------
+
+
+def learn_moves(core: Core, sender: Node, header: Header) -> None:
+    """Continue migrations with the new primary of the other shard, or copy the open slots of a primary that writes no
+    state."""
+    view, state = core.view, core.slot_state
+    if view.me.is_primary and (view.migrating or view.importing):
+        heirs = {
+            there: view.successor_of(view.nodes[there]).id
+            for there in {*view.migrating.values(), *view.importing.values()}
+            if view.nodes[there].shard_id == sender.shard_id != view.me.shard_id
+        }
+        migrating = {slot: heirs.get(there, there) for slot, there in view.migrating.items()}
+        importing = {slot: heirs.get(there, there) for slot, there in view.importing.items()}
+    elif sender.id == view.me.primary and (state is None or state.primary != sender.id):
+        # A slot that it has given away stays migrating here until the new owner claims it.
+        unclaimed = core.peers[sender.id].unclaimed
+        migrating = {slot: there for slot, there in view.migrating.items() if unclaimed >> slot & 1}
+        migrating |= {slot: there for slot, there in header.migrating if there in view.nodes}
+        importing = {slot: there for slot, there in header.importing if there in view.nodes}
+    else:
+        return
+    core.view = _with_moves(view, migrating, importing)
+
+
+def _with_moves(view: ClusterView, migrating: Mapping[int, NodeId], importing: Mapping[int, NodeId]) -> ClusterView:
+    same = (migrating, importing) == (view.migrating, view.importing)
+    return view if same else view.but(migrating=migrating, importing=importing)

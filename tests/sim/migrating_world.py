@@ -1,0 +1,290 @@
+"""``DurableWorld`` in which slots move, key by key or atomically, while clients follow the redirections.
+
+A key's slot is its number modulo 16384. Its value in a log is all that was appended to it, and empty once it is
+deleted. Requests are routed by the real ``route``. Clients, tools and migrations are generators that yield a condition
+to wait for; each reply that they get has waited for the copies, as on a real node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from typing import Any, TypeAlias
+
+from shardkv_testing.simulation.hosts import Host
+
+from shardkv.cluster.bus.messages import Ping, Pong
+from shardkv.cluster.effects import DropSlots, Effect, Send
+from shardkv.cluster.events import Ordered, Strayed
+from shardkv.cluster.nodes import SLOTS
+from shardkv.cluster.orders import (
+    AdminCommand,
+    DoubtSlots,
+    GiveSlots,
+    OfferSlots,
+    SetSlotImporting,
+    SetSlotMigrating,
+    SetSlotNode,
+    TakeSlots,
+)
+from shardkv.cluster.routing import RequestTraits, route
+from shardkv.errors import ReplyError
+from tests.sim.durable_world import STATE, STEP, DurableWorld
+from tests.sim.linearizability import Operation
+
+Task: TypeAlias = Generator[Callable[[], bool], None, None]
+
+TIMEOUT = 5.0
+"""Seconds for which anyone waits for a reply."""
+
+
+class Broken(Exception):
+    """A request has failed, or its connection."""
+
+
+class MigratingWorld(DurableWorld):
+    """``progress`` counts the steps that migrations have completed."""
+
+    def __init__(self, count: int, seed: int, **settings: Any) -> None:
+        self.progress = 0
+        self.deaf: set[tuple[str, str]] = set()  #: senders and receivers whose pings and pongs are lost
+        self._tasks: list[tuple[Task, Callable[[], bool], float]] = []
+        self._in_transit: set[tuple[str, int]] = set()  #: the nodes and slots whose writes wait
+        self._imports: dict[tuple[str, int], int] = {}  #: by target and slot, the target's life
+        super().__init__(count, seed, syncs=True, **settings)
+        self.meddled = True  # epochs are bumped without consensus
+
+    # Tasks ----------------------------------------------------------------------------------------------------------
+
+    def start(self, task: Task) -> None:
+        """Run a task in the background, until it ends or a request fails."""
+        self._tasks.append((task, lambda: True, self.now))
+
+    def is_running(self, task: Task) -> bool:
+        """Whether a task has not ended."""
+        return any(running is task for running, _, _ in self._tasks)
+
+    def _flow(self) -> None:
+        super()._flow()
+        tasks, self._tasks = self._tasks, []
+        for task, condition, since in tasks:
+            try:
+                if condition():
+                    condition, since = next(task), self.now
+                elif self.now > since + TIMEOUT:
+                    condition, since = task.throw(Broken), self.now
+            except (StopIteration, Broken):
+                continue
+            self._tasks.append((task, condition, since))
+        for name in self.up():
+            self._clear_strays(self.hosts[name])
+
+    def _arrive(self, name: str, sender: str = "") -> Task:
+        """A request reaches a node."""
+        yield lambda: not self.is_frozen(name) and (sender, name) not in self.cuts
+        if self.hosts[name].machine is None:
+            raise Broken
+
+    def _answer(self, name: str, receiver: str = "", done: Callable[[], bool] = lambda: True) -> Task:
+        """The reply to what a primary has just done reaches the sender."""
+        host, store, life = self.hosts[name], self.stores[name], self.hosts[name].lives
+        offset, made = len(store.log), self.now + host.skew
+
+        def is_lost() -> bool:
+            gone = host.machine is None or host.lives != life or host.machine.view.me.is_replica
+            return gone or bool(store.quorum_acks.order.refusal)
+
+        def is_sent() -> bool:
+            is_free = not self.is_frozen(name) and (name, receiver) not in self.cuts
+            return is_free and done() and store.quorum_acks.release(offset, made)
+
+        yield lambda: is_lost() or is_sent()
+        if is_lost():
+            raise Broken
+        self.save(name)
+
+    def _command(self, name: str, order: Callable[[], AdminCommand], sender: str = "") -> Task:
+        yield from self._arrive(name, sender)
+        machine = self.machine(name)
+        if isinstance(self.order(name, order()), ReplyError):
+            raise Broken
+        self.progress += 1
+        yield from self._answer(name, sender, lambda: not machine.taking)
+
+    # Data -----------------------------------------------------------------------------------------------------------
+
+    def values(self, name: str, key: int) -> tuple[int, ...]:
+        """What a node has of a key."""
+        return next((value for there, value in reversed(self.stores[name].log) if there == key), ())
+
+    def keys_in(self, name: str, slot: int) -> dict[int, tuple[int, ...]]:
+        """What a node has of a slot."""
+        found = {key: value for key, value in self.stores[name].log if key != STATE and key % SLOTS == slot}
+        return {key: value for key, value in found.items() if value}
+
+    def final(self, key: int) -> list[int]:
+        (owner,) = self.serving(key % SLOTS)
+        return list(self.values(owner, key))
+
+    def _send(self, host: Host, send: Send) -> None:
+        link = host.links.get(send.link)
+        is_ping = isinstance(send.message, Ping | Pong)
+        if not (is_ping and link is not None and (host.name, link.other(host.name)[0]) in self.deaf):
+            super()._send(host, send)
+
+    def heal(self) -> None:
+        super().heal()
+        self.deaf = set()
+
+    def _perform(self, host: Host, effect: Effect) -> None:
+        super()._perform(host, effect)
+        if isinstance(effect, DropSlots):
+            for slot in effect.slots:
+                self._empty(host.name, slot)
+
+    def _empty(self, name: str, slot: int) -> None:
+        for key in self.keys_in(name, slot):
+            self.append(name, key, ())
+
+    def _clear_strays(self, host: Host) -> None:
+        """Delete what is left of imports that have ended."""
+        machine = self.machine(host.name)
+        view = machine.view
+        if not view.strays or self.is_frozen(host.name):
+            return
+        kept = machine.inherited_strays | machine.taking
+        kept |= sum(
+            1 << slot for (name, slot), life in self._imports.items() if (name, life) == (host.name, host.lives)
+        )
+        if ended := view.strays & ~kept:
+            slot = ended.bit_length() - 1
+            if view.me.is_primary and not view.me.slots >> slot & 1 and slot not in view.importing:
+                self._empty(host.name, slot)
+            self._handle(host, Strayed(view.strays & ~(1 << slot)))
+
+    # Clients --------------------------------------------------------------------------------------------------------
+
+    def _route(self, name: str, key: int, asker: RequestTraits) -> ReplyError | None:
+        """Raises Broken unless the node serves or redirects."""
+        host, slot = self.hosts[name], key % SLOTS
+        view = host.routed
+        if host.machine is None or view is None or view.me.is_replica or view.doubted >> slot & 1:
+            raise Broken
+        if self.now + host.skew >= host.machine.leased_until or self.stores[name].quorum_acks.order.refusal:
+            raise Broken
+        if asker.write and self.now < host.paused_until:
+            raise Broken
+        refusal = route(view, host.settings, [slot], [b"key"], asker, lambda _: not self.values(name, key))
+        if refusal is not None and not refusal.text.startswith("ASK"):
+            raise Broken
+        if slot in view.migrating:
+            self.settle(name)
+        return refusal
+
+    def client(self, name: str, key: int, value: int | None) -> Task:
+        """Read a key or append ``value``, at a node or where it sends the client."""
+        operation = Operation(key, value, self.now, reads=value is None)
+        yield from self._arrive(name)
+        if (ask := self._route(name, key, RequestTraits(write=value is not None))) is not None:
+            yield from self._answer(name)
+            name = self.by_ip[ask.text.split()[2].partition(":")[0]].name
+            yield from self._arrive(name)
+            if self._route(name, key, RequestTraits(write=value is not None, asking=True)) is not None:
+                return
+        held = self.values(name, key)
+        if value is None:
+            operation.value = held[-1] if held else None
+        elif (name, key % SLOTS) in self._in_transit:
+            return
+        else:
+            self.append(name, key, (*held, value))
+        self.operations.append(operation)
+        yield from self._answer(name)
+        operation.ended = self.now
+
+    # Migrations -----------------------------------------------------------------------------------------------------
+
+    def move_keys(self, slot: int, source: str, target: str) -> Task:
+        """What ``redis-cli --cluster reshard`` sends, and ``fix`` to finish it."""
+        if not self.view(target).me.slots >> slot & 1:
+            yield from self._command(target, lambda: SetSlotImporting(slot, self.id(source)))
+            yield from self._command(source, lambda: SetSlotMigrating(slot, self.id(target)))
+        while True:
+            yield from self._arrive(source)
+            self._route(source, slot, RequestTraits(migrate=True))
+            keys = self.keys_in(source, slot)
+            yield from self._answer(source)
+            if not keys:
+                break
+            yield from self._migrate(min(keys), source, target)
+        for name in (target, source):
+            yield from self._command(
+                name, lambda name=name: SetSlotNode(slot, self.id(target), len(self.keys_in(name, slot)))
+            )
+
+    def _migrate(self, key: int, source: str, target: str) -> Task:
+        yield from self._arrive(source)
+        self._route(source, key, RequestTraits(write=True, migrate=True))
+        machine, held = self.machine(source), self.values(source, key)
+        self._in_transit.add((source, key % SLOTS))
+        try:
+            yield from self._arrive(target, source)
+            if self._route(target, key, RequestTraits(write=True, asking=True)) is not None or not held:
+                raise Broken
+            self.append(target, key, held)
+            self.progress += 1
+            yield from self._answer(target, source)
+            yield from self._resume(source, machine)
+            self.append(source, key, ())
+        finally:
+            self._in_transit.discard((source, key % SLOTS))
+        self.progress += 1
+        yield from self._answer(source)
+
+    def _resume(self, name: str, machine: object) -> Task:
+        """A node goes on with what it has begun, if it still runs as a primary."""
+        yield from self._arrive(name)
+        if self.machine(name) is not machine or self.view(name).me.is_replica:
+            raise Broken
+
+    def move_atomically(self, slot: int, source: str, target: str) -> Task:
+        """What the nodes do for CLUSTER MIGRATESLOTS."""
+        yield from self._arrive(source)
+        machine, slots, target_id = self.machine(source), 1 << slot, self.id(target)
+        self._route(source, slot, RequestTraits(write=True))
+        yield from self._arrive(target, source)
+        taker = self.machine(target)
+        if taker.view.strays & slots or taker.view.me.is_replica or taker.view.owners[slot] != self.id(source):
+            raise Broken
+        self._imports[target, slot] = self.hosts[target].lives
+        self._handle(self.hosts[target], Strayed(taker.view.strays | slots))
+        self._in_transit.add((source, slot))
+        asked = False
+        try:
+            yield from self._answer(target, source)
+            yield from self._resume(source, machine)
+            yield from self._command(source, lambda: OfferSlots(slots, target_id))
+            yield from self._resume(target, taker)
+            for key, held in self.keys_in(source, slot).items():
+                self.append(target, key, held)
+            self.progress += 1
+            yield from self._answer(target, source)
+            yield from self._resume(source, machine)
+            self.order(source, DoubtSlots(slots, target_id, TIMEOUT + 4 * STEP))
+            asked = True
+            self.progress += 1
+            yield from self._arrive(target, source)
+            yield from self._resume(target, taker)
+            yield from self._command(target, lambda: TakeSlots(slots, self.id(source)), source)
+            yield from self._resume(source, machine)
+            self.order(source, GiveSlots(slots, target_id))
+            self.progress += 1
+        finally:
+            del self._imports[target, slot]
+            self._in_transit.discard((source, slot))
+            if self.hosts[source].machine is machine:
+                ending = DoubtSlots(slots, target_id) if asked else OfferSlots(slots, target_id, withdrawn=True)
+                self.tell(source, ending)
+
+    def tell(self, name: str, order: AdminCommand) -> None:
+        """Give an order that a frozen node carries out later."""
+        self._handle(self.hosts[name], Ordered(order, 0))

@@ -1,0 +1,211 @@
+"""Under ``durability quorum`` a slot never has two owners: a fault strikes the source, the target or both at a random
+step of a migration of either kind, while clients use the slot at every node that will serve them. Every acknowledged
+write survives, and each key's history is linearizable.
+
+``SEED=n`` replays a run; failures print their history's seed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from itertools import count
+from random import Random
+
+import pytest
+
+from shardkv.cluster.nodes import SLOTS
+from shardkv.cluster.orders import BumpEpoch, Failover
+from tests.sim import mutations
+from tests.sim.linearizability import contradiction
+from tests.sim.migrating_world import MigratingWorld
+from tests.sim.mutations import Mutation
+
+NODE_TIMEOUT = 1.0
+SLOT = 7
+OLD, NEW = (SLOT, SLOT + SLOTS), (SLOT + 2 * SLOTS,)
+"""The keys that exist before the migration, and one that is created during it."""
+SOURCES, TARGETS = ("n0", "n3"), ("n1", "n4")
+LAST_KEY_GONE, NODE_AT_SOURCE = 6, 8
+"""Steps of a migration key by key."""
+ASKED, TAKING = 3, 4
+"""Steps of an atomic one."""
+
+
+class History:
+    """One migration from the shard of n0 to that of n1."""
+
+    def __init__(self, seed: int, *, atomic: bool) -> None:
+        self.world = MigratingWorld(6, seed, node_timeout=NODE_TIMEOUT, validity_factor=10)
+        self.world.form_shards(3, 1)
+        self.dice = Random(f"{seed}/history")
+        self.atomic = atomic
+        self.task = (self.world.move_atomically if atomic else self.world.move_keys)(SLOT, "n0", "n1")
+        self.values = count(1)
+        for key in OLD:
+            self.world.start(self.world.client("n0", key, next(self.values)))
+        self.world.wait(0.3)
+
+    def migrate_until(self, step: int) -> None:
+        """Start the migration or let it go on, until it has made so many steps."""
+        world = self.world
+        if not world.progress:
+            world.start(self.task)
+        while world.progress < step and world.is_running(self.task):
+            world.wait(0.005)
+
+    def work(self, seconds: float) -> None:
+        """Clients use the slot wherever a node calls it its own."""
+        world = self.world
+        for _ in range(round(seconds / 0.1)):
+            for name in world.up():
+                if world.view(name).me.slots >> SLOT & 1:
+                    value = next(self.values) if self.dice.random() < 0.6 else None
+                    world.start(world.client(name, self.dice.choice(OLD + NEW), value))
+            world.wait(0.1)
+
+    def strike(self, primary: str, replica: str) -> None:
+        """One fault of a shard."""
+        world, dice = self.world, self.dice
+        others = [name for name in world.hosts if name != primary]
+        fault = dice.choice(["kill", "freeze", "isolate", "mute", "force", "failover", "restart"])
+        if fault in ("kill", "restart"):
+            world.crash(primary)
+            world.restart(*[primary] * (fault == "restart"))
+        elif fault == "freeze":
+            world.freeze(primary, dice.uniform(0.3, 5))
+        elif fault == "isolate":
+            world.partition([primary], dice.choice([others, dice.sample(others, 2)]))
+        elif fault == "mute":
+            world.cut([primary], dice.sample(others, 3))
+        else:
+            world.order(replica, Failover(force=fault == "force"))
+
+    def finish(self) -> bool:
+        """Continue a migration that has left the slot open. Returns whether there is nothing to do."""
+        world = self.world
+        if not world.agreed() or any(map(world.is_frozen, world.hosts)) or len(world.serving(SLOT)) != 1:
+            return False
+        source, target = (next(n for n in shard if world.view(n).me.is_primary) for shard in (SOURCES, TARGETS))
+        if not (world.view(source).migrating or world.view(target).importing):
+            return not world.view(source).doubted
+        task = world.move_keys(SLOT, source, target)
+        world.start(task)
+        world.until(lambda: not world.is_running(task), 60, "fix ends")
+        return False
+
+    def faults(self) -> list[str]:
+        """Let the cluster recover, finish the migration, and return the violated guarantees."""
+        world = self.world
+        self.work(3)
+        world.heal()
+        world.restart(*(name for name in world.hosts if name not in world.up()))
+        self.work(4)
+        world.until(lambda: not world.is_running(self.task), 30, "the migration ends")
+        world.until(self.finish, 60, "the slot has one owner, which has all of its keys", 0.5)
+        assert sum(each.ended < float("inf") for each in world.operations) >= len(OLD)
+        found = []
+        for key in OLD + NEW:
+            history, final = [each for each in self.world.operations if each.key == key], self.world.final(key)
+            written = [each for each in history if not each.reads and each.ended < float("inf")]
+            found += [f"lost: {each}" for each in written if each.value not in final]
+            found += filter(None, [contradiction(history)])
+        return found
+
+
+def live_through(seed: int) -> list[str]:
+    history = History(seed, atomic=seed % 2 == 1)
+    world, dice = history.world, history.dice
+    world.order(dice.choice(["n0", "n1", "n2"]), BumpEpoch())
+    world.deaf = {pair for pair in (SOURCES, TARGETS, ("n1", "n0"), ("n1", "n3")) if dice.random() < 0.5}
+    history.migrate_until(dice.randint(1, TAKING + 1 if history.atomic else NODE_AT_SOURCE))
+    world.wait(dice.choice([0, 0.03, 0.1]))
+    for shard in dice.choice([[SOURCES], [TARGETS], [SOURCES, TARGETS], [TARGETS, SOURCES]]):
+        history.strike(*shard)
+        history.work(dice.choice([0, 0, 2]))
+    return history.faults()
+
+
+@pytest.mark.parametrize("histories", [8, pytest.param(1000, marks=pytest.mark.long)])
+def test_no_fault_during_a_migration_loses_a_write(seed: int, histories: int) -> None:
+    for number in range(seed * 10_000, seed * 10_000 + histories):
+        assert not live_through(number), f"seed {number}"
+
+
+def test_replicas_follow_a_slot_that_leaves_and_returns(seed: int) -> None:
+    history = History(seed, atomic=False)
+    world = history.world
+    for task in (world.move_keys(SLOT, "n0", "n1"), world.move_keys(SLOT, "n1", "n0")):
+        world.start(task)
+        world.until(lambda task=task: not world.is_running(task) and world.agreed(), 10, "the slot has moved")
+    assert world.serving(SLOT) == ["n0"]
+    assert not history.faults()
+
+
+def the_sources_replica_hears_no_header(seed: int) -> list[str]:
+    history = History(seed, atomic=False)
+    history.world.deaf = {SOURCES}
+    history.migrate_until(LAST_KEY_GONE)
+    history.world.wait(0.03)
+    history.world.crash("n0", "n1", "n4")
+    history.world.restart("n1", "n4")
+    return history.faults()
+
+
+def the_target_is_cut_off_as_it_takes_the_slot(seed: int) -> list[str]:
+    history = History(seed, atomic=False)
+    history.migrate_until(LAST_KEY_GONE)
+    history.world.cut(["n1"], history.world.hosts)
+    history.migrate_until(LAST_KEY_GONE + 1)
+    history.world.crash("n1")
+    return history.faults()
+
+
+def the_source_is_replaced_before_it_hears_the_outcome(seed: int) -> list[str]:
+    history = History(seed, atomic=True)
+    history.migrate_until(ASKED)
+    history.world.deaf = {(target, other) for target in TARGETS for other in (*SOURCES, "n2", "n5")}
+    history.migrate_until(TAKING)
+    history.world.cut(["n1"], ["n3"])
+    history.world.order("n3", Failover(force=True))
+    return history.faults()
+
+
+def the_reply_of_the_target_is_lost(seed: int) -> list[str]:
+    history = History(seed, atomic=True)
+    history.migrate_until(TAKING)
+    history.world.cut(TARGETS, SOURCES)
+    history.world.deaf = {("n0", other) for other in ("n2", "n3", "n5")}
+    for _ in range(3):
+        history.world.start(history.world.client("n1", SLOT, next(history.values)))
+        history.world.wait(0.15)
+        history.world.start(history.world.client("n0", SLOT, None))
+    return history.faults()
+
+
+def the_target_restarts_and_only_its_replica_remembers(seed: int) -> list[str]:
+    history = History(seed, atomic=True)
+    world = history.world
+    history.migrate_until(TAKING)
+    world.until(lambda: world.stores["n4"].log == world.stores["n1"].log, 1, "the replica knows", 0.0001)
+    world.crash("n1")
+    world.cut(["n1"], ["n4"])
+    world.restart("n1")
+    return history.faults()
+
+
+@pytest.mark.parametrize(
+    ("story", "mutation"),
+    [
+        (the_sources_replica_hears_no_header, mutations.learn_moves_from_the_bus),
+        (the_target_is_cut_off_as_it_takes_the_slot, mutations.take_at_once),
+        (the_source_is_replaced_before_it_hears_the_outcome, mutations.inherit_no_handover),
+        (the_reply_of_the_target_is_lost, mutations.never_doubt),
+        (the_target_restarts_and_only_its_replica_remembers, mutations.believe_the_unsettled),
+    ],
+)
+def test_each_rule_of_migrations_is_needed(
+    seed: int, monkeypatch: pytest.MonkeyPatch, story: Callable[[int], list[str]], mutation: Mutation
+) -> None:
+    assert not story(seed)
+    mutation(monkeypatch)
+    assert story(seed)

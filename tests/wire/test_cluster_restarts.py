@@ -1,0 +1,91 @@
+"""The copy with the most writes wins, however the primary has lost them."""
+
+from __future__ import annotations
+
+import os
+
+import pytest
+
+import shardkv
+from tests.support.processes import wait_for
+
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
+
+TAGS = ("b", "c", "a")
+"""One for each of three shards."""
+
+
+def write(node, tag, numbers):
+    for number in numbers:
+        node.request("SET", f"{{{tag}}}{number}", number)
+
+
+def is_linked(nodes):
+    return any("master_link_status:up" in node.request("INFO", "replication") for node in nodes)
+
+
+def aof_of(node):
+    return max(node.folder.glob("appendonlydir/*.incr.aof"))
+
+
+def has_aof(node):
+    info = node.request("INFO", "persistence")
+    return "aof_rewrite_in_progress:0" in info and "aof_rewrite_scheduled:0" in info
+
+
+@pytest.mark.parametrize("durability", ["local", pytest.param("quorum", marks=pytest.mark.long)])
+def test_after_a_power_cut_the_longest_aof_of_each_shard_wins(durability):
+    """Of 30 writes, the disks of primary and replica keep 10 and 20, 20 and 10, and all."""
+    with shardkv.Cluster(
+        shards=3, replicas=1, appendonly="yes", durability=durability, cluster_node_timeout=10_000
+    ) as cluster:
+        shards = [(primary, *cluster.replicas_of(primary)) for primary in map(cluster.primary_of, TAGS)]
+        wait_for(lambda: all(map(has_aof, cluster.nodes)))
+        sizes = {}
+        for count in (10, 20, 30):
+            for tag, (primary, replica) in zip(TAGS, shards, strict=True):
+                write(primary, tag, range(count - 10, count))
+                wait_for(lambda replica=replica, count=count: replica.request("DBSIZE") == count)
+                sizes |= {(node, count): aof_of(node).stat().st_size for node in (primary, replica)}
+        for node in cluster.nodes:
+            node.pause()
+        for nodes, kept in zip(shards, ((10, 20), (20, 10), (30, 30)), strict=True):
+            for node, count in zip(nodes, kept, strict=True):
+                node.kill()
+                os.truncate(aof_of(node), sizes[node, count])
+        for node in [*(replica for _, replica in shards), *(primary for primary, _ in shards)]:
+            node.restart()
+        wait_for(lambda: all(map(is_linked, shards)), 40)
+        assert [[node.request("DBSIZE") for node in nodes] for nodes in shards] == [[20, 20], [20, 20], [30, 30]]
+        assert [primary.is_primary for primary, _ in shards] == [False, True, True]
+
+
+def test_keys_that_have_expired_do_not_make_an_old_snapshot_newer():
+    with shardkv.Cluster(shards=1, replicas=1, cluster_node_timeout=30_000) as cluster:
+        primary = cluster.primary_of("b")
+        [replica] = cluster.replicas_of(primary)
+        for node in cluster.nodes:
+            node.request("CONFIG", "SET", "repl-ping-replica-period", 3600)
+        primary.request("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+        primary.request("SET", "expired" * 100, 1, "PX", 1)
+        primary.request("SAVE")
+        write(primary, "b", [1])
+        wait_for(lambda: replica.request("DBSIZE") == 2)
+        primary.kill()
+        primary.restart()
+        wait_for(lambda: is_linked([primary]), 40)
+        assert replica.request("GET", "{b}1") == "1"
+
+
+def test_a_replica_does_not_copy_a_new_node_at_the_address_of_its_primary():
+    with shardkv.Cluster(shards=1, replicas=1, cluster_node_timeout=30_000) as cluster:
+        primary = cluster.primary_of("b")
+        [replica] = cluster.replicas_of(primary)
+        write(primary, "b", [1])
+        wait_for(lambda: replica.request("DBSIZE") == 1)
+        primary.kill()
+        for path in primary.folder.glob("nodes.conf*"):
+            path.unlink()
+        primary.restart()
+        wait_for(lambda: "another node at its address" in replica.log or is_linked([replica]), 40)
+        assert replica.request("DBSIZE") == 1
