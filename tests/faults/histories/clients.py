@@ -71,6 +71,7 @@ class Workload:
         # One on each host, which can be cut off with it, and some that stay with the majority.
         sides = [*world.deployment.hosts, *4 * ["right"]]
         clients = [_Client(self, side, Random(f"{seed} {number}")) for number, side in enumerate(sides)]
+        clients += [_Resident(self, host, Random(f"{seed} {host}")) for host in world.deployment.hosts]
         self._threads = [threading.Thread(target=client.run, daemon=True) for client in clients]
 
     def __enter__(self) -> Workload:
@@ -281,3 +282,21 @@ class _Client:
         (step,) = self._begin([Step(self._load.pick(self._rng, Form.LIST))])
         copy = self._load.new_key(self._rng, Form.LIST)
         step.take(self._execute([("COPY", step.key.name, copy.name), copy.reading(), ("DEL", copy.name)])[1])
+
+
+class _Resident(_Client):
+    """Uses only the keys of its host's node, so it goes on at full speed when the two are cut off from the others."""
+
+    def __init__(self, load: Workload, side: str, rng: Random) -> None:
+        super().__init__(load, side, rng)
+        self._forms = {self.local: 1}
+        self._home = load.world.addresses[load.world.deployment.hosts.index(side)]
+
+    def local(self) -> None:
+        with Client(*self._home, timeout=PATIENCE) as link:
+            (step,) = self._begin(self._steps(1))
+            _, reply = link.pipeline([("CLIENT", "CAPA", "redirect"), step.request()])
+        if isinstance(reply, Refusal) and reply.code == "MOVED":
+            self._open.clear()
+        else:
+            step.take(_checked(reply))
