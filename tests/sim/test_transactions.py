@@ -13,9 +13,15 @@ import pytest
 
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.nodes import Node
+from shardkv.cluster.routing import served_bitmap
 from shardkv.pubsub.channels import Way
 from tests.sim.transaction_histories import History
-from tests.sim.transaction_mutations import MUTATIONS, Mutation, grants_on_demand_are_not_logged
+from tests.sim.transaction_mutations import (
+    MUTATIONS,
+    Mutation,
+    grants_on_demand_are_not_logged,
+    primaries_without_slots_go_on,
+)
 from tests.sim.transaction_world import TransactionWorld
 
 #: The chance of a fault after each event.
@@ -112,6 +118,32 @@ def test_a_coordinator_that_has_lost_its_slots_does_not_count_its_record_as_repl
         old.handle(old.quorum_acks.obey, AwaitCopies((), 2, float("inf")))
         world.run(30_000)
         assert world.ask(world.connect(heir), "GET b", "GET c") == [b"$-1\r\n"] * 2, f"seed {seed}"
+
+
+@pytest.mark.parametrize(("mutated", "value"), [(False, b"$-1\r\n"), (True, b"$1\r\n1\r\n")])
+def test_a_coordinator_that_has_lost_its_slots_does_not_reply_with_a_write_that_was_lost(
+    seed: int, mutated: bool, value: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As above, when it has read its own key and waits for the other."""
+    if mutated:
+        primaries_without_slots_go_on(monkeypatch)
+    with TransactionWorld(seed) as world:
+        old, calls, replies = world.owner(3300), world.owner(7365).engine.statistics.stats.by_command["_txn"], []
+        old._acknowledge = old.learn = old.kill = lambda *_: None
+        world.connect(old).request([[b"SET", b"b", b"1"]], lambda replies: None)
+        world.run(5000, lambda: old.stream)
+        world.connect(old).request([[b"MGET", b"b", b"c"]], replies.extend)
+        world.run(5000, lambda: calls.calls == 2)
+        monkeypatch.setattr("tests.sim.transaction_world._boundaries", lambda stream, start: [])
+        world.fail_over(0, kill=False)
+        heir = world.owner(3300)
+        slotless, owner = Node(old.id, shard_id="0"), replace(heir.view.me, shard_id="0")
+        old.view = heir.view.with_nodes([slotless, owner]).but(myself=old.id)
+        old.engine.sharding.migrating_keys.route(served_bitmap(old.view))
+        old.held.clear()
+        old.handle(old.quorum_acks.obey, AwaitCopies((), 2, float("inf")))
+        world.run(30_000, lambda: replies)
+        assert replies == [b"*2\r\n%b$-1\r\n" % value], f"seed {seed}"
 
 
 def test_without_quorum_a_deposed_coordinator_cannot_repeat_a_step_on_a_shard_that_it_had_locked(seed: int) -> None:

@@ -41,7 +41,7 @@ _FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy")
 
 
 class Deposed(Exception):
-    """This node has become a replica, or other data have replaced its own. Its transactions are not its any more."""
+    """This node has become a replica, or has lost its slots or its data. Its transactions are not its any more."""
 
 
 class Task:

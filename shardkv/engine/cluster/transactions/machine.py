@@ -70,6 +70,7 @@ from .wire import decode_message, decode_notice
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
+    from ....cluster.view import ClusterView
     from ....state.context import Context
     from ....state.session import Session
 
@@ -115,7 +116,7 @@ class Machine:
         self._closed: list[Session] = []  #: connections of other nodes
         self._role: tuple[bool, int] = (True, 0)
         self._layout: object = None
-        self._view: object = None
+        self._view: ClusterView | None = None
         self._sweep_at = 0
         self._woke_clients = False
         self._inside = False
@@ -193,7 +194,7 @@ class Machine:
         host, view = self.host, self.host.view
         role = (self._ctx.readiness.is_replica, host.ledger.generation)
         layout = (view.state, [(node.id, node.slots) for node in view.nodes.values() if node.slots])
-        if role != self._role:
+        if role != self._role or self._has_lost_shard(view):
             host.term += 1
             self._participant.abandon()
             for transaction in self._running.values():
@@ -204,6 +205,13 @@ class Machine:
             self._try_again()
             self.relay.start_over()
         self._view, self._role, self._layout = view, role, layout
+
+    def _has_lost_shard(self, view: ClusterView) -> bool:
+        """Whether a successor has taken this node's slots. It may stay a primary for a while after that, and then waits
+        for no replica, so a reply could show writes that are lost. No migration takes a slot that has locks."""
+        lost = 0 if self._view is None else self._view.me.slots & ~view.me.slots
+        holds = self.host.locks.holds.values()
+        return bool(lost) and (not view.me.slots or any(lost >> hold.anchor & 1 for hold in holds))
 
     def _try_again(self) -> None:
         """What other nodes were to send notices for may be forgotten there."""
