@@ -7,6 +7,7 @@ that are only moved, by commands with two keys.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Generator
 from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter
@@ -22,6 +23,8 @@ from tests.sim.transaction_world import Connection, TransactionWorld, Words
 
 #: Two of each shard.
 KEYS = [b"b", b"f", b"c", b"g", b"a", b"d"]
+#: The lists that operations append to.
+LISTS = [*KEYS, b"{b}2", b"{a}2"]
 QUEUES = [b"{b}q", b"{c}q", b"{a}q"]
 ELEMENTS = [b"%d" % number for number in range(6)]
 CLIENTS = 5
@@ -33,6 +36,18 @@ local at = (length + math.random(5)) % 5
 redis.call('rpush', ARGV[2 + at], ARGV[1])
 return redis.call('rpush', ARGV[2 + (at + 2) % 5], ARGV[1])
 """
+#: Appends to a key of its hash tag that it has not declared, and then to its own.
+TAGGED_SCRIPT = b"redis.call('rpush', ARGV[2], ARGV[1]) return redis.call('rpush', KEYS[1], ARGV[1])"
+#: Appends to three of its four keys. Which they are depends on how often it has been called.
+LIBRARY = b"""#!lua name=history
+local calls = 0
+redis.register_function('append', function(keys, args)
+  calls = calls + 1
+  for at = calls, calls + 2 do redis.call('rpush', keys[at % 4 + 1], args[1]) end
+  return calls
+end)"""
+
+_UNAVAILABLE = re.compile("CLUSTERDOWN|TRYAGAIN|(EXECABORT .*: )?NOREPLICAS")
 
 Client = Generator[list[Words], list[Any], None]
 
@@ -53,13 +68,17 @@ class History:
     """One run."""
 
     def __init__(self, world: TransactionWorld, faults: float) -> None:
-        """``faults``: the chance of one after each event."""
+        """``faults``: the chance of one after each event. The function is called if the world has ``LIBRARY``."""
         self.world = world
         self.dice = Random(f"{world.seed}/history")
         self.operations: list[Operation] = []
         self.errors: list[str] = []
         self._busy = CLIENTS
         world.ask(world.connect(), "RPUSH {b}q " + b" ".join(ELEMENTS).decode())
+        self._kinds = [self._append, self._append, self._read, self._script, self._tagged, self._watch, self._move]
+        self._kinds += [self._single, self._singles, self._crowd]
+        if world.library:
+            self._kinds += [self._function] * 2
         world.run(100)
         for _ in range(CLIENTS):
             self._next(OPERATIONS, None)
@@ -67,25 +86,12 @@ class History:
         world.after_event = lambda: self._disturb() if self.dice.random() < faults else None
         world.run(120_000, lambda: not self._busy)
         world.after_event = lambda: None
-        world.run(6000)
+        world.settle()
 
     def _disturb(self) -> None:
-        world, dice = self.world, self.dice
-        if not self._faults_left:
-            return
-        self._faults_left -= 1
-        what, shard = dice.random(), dice.randrange(world.shards)
-        if what < 0.15:  # a partition that leads to a failover
-            world.isolate(shard, dice.randrange(500, 2500))
-            world.fail_over(shard, kill=False)
-        elif what < 0.45:
-            world.fail_over(shard, kill=dice.random() < 0.5)
-        elif what < 0.6:
-            world.cut_link()
-        elif what < 0.75:
-            world.isolate(shard, dice.randrange(100, 2500))
-        else:
-            world.move(key_slot(dice.choice(KEYS)) if dice.random() < 0.85 else 0, shard)
+        if self._faults_left:
+            self._faults_left -= 1
+            self.world.disturb(self.dice, list(map(key_slot, KEYS)))
 
     # ---- clients
 
@@ -94,8 +100,7 @@ class History:
             self._busy -= 1
             return
         connection = connection or self.world.connect()
-        kinds = (self._append, self._append, self._read, self._script, self._watch, self._move, self._single)
-        client = client or self.dice.choice((*kinds, self._singles, self._crowd))()
+        client = client or self.dice.choice(self._kinds)()
 
         def returned(replies: list[bytes] | None) -> None:
             if replies is None:
@@ -115,14 +120,16 @@ class History:
     def _end(self, operation: Operation, reply: Any) -> bool:
         """Note a reply. Returns whether it is a result."""
         operation.ended = self.world.now
-        if isinstance(reply, ReplyError) and reply.code not in ("CLUSTERDOWN", "TRYAGAIN"):
+        if isinstance(reply, ReplyError) and not _UNAVAILABLE.match(reply.text):
             self.errors.append(reply.text)
         operation.refused = reply is None or isinstance(reply, ReplyError)
         return not operation.refused
 
     def _transaction(self, written: list[bytes], read: list[bytes], operation: Operation) -> Client:
         pushes = [[b"RPUSH", key, operation.name] for key in written]
-        *_, reply = yield [[b"MULTI"], *pushes, *([b"LLEN", key] for key in read), [b"EXEC"]]
+        *queued, reply = yield [[b"MULTI"], *pushes, *([b"LLEN", key] for key in read), [b"EXEC"]]
+        if isinstance(reply, ReplyError):  # its cause
+            reply = next((each for each in queued if isinstance(each, ReplyError)), reply)
         if self._end(operation, reply):
             operation.lengths |= dict(zip(read, reply[len(written) :], strict=True))
 
@@ -159,12 +166,21 @@ class History:
         operation, keys = self._begin(3), self.dice.sample(KEYS, 6)
         self._end(operation, (yield [[b"EVAL", SCRIPT, b"1", keys[0], operation.name, *keys[1:]]])[0])
 
+    def _tagged(self) -> Client:
+        operation, keys = self._begin(2), self.dice.sample(self.dice.choice([(b"b", b"{b}2"), (b"a", b"{a}2")]), 2)
+        self._end(operation, (yield [[b"EVAL", TAGGED_SCRIPT, b"1", keys[0], operation.name, keys[1]]])[0])
+
+    def _function(self) -> Client:
+        operation = self._begin(3)
+        self._end(operation, (yield [[b"FCALL", b"append", b"4", *self.dice.sample(KEYS, 4), operation.name]])[0])
+
     def _watch(self) -> Client:
         """What it reads under WATCH counts as a read of its transaction."""
         watched, *written = self.dice.sample(KEYS, 3)
-        _, length = yield [[b"WATCH", watched], [b"LLEN", watched]]
+        watching, length = yield [[b"WATCH", watched], [b"LLEN", watched]]
         operation = self._begin(len(written))
-        operation.lengths[watched] = length
+        if not isinstance(watching, ReplyError) and not isinstance(length, ReplyError):
+            operation.lengths[watched] = length
         yield from self._transaction(written, [], operation)
 
     def _move(self) -> Client:
@@ -186,7 +202,7 @@ class History:
             sharding = process.engine.sharding
             if sharding.ledger or sharding.locks.keys or sharding.locks.queue or process.transactions._jobs:
                 return "a lock or a record stays"
-        if any(len(set(names)) != len(names) for names in map(self._final, KEYS)):
+        if any(len(set(names)) != len(names) for names in map(self._final, LISTS)):
             return "a step is doubled"
         return next((line for line in self.world.lines if "has lost a part" not in line), "")
 
@@ -197,7 +213,7 @@ class History:
     def _wrong_data(self) -> str:
         if sorted(element for key in QUEUES for element in self._final(key)) != ELEMENTS:
             return "a moved element is lost or doubled"
-        lists = {key: self._final(key) for key in KEYS}
+        lists = {key: self._final(key) for key in LISTS}
         happened = []
         for operation in self.operations:
             appended = sum(operation.name in names for names in lists.values())

@@ -1,6 +1,6 @@
 """Real engines with their transaction machines, on a simulated network and in virtual time.
 
-Elections and replication are tested elsewhere, and are reduced to their outcome here. A shard has a log. A failover or
+Elections and replication are reduced to their outcome (but see ``elected_world.py``). A shard has a log. A failover or
 restart builds a new engine from a prefix of it, which under quorum durability has all that was acknowledged. The former
 primary may go on for a while, but gets no acknowledgements and no lease. Nodes learn of new owners late.
 """
@@ -56,9 +56,11 @@ class Process(NoWorld):
 
     machine = SimpleNamespace(settings=Settings(), has_sentinel_clients=False)
 
-    def __init__(self, world: TransactionWorld, shard: int, log: Sequence[Words]) -> None:
+    def __init__(self, world: TransactionWorld, shard: int, log: Sequence[Words], id: str = "") -> None:
         super().__init__()
-        self.world, self.shard, self.id = world, shard, f"n{next(world.serial)}"
+        life = f"n{next(world.serial)}"
+        self.world, self.shard, self.id = world, shard, id or life
+        world.lives.append(self)
         self.alive = True
         self.stream = list(log)  #: all that it has propagated
         self.whole = len(log)  #: the length of the stream up to its last complete MULTI
@@ -69,9 +71,11 @@ class Process(NoWorld):
         self.tick_at = inf
         self.view = ClusterView.alone(Node(self.id))
         config = load_config(cmdline.parse(OPTIONS.split()).lines)
-        self.engine = engine = SmallEngine(config, self, Random(f"{world.seed}/{self.id}"), lambda: world.now / 1000)
+        self.engine = engine = SmallEngine(config, self, Random(f"{world.seed}/{life}"), lambda: world.now / 1000)
         engine.time.begin(world.now, applying_stream=True)
         Replay(engine).feed(list(log))
+        if world.library:
+            engine.scripts.load_library(world.library, replace=True)
         self.lane = make_lane(engine, None, engine.time.stopwatch) if world.lanes else None
         self.forwarder = Forwarder(self)
         engine.join_cluster(self, self.forwarder, self)
@@ -119,8 +123,8 @@ class Process(NoWorld):
                 engine.resume(self.woken.pop(0))
             self.transactions.send()
             if self.whole != len(self.stream):
-                self.whole = self.quorum_acks.written = len(self.stream)
-                world.later(world.lag(), self.handle, self._acknowledge, self.whole)
+                self.replicate()
+                self.whole = len(self.stream)
             self._reply()
             if not (self.transactions.after_round() or self.woken):
                 break
@@ -139,6 +143,20 @@ class Process(NoWorld):
             self.tick_at = inf
             self.handle(self.engine.tick, self.world.now)
 
+    def replicate(self) -> None:
+        """Send the writes of a round."""
+        self.quorum_acks.written = len(self.stream)
+        self.world.later(self.world.lag(), self.handle, self._acknowledge, len(self.stream))
+
+    def may_reply(self, offset: int, made: float) -> bool:
+        return self.quorum_acks.release(offset, made)
+
+    def abandon_replies(self) -> None:
+        """Disconnect the clients whose replies are held."""
+        for connection in dict.fromkeys(held[2] for held in self.held):
+            connection.cut()
+        self.held.clear()
+
     def _acknowledge(self, offset: int) -> None:
         if self.world.primaries[self.shard] is self:
             self.acknowledged = max(self.acknowledged, offset)
@@ -147,11 +165,11 @@ class Process(NoWorld):
     def _reply(self) -> None:
         for session, connection in list(self.connections.items()):
             if session.out:
-                self.held.append((self.whole, self.world.now / 1000, connection, b"".join(session.out)))
+                self.held.append((self.quorum_acks.written, self.world.now / 1000, connection, b"".join(session.out)))
                 session.out.clear()
             if session.close_after_reply:
                 connection.cut()
-        while self.held and self.quorum_acks.release(*self.held[0][:2]):
+        while self.held and self.may_reply(*self.held[0][:2]):
             _, _, connection, data = self.held.popleft()
             connection.answer(data)
 
@@ -165,9 +183,7 @@ class Process(NoWorld):
         engine.sharding.migrating_keys.route(served_bitmap(self.view))
         if self.view.me.is_replica and not engine.readiness.is_replica:
             engine.readiness.set_replica(True)
-            for connection in dict.fromkeys(held[2] for held in self.held):
-                connection.cut()
-            self.held.clear()
+            self.abandon_replies()
             self.quorum_acks.obey(AwaitCopies((), 0, inf))
         engine.end_shard_channels(lambda slot: True)
         engine.proxy.view_changed()
@@ -275,6 +291,9 @@ class Forwarder:
                 return
             remote = step[len(replies)]
             node = remote.node or process.view.owners[remote.slot]
+            if node is None:
+                process.world.later(20, process.handle, send, step, replies)
+                return
 
             def returned(got: list[bytes] | None) -> None:
                 verdict, reply = judge(remote, got or [DOWN])
@@ -322,6 +341,7 @@ class TransactionWorld:
     shards: int = 3
     quorum: bool = True
     lanes: bool = False  #: the nodes use the compiled fast path
+    library: bytes = b""  #: of functions, which every node has
     now: int = START
     lines: list[str] = field(default_factory=list)  #: of all logs
     after_event: Callable[[], None] = lambda: None
@@ -334,6 +354,10 @@ class TransactionWorld:
         self.arrivals: list[Callable[[], None]] | None = None  #: see ``one_round``
         self.bundles = 0  #: of requests that lanes have forwarded
         self._events: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
+        self.lives: list[Process] = []  #: all that have been started
+        self.start()
+
+    def start(self) -> None:
         ends = [16384 * number // self.shards for number in range(self.shards + 1)]
         self.slots = [bitmap_of_range(ends[shard], ends[shard + 1] - 1) for shard in range(self.shards)]
         self.primaries = [Process(self, shard, ()) for shard in range(self.shards)]
@@ -346,7 +370,7 @@ class TransactionWorld:
 
     def __exit__(self, *error: object) -> None:
         """End the scripts that are suspended."""
-        for process in self.processes.values():
+        for process in self.lives:
             for transaction in list(process.transactions._running.values()):
                 if transaction.task.steps is not None:
                     transaction.task.steps.close()
@@ -366,10 +390,19 @@ class TransactionWorld:
         while self._events and self._events[0][0] <= end:
             self.now, _, event, arguments = heappop(self._events)
             event(*arguments)
-            self.after_event()
+            if self.is_work(event):
+                self.after_event()
             if until():
                 return
         self.now = end
+
+    def is_work(self, event: Callable[..., object]) -> bool:
+        """Whether an event is one of the engines or their clients."""
+        return True
+
+    def settle(self) -> None:
+        """Let what the faults have left come to an end."""
+        self.run(6000)
 
     # ---- clients
 
@@ -396,6 +429,21 @@ class TransactionWorld:
         return next(process for process in self.primaries if self.slots[process.shard] >> slot & 1)
 
     # ---- faults
+
+    def disturb(self, dice: Random, slots: list[int]) -> None:
+        """One random fault. ``slots``: those that are in use."""
+        what, shard = dice.random(), dice.randrange(self.shards)
+        if what < 0.15:  # a partition that leads to a failover
+            self.isolate(shard, dice.randrange(500, 2500))
+            self.fail_over(shard, kill=False)
+        elif what < 0.45:
+            self.fail_over(shard, kill=dice.random() < 0.5)
+        elif what < 0.6:
+            self.cut_link()
+        elif what < 0.75:
+            self.isolate(shard, dice.randrange(100, 2500))
+        else:
+            self.move(dice.choice(slots) if dice.random() < 0.85 else 0, shard)
 
     def _cut_off_for(self, process: Process) -> int:
         """Until it hears from the bus again, which takes longer than its connections take to resume."""

@@ -1,0 +1,196 @@
+"""``TransactionWorld`` without staged outcomes: each node also has a real cluster machine, in a ``DurableWorld``.
+
+Failure detection, elections, in-sync sets and leases decide who is a primary, and when its replies may leave. What an
+engine propagates in a round is one write of that world, which replicates it and keeps it on disk. A node gets a new
+engine from these writes when it starts or is promoted.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from random import Random
+
+from shardkv_testing.simulation.hosts import Host
+
+from shardkv.cluster.effects import AwaitCopies, Effect, Follow, PauseWrites, Route
+from shardkv.cluster.orders import Failover
+from shardkv.cluster.routing import served_bitmap
+from shardkv.cluster.view import ClusterView
+from shardkv.state.client_pause import Reason
+from tests.sim.durable_world import DurableWorld
+from tests.sim.transaction_world import Process, TransactionWorld
+
+#: Seconds, as in the options of the engines.
+NODE_TIMEOUT = 1.0
+#: The key of an engine's writes in a log.
+_ROUND = 0
+#: The cluster machines run in steps of this many milliseconds.
+_STEP_MS = 2
+
+
+class Member(Process):
+    """The engine of a host, until that dies or is promoted."""
+
+    def __init__(self, world: ElectedWorld, host: Host) -> None:
+        self.cluster, self.host = world.cluster, host
+        store = self.cluster.stores[host.name]
+        leads = self.cluster.view(host.name).me.is_primary
+        log = [words for key, writes in store.log if key == _ROUND and leads for words in writes]
+        super().__init__(world, -1, log, self.cluster.id(host.name))
+        order, store.quorum_acks = store.quorum_acks.order, self.quorum_acks
+        self.quorum_acks.begin(len(store.log))
+        self.engine.readiness.set_replica(not leads)
+        self.await_copies(order)
+        self.route(self.cluster.view(host.name))
+
+    def replicate(self) -> None:
+        log = self.cluster.stores[self.host.name].log
+        log.append((_ROUND, self.stream[self.whole :]))
+        self.quorum_acks.written = len(log)
+        if self.cluster.syncs:
+            self.cluster.save(self.host.name)
+
+    def may_reply(self, offset: int, made: float) -> bool:
+        return bool(self.quorum_acks.order.refusal) or super().may_reply(offset, made)
+
+    def route(self, view: ClusterView) -> None:
+        self.view = view
+        self.engine.sharding.migrating_keys.route(served_bitmap(view))
+        self.engine.end_shard_channels(lambda slot: True)
+        self.engine.proxy.view_changed()
+
+    def await_copies(self, order: AwaitCopies) -> None:
+        self.engine.replication.downstream.await_copies(order)
+        if order.abandon or order.refusal:
+            self.abandon_replies()
+
+    def follow(self) -> None:
+        self.engine.readiness.set_replica(True)
+        self.abandon_replies()
+        self.engine.proxy.view_changed()
+
+    def pause(self, seconds: float) -> None:
+        if seconds:
+            self.engine.readiness.pause(self.world.now + int(seconds * 1000), True, Reason.FAILOVER)
+        else:
+            self.engine.readiness.unpause(Reason.FAILOVER)
+
+
+class Elections(DurableWorld):
+    """Passes the effects of its machines on to their engines, as a node does."""
+
+    def __init__(self, world: ElectedWorld, replicas: int) -> None:
+        self.world = world
+        self.members: dict[str, Member] = {}
+        self.promotions = 0
+        count = world.shards * (1 + replicas)
+        super().__init__(count, world.seed, syncs=world.seed % 2 == 0, node_timeout=NODE_TIMEOUT)
+        self.form_shards(world.shards, replicas)
+
+    def start_engine(self, name: str) -> None:
+        """Give a running node a new one."""
+        if name in self.members:
+            self.members[name].kill()
+        self.members[name] = self.world.processes[self.id(name)] = Member(self.world, self.hosts[name])
+
+    def _perform(self, host: Host, effect: Effect) -> None:
+        member = self.members.get(host.name)
+        if member is not None and isinstance(effect, AwaitCopies):
+            member.await_copies(effect)
+        super()._perform(host, effect)
+        if member is None or not member.alive:
+            return
+        match effect:
+            case Route(view):
+                member.route(view)
+            case PauseWrites(seconds):
+                member.pause(seconds)
+            case Follow(None) if member.engine.readiness.is_replica:
+                self.promotions += 1
+                self.start_engine(host.name)
+            case Follow(primary) if primary is not None:
+                member.follow()
+            case _:
+                return
+        self.world.later(0, member.handle, lambda: None)
+
+    def _release(self, host: Host) -> None:
+        member = self.members.get(host.name)
+        if member is not None and (member.held or member.transactions.host.awaits_log):
+            self.world.later(0, member.handle, lambda: None)
+
+
+class ElectedWorld(TransactionWorld):
+    """Shards of a primary and a replica each, under ``durability quorum``."""
+
+    def start(self) -> None:
+        self.quorum = False  # no engine has a staged replica
+        self.processes: dict[str, Process] = {}
+        self.cluster = cluster = Elections(self, 1)
+        self.now = int(cluster.now * 1000) + 1
+        for name in cluster.hosts:
+            cluster.start_engine(name)
+        self._faults = 0  #: that have not ended
+        self._step()
+        self.run(500)
+
+    def _step(self) -> None:
+        self.cluster.wait(self.now / 1000 - self.cluster.now)
+        self.later(_STEP_MS, self._step)
+
+    def is_work(self, event: Callable[..., object]) -> bool:
+        return event != self._step
+
+    @property
+    def primaries(self) -> list[Process]:
+        """The running nodes that believe that they have slots."""
+        return [member for member in self.cluster.members.values() if member.alive and member.view.me.slots]
+
+    def owner(self, slot: int) -> Process:
+        (owner,) = (member for member in self.primaries if member.view.me.slots >> slot & 1)
+        return owner
+
+    def settle(self) -> None:
+        for _ in range(120):
+            self.run(500)
+            if not self._faults and self.cluster.agreed():
+                break
+        assert self.cluster.agreed(), f"the cluster does not recover (seed {self.seed})"
+        super().settle()
+
+    # ---- faults
+
+    def disturb(self, dice: Random, slots: list[int]) -> None:
+        cluster, what, milliseconds = self.cluster, dice.random(), dice.randrange(300, 4000)
+        members = self.primaries if self.primaries and dice.random() < 0.8 else list(cluster.members.values())
+        member = dice.choice(members)
+        name = member.host.name
+        if not member.alive:
+            return
+        if what < 0.35:
+            if len(cluster.up()) > 2 and cluster.expendable(name):
+                member.kill()
+                cluster.crash(name)
+                self._end_after(milliseconds, partial(self._restart, name))
+        elif what < 0.7:  # in half of these only the bus and replication are cut, so the node goes on talking
+            cluster.partition([name], [other for other in cluster.hosts if other != name])
+            if dice.random() < 0.5:
+                self.isolated[member] = self.now + milliseconds
+            self._end_after(milliseconds, cluster.heal)
+        elif what < 0.85:
+            self.cut_link()
+        else:
+            cluster.order(dice.choice(cluster.up()), Failover(force=dice.random() < 0.3))
+
+    def _restart(self, name: str) -> None:
+        self.cluster.restart(name)
+        self.cluster.start_engine(name)
+
+    def _end_after(self, milliseconds: int, mend: Callable[[], None]) -> None:
+        def end() -> None:
+            self._faults -= 1
+            mend()
+
+        self._faults += 1
+        self.later(milliseconds, end)
