@@ -119,3 +119,9 @@ def test_the_leftovers_of_an_interrupted_move_are_found_and_fixed() -> None:
         ("assign", 16383, None, None),
     ]
     assert slots_of(nodes[2])[-1] == 16382
+
+
+def test_a_slot_is_not_closed_at_its_source_while_the_target_may_have_its_keys() -> None:
+    nodes = (primary(1, (0, 8191), migrating=((5, "3" * 40), (8191, "2" * 40))), primary(2, (8191, 16383)))
+    found = repairs(Survey(nodes[0].address, nodes))
+    assert [(repair.how, repair.slot) for repair in found] == [("finish", 8191), ("wait", 5)]

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+from contextlib import suppress
 
 import pytest
 
 import shardkv
+from shardkv.errors import ReplyError
 from tests.support.processes import wait_for
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
@@ -22,6 +24,11 @@ def write(node, tag, numbers):
 
 def is_linked(nodes):
     return any("master_link_status:up" in node.request("INFO", "replication") for node in nodes)
+
+
+def is_loading(node):
+    with suppress(ConnectionError):
+        return "loading:1" in node.request("INFO", "persistence")
 
 
 def aof_of(node):
@@ -89,3 +96,17 @@ def test_a_replica_does_not_copy_a_new_node_at_the_address_of_its_primary():
         primary.restart()
         wait_for(lambda: "another node at its address" in replica.log or is_linked([replica]), 40)
         assert replica.request("DBSIZE") == 1
+
+
+def test_a_node_that_is_loading_does_not_deny_the_functions_that_it_has_yet_to_load():
+    options = {"single_endpoint": True, "key_load_delay": 20_000}
+    with shardkv.Cluster(shards=2, replicas=0, **options) as cluster:
+        node = cluster.primary_of("b")
+        node.request("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
+        node.request("MSET", *(word for number in range(500) for word in (f"{{b}}{number}", 1)))
+        node.request("SAVE")
+        node.kill()
+        node.begin()
+        wait_for(lambda: is_loading(node))
+        with pytest.raises(ReplyError, match="LOADING"):
+            node.request("FCALL", "f", 2, "a", "b")

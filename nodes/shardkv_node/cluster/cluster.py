@@ -228,6 +228,8 @@ class ClusterNode:
         for slots, callback in taking:
             self.when_taken(slots, callback)
         self._renew_lease_while_ok()
+        if self.view.state != "ok":
+            self.endpoint.view_changed(self.view)  # no Route reports the voters that stop answering from now on
         self._jobs.look()
         self._proxy.announce()
         self._forget_empty_strays()
