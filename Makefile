@@ -158,6 +158,7 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(BIN)/python -m tests.faults.crossings
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
+	$(BIN)/python -m tests.faults.three_hosts
 	$(BIN)/python -m tests.faults.histories
 
 .PHONY: bench

@@ -20,6 +20,7 @@ from . import (
     conditions,
     costs,
     durable,
+    endpoint,
     eviction,
     fixtures,
     large_values,
@@ -62,6 +63,12 @@ def _applications(chosen: argparse.Namespace) -> list[str]:
     rows = applications.compare(rounds, scale, _progress, chosen.cases)
     print(f"\n{applications.as_table(rows)}")
     return applications.missed(rows)
+
+
+def _endpoint(chosen: argparse.Namespace) -> list[str]:
+    rows = endpoint.compare(_plan(chosen), 0.3 if chosen.quick or chosen.short else 1.0, _progress, chosen.cases)
+    print(f"\n{endpoint.as_table(*rows)}")
+    return endpoint.missed(*rows)
 
 
 def _logged(chosen: argparse.Namespace) -> list[str]:
@@ -235,6 +242,7 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
     "production": ("CPU beside Redis 8.8 with ACL rules, TLS, caching, events and scripts", _production),
     "applications": ("CPU per job of BullMQ, Celery, RQ and others; their rate on three shards", _applications),
+    "endpoint": ("the same jobs on one shard with endpoint ports; relaying beside HAProxy", _endpoint),
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
     "conditions": ("with an AOF, a replica, a memory limit, expiry, large values, many clients", _conditions),
     "large-values": ("SET and GET of 100 KB to 1 MB in pipelines", _large_values),

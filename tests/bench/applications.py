@@ -9,7 +9,7 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -52,16 +52,10 @@ def compare(rounds: int, scale: float, progress: Callable[[str], None], cases: s
     rows = []
     cluster = Cluster(shards=3, replicas=0, single_endpoint=True, save="", cluster_node_timeout=15_000)
     with Node(**SETTINGS) as node, Redis88(**SETTINGS) as redis, cluster:
-        for name, (program, jobs) in APPLICATIONS.items():
-            if cases not in name:
-                continue
-            if program.endswith(".rb") and not shutil.which("sidekiq"):
-                progress("Sidekiq is left out: it is not installed (Debian package: ruby-sidekiq)")
-                continue
-            progress(name)
+        for name, program, jobs in chosen(cases, scale, progress):
 
-            def measure(server: Server, program: str = program, jobs: int = round(jobs * scale)) -> Sample:
-                return _run(server, program, jobs)
+            def measure(server: Server, program: str = program, jobs: int = jobs) -> Sample:
+                return run_jobs(server, program, jobs)
 
             for server in (node, redis):
                 measure(server, jobs=20)
@@ -70,7 +64,18 @@ def compare(rounds: int, scale: float, progress: Callable[[str], None], cases: s
     return rows
 
 
-def _run(server: Server, program: str, jobs: int) -> Sample:
+def chosen(cases: str, scale: float, progress: Callable[[str], None]) -> Iterator[tuple[str, str, int]]:
+    """The name, program and number of jobs of each installed application whose name contains ``cases``."""
+    for name, (program, jobs) in APPLICATIONS.items():
+        if cases in name and program.endswith(".rb") and not shutil.which("sidekiq"):
+            progress("Sidekiq is left out: it is not installed (Debian package: ruby-sidekiq)")
+        elif cases in name:
+            progress(name)
+            yield name, program, round(jobs * scale)
+
+
+def run_jobs(server: Server, program: str, jobs: int) -> Sample:
+    """One run of a program on an emptied server."""
     with Client(server.host, server.port) as client:
         client.must("FLUSHALL")
     command = ["ruby" if program.endswith(".rb") else sys.executable, program]

@@ -1,5 +1,5 @@
-"""Runs the test suites of public projects on redis-server, on a node, through one node of three shards and in
-process, and compares the outcomes."""
+"""Runs the test suites of public projects on redis-server, on a node, over the endpoint ports of one shard, through
+one node of three shards and in process, and compares the outcomes."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
+from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -19,10 +20,10 @@ from .suites import SUITES, Suite
 from .workspace import Workspace
 
 
-def compare(workspace: Workspace, suite: Suite) -> bool:
+def compare(workspace: Workspace, suite: Suite, targets: Sequence[str]) -> bool:
     """Print the outcomes of a suite; True if shardkv passes every test that redis-server passes."""
     with ThreadPoolExecutor() as threads:  # the suites mostly wait
-        results = dict(zip(TARGETS, threads.map(partial(run, workspace, suite), TARGETS), strict=True))
+        results = dict(zip(targets, threads.map(partial(run, workspace, suite), targets), strict=True))
     expected = [test for test, outcome in results[REFERENCE].items() if outcome in ("passed", FLAKY)]
     for target, outcomes in results.items():
         counts = ", ".join(f"{count} {outcome}" for outcome, count in Counter(outcomes.values()).most_common())
@@ -48,6 +49,7 @@ def main() -> int:
     parser.add_argument(
         "--folder", type=Path, default=Path.home() / ".cache" / "shardkv-projects", help="for downloads and logs"
     )
+    parser.add_argument("--target", action="append", choices=TARGETS[1:], help="only this beside redis-server")
     chosen = parser.parse_args()
     if unknown := sorted(set(chosen.names) - set(known)):
         parser.error(f"no such project: {', '.join(unknown)}")
@@ -61,7 +63,8 @@ def main() -> int:
     except subprocess.CalledProcessError:
         parser.error("pip could not fetch the projects")
     print(f"redis-server {list(redis_servers())[-1]}; logs are in {workspace.folder}", flush=True)
-    differing = [suite.name for suite in suites if not compare(workspace, suite)]
+    targets = (REFERENCE, *chosen.target) if chosen.target else TARGETS
+    differing = [suite.name for suite in suites if not compare(workspace, suite, targets)]
     print(f"differences in: {', '.join(differing)}" if differing else "shardkv passes every test that Redis passes")
     return int(bool(differing))
 

@@ -20,15 +20,17 @@ from xml.etree import ElementTree
 
 from shardkv_testing.cluster import Cluster
 
+from tests.support.endpoints import Front
 from tests.support.oracle import redis_servers
 from tests.support.processes import Node
 
+from .spreading import spread
 from .suites import Suite
 from .workspace import Workspace
 
 PORT: Final = 6379
 REFERENCE: Final = "redis-server"
-TARGETS: Final = (REFERENCE, "node", "cluster", "in-process")
+TARGETS: Final = (REFERENCE, "node", "endpoint", "cluster", "in-process")
 ISOLATE: Final = ("unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc")
 #: Seconds that pytest may take to exit after writing its report: it would wait for workers that a failed test left.
 EXIT_SECONDS: Final = 5
@@ -89,6 +91,8 @@ def _run_isolated(target: str, source: str, report: str, python: str, *words: st
                 node.move(PORT + 1000 * number)
             running.enter_context(cluster)
             assert cluster.nodes[0].port == PORT
+        elif target == "endpoint":
+            spread(PORT, running.enter_context(Front()).endpoint_ports)
         elif target != "in-process":
             kind = Node if target == "node" else list(redis_servers().values())[-1]
             running.enter_context(kind(port=PORT, save=""))

@@ -9,6 +9,9 @@ from collections.abc import Sequence
 from functools import partial
 from random import SystemRandom
 
+from tests.support.endpoints import Front
+from tests.support.processes import Node
+
 from .play import contest, play
 from .profiles import redis88_profile, redis_profiles, valkey_profile
 
@@ -26,6 +29,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--most", type=int, help="how many sequences a profile plays at most")
     parser.add_argument("--profile", action="append", choices=sorted(PROFILES), help="run only this profile")
     parser.add_argument("--process", action="store_true", help="test a real node instead of an in-process engine")
+    parser.add_argument("--endpoint", action="store_true", help="test the endpoint ports of one shard instead")
     chosen = parser.parse_args(arguments)
     seed = chosen.seed if chosen.seed is not None else SystemRandom().randrange(1 << 32)
     names = chosen.profile or sorted(PROFILES)
@@ -34,7 +38,9 @@ def main(arguments: Sequence[str] | None = None) -> int:
     for name in names:
         profile = PROFILES[name]
         tell(f"{name}: seed {seed}, {len(profile.commands)} commands")
-        with contest(profile, process=chosen.process) as game:
+        with contest(
+            profile, process=chosen.process or chosen.endpoint, kind=Front if chosen.endpoint else Node
+        ) as game:
             report = play(
                 profile,
                 game,

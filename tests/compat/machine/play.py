@@ -41,15 +41,15 @@ class Report:
 
 
 @contextmanager
-def contest(profile: Profile, *, process: bool = False) -> Iterator[Contest]:
-    """The two sides of a profile: our engine in this process, or a node's process."""
+def contest(profile: Profile, *, process: bool = False, kind: type[Node] = Node) -> Iterator[Contest]:
+    """The two sides of a profile: our engine in this process, or the process of a node of this kind."""
     with profile.server(**SETTINGS) as server:
         theirs = Process(server)
         if not process:
             yield Contest(InProcess(), theirs, profile.differences)
             theirs.close()
             return
-        with Node(**SETTINGS) as node:
+        with kind(**SETTINGS) as node:
             ours = Process(node)
             yield Contest(ours, theirs, profile.differences)
             ours.close()

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 
 from shardkv.config import Config
+from tests.support.endpoints import Front
 from tests.support.engine_client import EngineClient
 from tests.support.processes import Server
 from tests.support.wire import Client, request
@@ -121,11 +122,13 @@ class Process:
         self.server = server
         self.clients: list[Client] = []
         self.ids: list[bytes] = []
+        self._by_relays: list[Client] = []
 
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
         """The clients are new, so that nothing of the last sequence is left."""
         self.close()
         self.clients = [self.server.client() for _ in range(4)]
+        self._by_relays = [self.server.client() for _ in range(3 if isinstance(self.server, Front) else 0)]
         inspector = self.clients[INSPECTOR]
         inspector.must("FLUSHALL")
         inspector.must("DEBUG", "SET-ACTIVE-EXPIRE", "0")  # or keys would expire unpredictably
@@ -138,7 +141,7 @@ class Process:
 
     def close(self) -> None:
         """Ends the connections."""
-        for client in self.clients:
+        for client in self.clients + self._by_relays:
             client.close()
 
     def ask(self, client: int, words: Sequence[bytes], *, waits: bool) -> bytes:
@@ -165,10 +168,11 @@ class Process:
         """Return when all that was sent is done and answered.
 
         A server handles all clients in one round and replies at its end, so nothing is in flight after two rounds. A
-        request longer (``length``) than one read takes more rounds.
+        request longer (``length``) than one read takes more rounds, and each relay has rounds of its own.
         """
         for _ in range(2 + length // 8192):
-            self.clients[INSPECTOR].must("PING")
+            for client in self._by_relays or [self.clients[INSPECTOR]]:
+                client.must("PING")
 
     def heard(self, client: int) -> bytes:
         """See ``Side``; it is all there once the side has settled."""

@@ -7,6 +7,9 @@ import signal
 import sys
 from random import SystemRandom
 
+from tests.support.endpoints import Front
+from tests.support.processes import Node
+
 from .comparison import compare, servers
 
 
@@ -16,9 +19,12 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=SystemRandom().randrange(1 << 32), help="the first seed")
     parser.add_argument("--count", type=int, default=100, help="how many seeds (100)")
     parser.add_argument("--io-threads", type=int, default=1, help="of the node (1)")
+    parser.add_argument(
+        "--endpoint", action="store_true", help="spread the clients over the endpoint ports of one shard"
+    )
     chosen = parser.parse_args()
     requests = different = 0
-    with servers(io_threads=chosen.io_threads) as pair:
+    with servers(Front if chosen.endpoint else Node, io_threads=chosen.io_threads) as pair:
         for seed in range(chosen.first, chosen.first + chosen.count):
             try:
                 requests += compare(pair, seed)

@@ -52,13 +52,13 @@ class Pair:
 
 
 @contextmanager
-def servers(**options: OptionValue) -> Iterator[Pair]:
+def servers(kind: type[Node] = Node, **options: OptionValue) -> Iterator[Pair]:
     """Redis, and a node with an AOF, a TLS port and these options."""
     common = SETTINGS | {"maxmemory_policy": "volatile-lru", "maxmemory_eviction_tenacity": 100}
     with TemporaryDirectory() as folder:
         authority, port = Authority(Path(folder)), free_port()
         own = authority.options(tls_port=port, appendonly="yes", appendfsync="no", **options)
-        with Node(**common | own) as node, Redis88(**common) as redis:
+        with kind(**common | own) as node, Redis88(**common) as redis:
             yield Pair(node, redis, port, authority.client())
 
 
@@ -130,7 +130,7 @@ class _Play:
 
     def _connect(self, speaker: Speaker) -> Twin:
         pair, mode = self._pair, self._requests.tracking()
-        secure = self._rng.random() < 0.3
+        secure = self._rng.random() < 0.3 and type(pair.node) is Node  # a cluster's TLS port is no endpoint port
         links = (
             Client(pair.node.host, pair.tls_port, tls=pair.tls) if secure else pair.node.client(),
             pair.redis.client(),

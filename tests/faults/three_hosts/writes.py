@@ -1,0 +1,134 @@
+"""Clients on every host write through a fault. What have they lost, and how long have they waited?"""
+
+from __future__ import annotations
+
+import signal
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import count, cycle, pairwise
+from typing import Final
+
+from tests.faults.world import NODE_TIMEOUT_MS
+from tests.support.wire import Client
+
+from .deployments import HOSTS, NAME, Trio
+
+#: Seconds: of load before and after a fault, of a fault, and that a client waits for a reply.
+WARM: Final = 1.0
+OUTAGE: Final = 4 * NODE_TIMEOUT_MS / 1000
+PATIENCE: Final = 0.3
+
+
+class Writer(threading.Thread):
+    """A Sentinel client on a host. It asks its own host first, and the next after each failure."""
+
+    def __init__(self, trio: Trio, host: int) -> None:
+        super().__init__()
+        self._trio, self._host = trio, host
+        self.acknowledged: dict[bytes, float] = {}
+        self.stopping = threading.Event()
+
+    def run(self) -> None:
+        members = (b"%d:%d" % (self._host, number) for number in count())
+        with self._trio.network.inside(HOSTS[self._host]):
+            for sentinel in cycle(self._trio.sentinels[self._host :] + self._trio.sentinels[: self._host]):
+                with suppress(OSError):
+                    with sentinel.client(timeout=PATIENCE) as asking:
+                        place = asking("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
+                    if isinstance(place, list):
+                        with Client(place[0].decode(), int(place[1]), timeout=PATIENCE) as client:
+                            while not self.stopping.wait(0.002) and client("SADD", "all", member := next(members)) == 1:
+                                self.acknowledged[member] = time.monotonic()
+                if self.stopping.wait(0.01):
+                    return
+
+    @property
+    def longest_pause(self) -> float:
+        return max(later - earlier for earlier, later in pairwise(self.acknowledged.values()))
+
+
+def lose_host(trio: Trio, host: int) -> None:
+    for process in trio.processes(host):
+        process.kill()
+    time.sleep(OUTAGE)
+    trio.start(host)
+
+
+def freeze_host(trio: Trio, host: int) -> None:
+    for number, seconds in ((signal.SIGSTOP, OUTAGE), (signal.SIGCONT, 0)):
+        for process in trio.processes(host):
+            process.signal(number)
+        time.sleep(seconds)
+
+
+def cut_host_off(trio: Trio, host: int) -> None:
+    trio.network.cut(HOSTS[host])
+    time.sleep(OUTAGE)
+    trio.network.heal(HOSTS[host])
+
+
+def mute_host(trio: Trio, host: int) -> None:
+    trio.network.mute(HOSTS[host])
+    time.sleep(OUTAGE)
+    trio.network.unmute(HOSTS[host])
+
+
+def stop_server(trio: Trio, host: int) -> None:
+    trio.servers[host].terminate(30)
+    time.sleep(OUTAGE)
+    trio.start(host)
+
+
+def restart_all(trio: Trio, host: int) -> None:
+    for step in (1, 2, 0):
+        trio.servers[(host + step) % 3].terminate(30)
+        trio.start((host + step) % 3)
+        trio.primary()
+        time.sleep(WARM)
+
+
+#: Each fault, and the host that it strikes, counted from the primary's.
+STORIES: Final[dict[str, tuple[Callable[[Trio, int], None], int]]] = {
+    "kill -9 of the primary's host": (lose_host, 0),
+    "kill -9 of a replica's host": (lose_host, 1),
+    "SIGSTOP of the primary's host": (freeze_host, 0),
+    "the primary's host cut off": (cut_host_off, 0),
+    "the primary's host muted": (mute_host, 0),
+    "a replica's host cut off": (cut_host_off, 1),
+    "SIGTERM of the primary": (stop_server, 0),
+    "rolling restart": (restart_all, 0),
+}
+
+
+@dataclass(frozen=True)
+class Outcome:
+    acknowledged: int
+    lost: int
+    pause: float  #: the longest, in seconds, of the clients on the hosts that were not struck
+
+
+def tell(trio: Trio, story: str) -> Outcome:
+    """Play a story, and leave the deployment whole and empty."""
+    fault, distance = STORIES[story]
+    struck = (trio.primary() + distance) % len(HOSTS)
+    writers = [Writer(trio, host) for host in range(len(HOSTS))]
+    for writer in writers:
+        writer.start()
+    try:
+        time.sleep(WARM)
+        fault(trio, struck)
+        trio.primary()
+        time.sleep(WARM)
+    finally:
+        for writer in writers:
+            writer.stopping.set()
+            writer.join()
+    with trio.servers[trio.primary()].client() as client:
+        kept = set(client.must("SMEMBERS", "all"))
+        client.must("DEL", "all")
+    done = {member for writer in writers for member in writer.acknowledged}
+    pause = max(writer.longest_pause for host, writer in enumerate(writers) if host != struck)
+    return Outcome(len(done), len(done - kept), pause)

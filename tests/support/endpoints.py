@@ -1,0 +1,58 @@
+"""One shard with two replicas, in place of a standalone node."""
+
+from __future__ import annotations
+
+import secrets
+from itertools import cycle
+from typing import Self
+
+from shardkv_cli.cluster.newborn import Place, newborn_files
+
+from .ports import free_ports
+from .processes import Node, OptionValue, wait_for
+from .replication import link_is_up
+from .wire import Client
+
+
+def wait_for_replicas(replicas: list[Node]) -> None:
+    for replica in replicas:
+        with replica.client() as client:
+            wait_for(lambda client=client: link_is_up(client), 30, "the replica has synced")
+
+
+class Front(Node):
+    """The primary, with these options. Its clients connect to the three endpoint ports in turns."""
+
+    def __init__(self, **options: OptionValue) -> None:
+        self.endpoint_ports = free_ports(3)
+        self._turns = cycle(self.endpoint_ports)
+        self._is_formed = False
+        common = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0, "save": ""}
+        super().__init__(**common | options, endpoint_port=self.endpoint_ports[0])
+        self.replicas = [
+            Node(**common, endpoint_port=port, enable_debug_command="yes") for port in self.endpoint_ports[1:]
+        ]
+
+    def start(self) -> Self:
+        nodes = [self, *self.replicas]
+        places = [Place(secrets.token_hex(20), node.host, node.port) for node in nodes]
+        for node, text in zip(nodes, newborn_files(places, shards=1), strict=True):
+            (node.directory / "nodes.conf").write_text(text)
+        super().start()
+        try:
+            for replica in self.replicas:
+                replica.start()
+            wait_for_replicas(self.replicas)
+        except BaseException:
+            self.stop()
+            raise
+        self._is_formed = True
+        return self
+
+    def client(self, resp3: bool = False, timeout: float = 20.0) -> Client:
+        return Client(self.host, next(self._turns) if self._is_formed else self.port, resp3, timeout)
+
+    def stop(self) -> None:
+        super().stop()
+        for replica in self.replicas:
+            replica.stop()
