@@ -136,9 +136,10 @@ def test_one_slot_of_each_shard_is_asked_for_all_keys() -> None:
 
 @pytest.mark.parametrize("first", [b"*2\r\n*1\r\n:0\r\n-NOSCRIPT\r\n", b"-NOPERM\r\n"])
 def test_a_script_that_the_owner_has_not_is_sent_there(first: bytes) -> None:
-    reply, steps = carry_out(by_body([b"EVALSHA", b"f00", b"1", b"a"], A, b"return 1"), answers(first, array(1)))
+    body = "return 1" + ";" * 3000
+    reply, steps = carry_out(by_body([b"EVALSHA", b"f00", b"1", b"a"], A, body.encode()), answers(first, array(1)))
     assert reply == b":1\r\n"
-    assert steps == [["a: MULTI; SCRIPT EXISTS f00; EVALSHA f00 1 a; EXEC"], ["a: MULTI; EVAL return 1 1 a; EXEC"]]
+    assert steps == [["a: MULTI; SCRIPT EXISTS f00; EVALSHA f00 1 a; EXEC"], [f"a: MULTI; EVAL {body} 1 a; EXEC"]]
 
 
 def test_enclosed_requests_have_their_replies_or_the_reason_why_none_has_run() -> None:

@@ -546,8 +546,9 @@ def test_each_request_of_a_pipeline_gets_a_reply_when_a_node_is_full(
 def test_the_error_of_a_script_is_its_reply_and_no_reason_to_run_it_again(client: Client, error: str) -> None:
     code = "redis.call('incr', KEYS[1]) return redis.error_reply(ARGV[1])"
     assert client("EVAL", code, 1, A, error) == Refusal(error)
-    assert client("EVALSHA", client.must("SCRIPT", "LOAD", code), 1, A, error) == Refusal(error)
-    assert client("GET", A) == b"2"
+    for body in (code, code + " " * 3000):  # a long one is forwarded by its name
+        assert client("EVALSHA", client.must("SCRIPT", "LOAD", body), 1, A, error) == Refusal(error)
+    assert client("GET", A) == b"3"
 
 
 @pytest.mark.parametrize(

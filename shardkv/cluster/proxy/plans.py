@@ -59,6 +59,8 @@ OF_ALL_SHARDS: Final = ONLY_CROSS_SLOT | frozenset(
 _ERROR: Final = ord("-")
 _NO_SCRIPT: Final = b"-NOSCRIPT"
 _CACHED: Final = b"*1\r\n:1\r\n"
+#: Up to this many bytes, sending a script costs less than asking whether the owner has it.
+_SHORT_BODY: Final = 2048
 _BY_BODY: Final = {b"EVALSHA": b"EVAL", b"EVALSHA_RO": b"EVAL_RO"}
 
 
@@ -75,14 +77,16 @@ def script(words: Words, slot: int) -> Plan:
 
 
 def by_body(words: Words, slot: int, body: bytes) -> Plan:
-    """Forward EVALSHA of a script that is cached here. The owner may lack it, especially after a failover."""
-    (result,) = yield (enclose(((b"SCRIPT", b"EXISTS", words[1]), words), slot),)
-    if result[0] != _ERROR:
-        cached, reply = elements(result)
-        if cached == _CACHED or not reply.startswith(_NO_SCRIPT):
-            return reply
-    elif not result.startswith(b"-NOPERM"):  # that may be for SCRIPT EXISTS
-        return result
+    """Forward EVALSHA of a script that is cached here. The owner may lack it, especially after a failover. NOSCRIPT
+    alone does not prove that, since a script may return any error."""
+    if len(body) > _SHORT_BODY:
+        (result,) = yield (enclose(((b"SCRIPT", b"EXISTS", words[1]), words), slot),)
+        if result[0] != _ERROR:
+            cached, reply = elements(result)
+            if cached == _CACHED or not reply.startswith(_NO_SCRIPT):
+                return reply
+        elif not result.startswith(b"-NOPERM"):  # that may be for SCRIPT EXISTS
+            return result
     return (yield from script((_BY_BODY[words[0].upper()], body, *words[2:]), slot))
 
 
