@@ -31,11 +31,13 @@ def tend_succession(core: Core, before: ClusterView) -> None:
     me, state = core.view.me, core.slot_state
     if me.is_replica:
         core.taking, core.unsettled = {}, False
-        if state is not None and core.view is not before and state.primary == me.primary:
+        if before.me.is_primary:
+            core.slot_state = None  # ``Inherited`` tells which one its data has
+        elif state is not None and core.view is not before and _applies(core, state):
             _adopt(core, state, core.view.my_shard_primary.id)
         return
     if before.me.is_replica:
-        if state is not None and state.primary == before.me.primary and me.slots:
+        if state is not None and state.shard == me.shard_id and me.slots:
             _succeed(core, state)
         core.slot_state = None
     elif core.view is not before:
@@ -84,17 +86,23 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
     me = core.view.me
     if me.is_replica:
         core.slot_state = state
-    if state is None or state.primary not in core.peers:
+    if state is None:
         return
-    if state.primary == me.primary and core.view.my_shard_primary.is_primary:
-        take_slots(core, state.primary, state.epoch, state.slots)
-        _adopt(core, state, state.primary)
-    elif me.is_primary and me.slots and state.shard == me.shard_id:
+    if me.is_replica and _applies(core, state):
+        if state.primary == me.primary:
+            take_slots(core, state.primary, state.epoch, state.slots)
+        _adopt(core, state, core.view.my_shard_primary.id)
+    elif me.slots and state.shard == me.shard_id and state.primary in core.peers:
         # The stream is applied until the promotion is on disk.
         gained = state.slots & ~me.slots & core.view.nodes[state.primary].slots
         core.view = core.view.assign(me.id, gained)
         _adopt(core, state, me.id)
         _succeed(core, state)
+
+
+def _applies(core: Core, state: SlotState) -> bool:
+    """The state of a former primary holds until the data has the next one: this copy may be promoted before that."""
+    return state.shard == core.view.me.shard_id and core.view.my_shard_primary.is_primary
 
 
 def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
@@ -151,7 +159,8 @@ def learn_moves(core: Core, sender: Node, header: Header) -> None:
         }
         migrating = {slot: heirs.get(there, there) for slot, there in view.migrating.items()}
         importing = {slot: heirs.get(there, there) for slot, there in view.importing.items()}
-    elif sender.id == view.me.primary and (state is None or state.primary != sender.id):
+    elif sender.id == view.me.primary and (state is None or header.position is None or not _applies(core, state)):
+        core.slot_state = state if header.position is not None else None  # an earlier release will not replace it
         # A slot that it has given away stays migrating here until the new owner claims it.
         unclaimed = core.peers[sender.id].unclaimed
         migrating = {slot: there for slot, there in view.migrating.items() if unclaimed >> slot & 1}

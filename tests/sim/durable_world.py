@@ -164,7 +164,13 @@ class DurableWorld(Cluster):
             store.linked, store.whole = "", False
             store.waiting.clear()
             store.quorum_acks.begin(len(store.log))
+            if effect.primary is not None:
+                self._at(self.now, self._inherit, host, host.lives)
         super()._perform(host, effect)
+
+    def _inherit(self, host: Host, life: int) -> None:
+        if host.lives == life and host.machine is not None and host.machine.view.me.is_replica:
+            self._handle(host, Inherited(self.stores[host.name].state))
 
     # Replication ----------------------------------------------------------------------------------------------------
 

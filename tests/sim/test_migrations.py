@@ -14,7 +14,7 @@ from random import Random
 import pytest
 
 from shardkv.cluster.nodes import SLOTS
-from shardkv.cluster.orders import BumpEpoch, Failover
+from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotStable
 from tests.sim import mutations
 from tests.sim.linearizability import contradiction
 from tests.sim.migrating_world import MigratingWorld
@@ -139,6 +139,19 @@ def test_replicas_follow_a_slot_that_leaves_and_returns(seed: int) -> None:
         world.until(lambda task=task: not world.is_running(task) and world.agreed(), 10, "the slot has moved")
     assert world.serving(SLOT) == ["n0"]
     assert not history.faults()
+
+
+def test_a_copy_goes_by_its_own_data_until_it_has_that_of_its_new_primary(seed: int, monkeypatch) -> None:
+    """An elected node that turns out to lack writes hands the shard back, and its header may lack a migration too."""
+    history = History(seed, atomic=False)
+    world = history.world
+    history.migrate_until(LAST_KEY_GONE - 1)
+    monkeypatch.setattr(world, "_replicate", lambda *_: None)
+    world.order("n3", Failover(force=True))
+    world.until(lambda: world.view("n0").me.is_replica, 10, "n0 follows")
+    world.order("n3", SetSlotStable(SLOT))
+    world.wait(1)
+    assert SLOT in world.view("n0").migrating
 
 
 def the_sources_replica_hears_no_header(seed: int) -> list[str]:

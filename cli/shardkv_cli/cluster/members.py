@@ -79,7 +79,13 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
         await client.ask(*words)
         if access.password:
             await invite(first.address, [member], access)
-        await until(f"all nodes know {member.address}", lambda: all_nodes_see(seen, access, member.id))
+
+        async def is_known() -> bool:
+            if len(await read_view(client)) == 1:  # its handshake has timed out
+                await client.ask(*words)
+            return await all_nodes_see(seen, access, member.id)
+
+        await until(f"all nodes know {member.address}", is_known)
         if primary is not None:
 
             async def knows() -> bool:

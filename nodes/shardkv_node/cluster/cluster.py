@@ -338,6 +338,7 @@ class ClusterNode:
         if node is None:
             return  # forgotten while nodes.conf was being written; another Follow comes next
         self._dropping.cancel_all()  # it is up to the primary now
+        self.slot_state_changed()
         address = self._replication_address(node)
         if node.ip and replication.address != address:
             replication.replicate_from(*address)
