@@ -149,7 +149,7 @@ def test_a_torn_tail_is_refused_where_that_is_asked_for(tmp_path: Path, size: in
     [
         (b"garbage", "expected '*' and a number, found b'garbage*3' (at offset {end})"),
         (encode([[b"NOSUCH", b"1"]]), "Unknown command 'NOSUCH' reading the append only file {path} (at offset {end})"),
-        (encode([[b"SELECT", b"99"]]), "Unknown database 99 reading"),
+        (encode([[b"SELECT", b"x"]]), "Unknown database x reading"),
         (MULTI + encode([[b"NOSUCH"]]) + EXEC, "Unknown command 'NOSUCH'"),
         (SET_B.replace(b"$1\r\n2", b"$1\r\n22"), "a bulk string of 1 bytes is not terminated"),
         (
@@ -162,6 +162,18 @@ def test_a_damaged_middle_is_refused_with_its_place_and_left_alone(tmp_path: Pat
     log = Log(tmp_path, b"", SET_A + damage + SET_A)
     assert told.format(end=len(SET_A), path=log.folder / f"{NAME}.1.incr.aof") in _refused(log)
     assert log.file(1) == SET_A + damage + SET_A
+
+
+@pytest.mark.parametrize("command", ["SELECT 99", "MOVE a 99", "COPY a b DB 99 REPLACE", "SWAPDB 99 0", "snapshot"])
+def test_a_missing_database_is_no_damage_and_names_the_option(tmp_path: Path, command: str) -> None:
+    snapshot = b"REDIS0011\xfe\x40\x63\x00\x01k\x01v\xff" + bytes(8)
+    log = Log(tmp_path, snapshot if command == "snapshot" else SET_A + encode([command.encode().split()]))
+    told = _refused(log)
+    assert "set the option databases to at least 100" in told
+    assert "--fix" not in told
+    config = Config()
+    config.assign(Config.databases, 100)
+    log.load(config)
 
 
 def test_a_torn_tail_of_a_file_that_is_not_the_last_is_damage(tmp_path: Path) -> None:

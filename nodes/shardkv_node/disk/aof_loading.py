@@ -212,6 +212,10 @@ class _Commands:
         manifest = self._path.with_name(self._manifest.file_name)
         return f"{message}. Make a backup of your AOF file, then use shardkv-admin check-aof --fix {manifest}"
 
+    def _refusal(self, fault: ReplayFault, place: str) -> LoadFault:
+        message = f"{fault.reason} reading the append only file {self._path} ({place})"
+        return LoadFault(f"{message}: {fault.remedy}" if fault.remedy else self._advise(message))
+
     def _steps(self, file: BinaryIO, rest: bytes) -> Iterator[int]:
         reader = self._reader
         data = rest or file.read(STEP_BYTES)
@@ -236,7 +240,10 @@ class _Commands:
         data, self._half = self._half + data, b""
         at = 0
         while lane is not None and at < len(data) and reader.stands_between and self._transaction_at is None:
-            done, end = self._loader.carry_out_fast(self._replay, lane, data, at)
+            try:
+                done, end = self._loader.carry_out_fast(self._replay, lane, data, at)
+            except ReplayFault as fault:
+                raise self._refusal(fault, f"after offset {reader.offset}") from None
             reader.skip(done - at)
             at = done
             if data.startswith(b"#", done):
@@ -256,9 +263,7 @@ class _Commands:
             try:
                 begun = self._loader.carry_out(self._replay, run)
             except ReplayFault as fault:
-                place = run.place(fault.index)
-                message = f"{fault.reason} reading the append only file {self._path} (at offset {place})"
-                raise LoadFault(self._advise(message)) from None
+                raise self._refusal(fault, f"at offset {run.place(fault.index)}") from None
             if begun is not None:
                 self._transaction_at = run.place(begun)
             elif not self._replay.inside_transaction:

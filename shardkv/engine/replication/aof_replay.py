@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...declaration.spec import Command
 from ...errors import ReplyError
+from ...persist.rdb.faults import more_databases
 from ...state.call import restore_call, save_call
 from ...state.ports import DataPlane
 from ...state.session import Session
@@ -17,14 +18,18 @@ from ...state.session import Session
 if TYPE_CHECKING:
     from ..engine import Engine
 
+_DATABASE_DIGITS = 9
+
 
 class ReplayFault(ValueError):
-    """A command that cannot be replayed; ``index`` is its position in the batch."""
+    """A command that cannot be replayed; ``index`` is its position in the batch. ``remedy`` is set if the file is
+    sound, and the node's options are at fault."""
 
-    def __init__(self, index: int, reason: str) -> None:
+    def __init__(self, index: int, reason: str, remedy: str = "") -> None:
         super().__init__(reason)
         self.index = index
         self.reason = reason
+        self.remedy = remedy
 
 
 class Replay:
@@ -57,10 +62,12 @@ class Replay:
 
     def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """Let the lane replay raw bytes. Returns how far it got, and the end of the next command, which is for ``feed``
-        (see ``Lane.apply_stream``). No command may be running."""
+        (see ``Lane.apply_stream``). No command may be running. Raises ReplayFault."""
         lane.replaying = True
         try:
             return lane.apply_stream(self._session, data, begin, self._count_failure)
+        except LookupError as error:
+            raise ReplayFault(0, *error.args) from None
         finally:
             lane.replaying = False
 
@@ -84,7 +91,7 @@ class Replay:
                 else:
                     self._queue.append(words)
             except LookupError as error:
-                raise ReplayFault(index, str(error)) from None
+                raise ReplayFault(index, *error.args) from None
         return begun
 
     def forget_transaction(self) -> None:
@@ -126,6 +133,9 @@ class Replay:
         return command
 
     def _refuse(self, command: Command, words: list[bytes], error: ReplyError) -> None:
+        needed = _database_needed(command, words)
+        if needed >= len(self._engine.keys.databases):
+            raise LookupError(f"Unknown database {needed}", more_databases(self._engine.config, needed))
         if command.name == "select":
             raise LookupError(f"Unknown database {words[-1][:20].decode('utf-8', 'backslashreplace')}")
         if self._engine.config.propagation_error_behavior == "panic":
@@ -133,3 +143,17 @@ class Replay:
         self.refusals += 1
         if len(self.refused) < 3:
             self.refused.append((words, error.text))
+
+
+def _database_needed(command: Command, words: list[bytes]) -> int:
+    """The highest database that a command names; 0 if it names none."""
+    match command.name:
+        case "select" | "swapdb":
+            named = words[1:]
+        case "move":
+            named = words[2:]
+        case "copy":
+            named = words[3:]
+        case _:
+            named = []
+    return max((int(word) for word in named if word.isdigit() and len(word) <= _DATABASE_DIGITS), default=0)

@@ -2,9 +2,22 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...errors import ReplyError
+
+if TYPE_CHECKING:
+    from ...config import Config
+
+
+def more_databases(config: Config, index: int) -> str:
+    """What to do about a file that uses a database which the node lacks."""
+    return f"set the option {'cluster-databases' if config.cluster_enabled else 'databases'} to at least {index + 1}"
+
+
+def missing_database(config: Config, index: int) -> str:
+    """The reason of the RdbFault for such a file."""
+    return f"there is no database {index} here: {more_databases(config, index)}"
 
 
 class RdbFault(Exception):

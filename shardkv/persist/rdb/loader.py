@@ -14,7 +14,7 @@ from ...values.lists import ListValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
 from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Select
-from .faults import RdbFault
+from .faults import RdbFault, missing_database
 from .reader import RdbReader
 
 if is_compiled(".key_loader", __package__):
@@ -210,7 +210,7 @@ class RdbLoader:
                 try:
                     self._current = self._database(index)
                 except LookupError:
-                    raise RdbFault(self.reader.offset, f"there is no database {index} here") from None
+                    raise RdbFault(self.reader.offset, missing_database(self._config, index)) from None
                 self._filled.append(self._current)
             case Aux(name, text):
                 self.remarks[name] = text

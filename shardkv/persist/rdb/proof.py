@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from .events import Aux, Library, ModuleAux, Select
-from .faults import RdbFault
+from .faults import RdbFault, missing_database
 from .reader import RdbReader
 
 if TYPE_CHECKING:
@@ -17,6 +17,7 @@ class RdbProof:
     checksum is known to be valid, so packed values need not be inspected. Raises RdbFault."""
 
     def __init__(self, config: Config, databases: int, size: int | None = None, *, checked: bool = False) -> None:
+        self._config = config
         self._databases = databases
         self._reader = RdbReader(config, size, keep=checked)
         self.libraries: list[bytes] = []  #: sources of functions
@@ -47,4 +48,4 @@ class RdbProof:
 
     def _demand(self, index: int) -> None:
         if index >= self._databases:
-            raise RdbFault(self.offset, f"there is no database {index} here")
+            raise RdbFault(self.offset, missing_database(self._config, index))
