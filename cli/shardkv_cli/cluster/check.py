@@ -16,6 +16,7 @@ from ..exits import OK, PROBLEM, run
 from ..render import emit, errors_as_json, node_document, nodes_table, show
 from .definitions import Comparison, compare
 from .plan import FEWEST_VOTERS
+from .risks import risks, voters_of
 from .single_endpoint import unlike_endpoints
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
@@ -48,6 +49,7 @@ def examine(seen: Survey) -> list[Finding]:
         *shards_without_replicas(seen),
         *too_few_voters(seen),
         *missing_endpoints(seen),
+        *(Finding(*risk, serious=False) for risk in risks(seen)),
     ]
 
 
@@ -173,13 +175,15 @@ def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
     copies = replicas_of(seen)
     bare = tuple(str(n.address) for n in seen.nodes if n.line.slots and not copies[n.line.id])
     if bare and any(copies.values()):
-        yield Finding("no-replica", f"primaries without a replica: {', '.join(bare)}", bare, serious=False)
+        repair = f"shardkv-admin add-node NEW_HOST:PORT {seen.asked} --replica-of {bare[0]}"
+        text = f"primaries without a replica: {', '.join(bare)} (run {repair})"
+        yield Finding("no-replica", text, bare, serious=False)
 
 
 def too_few_voters(seen: Survey) -> Iterator[Finding]:
     """Replicas that could not be elected. A reshard can leave a cluster so, by taking a primary's last slot."""
-    listed = [node for node in seen.nodes if node.votes]
-    voters = tuple(str(node.address) for node in listed or seen.nodes if node.votes or node.line.slots)
+    listed = any(node.votes for node in seen.nodes)
+    voters = tuple(str(node.address) for node in voters_of(seen))
     if 0 < len(voters) < FEWEST_VOTERS and replicas_of(seen):
         kind = "voters" if listed else "primaries with slots"
         remedy = "" if len(seen.nodes) >= FEWEST_VOTERS else "add a node, and then "
@@ -242,7 +246,9 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
     """Verify that the cluster of HOST:PORT is healthy and that its nodes agree.
 
     Checks that every slot has exactly one primary, all nodes are reachable and agree, no slot is open, and all shards
-    have the same search definitions and functions. Exit code 0: healthy; 1: problems found, or the node is unreachable.
+    have the same search definitions and functions. Warns of each host whose loss would stop the cluster or lose data,
+    and of replicas that would not be elected, with the repair. Exit code 0: healthy, perhaps with warnings; 1: problems
+    found, or the node is unreachable.
     """
     if dry_run and not as_json:
         click.echo("A check changes nothing, with or without --dry-run.", err=True)
@@ -271,7 +277,8 @@ def summary(seen: Survey, problems: int) -> str:
     replicas = str(spread[0]) if len(spread) == 1 else f"{spread[0]} to {spread[-1]}"
     if problems:
         return f"{problems} problem(s) found."
+    caveat = " Read the warnings: a failure could find it unprepared." if any(risks(seen)) else ""
     return (
         f"Healthy: {SLOTS} slots served by {len(primaries)} primaries with {replicas} replica(s) each, "
-        f"and all {len(seen.nodes)} nodes agree."
+        f"and all {len(seen.nodes)} nodes agree.{caveat}"
     )

@@ -21,12 +21,15 @@ from .moves import MoveError, drain
 from .moving import Mover
 from .plan import FEWEST_VOTERS, Member
 from .reshard import lines_of
+from .risks import failover_obstacle
 from .single_endpoint import match_endpoint
 from .survey import NodeReport, Survey, read_view, survey
 from .view import BUS_OFFSET, parse_info
 from .voters import best_voters, change_voters, voters_without
 
 PATIENCE = 60.0
+#: Seconds that ``failover`` waits for a replica to get its link, or to join the in-sync set.
+CATCH_UP_SECONDS = 10.0
 
 
 def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> None:
@@ -231,16 +234,29 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
 
 
 async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> NodeReport:
-    """The reachable replica of a primary with the highest offset. Raises Failure if there is none."""
-    found: list[tuple[int, NodeReport]] = []
+    """The reachable replica of a primary that can take over, with the highest offset. Raises Failure if there is
+    none."""
+    found: list[tuple[bool, int, NodeReport]] = []
     for node in seen.nodes:
         if node.line.primary == primary.line.id and node.failure is None:
             async with connect(node.address, access) as client:
                 info = parse_info(await client.text("INFO", "replication"))
-            found.append((int(info.get("slave_repl_offset", "0")), node))
+            able = failover_obstacle(seen, node, force=True) is None
+            found.append((able, int(info.get("slave_repl_offset", "0")), node))
     if not found:
         raise Failure(f"{primary.address} has no replica that can be reached (nothing was changed)")
-    return max(found, key=lambda pair: (pair[0], pair[1].line.id))[1]
+    return max(found, key=lambda entry: (*entry[:2], entry[2].line.id))[2]
+
+
+async def require_electable(seen: Survey, replica: NodeReport, access: Access, *, force: bool) -> None:
+    """Raises Failure if a failover to this replica would only pause the writes and time out."""
+    deadline = trio.current_time() + CATCH_UP_SECONDS
+    while (obstacle := failover_obstacle(seen, replica, force=force)) is not None:
+        if not obstacle.passing or trio.current_time() > deadline:
+            raise Failure(f"{replica.address} cannot take over: {obstacle.text} (nothing was changed)")
+        await trio.sleep(POLL_SECONDS)
+        seen = await survey(seen.asked, access)
+        replica = find(seen, replica.line.id)
 
 
 async def promote_replica(successor: NodeReport, access: Access, *words: str) -> None:
@@ -251,7 +267,7 @@ async def promote_replica(successor: NodeReport, access: Access, *words: str) ->
         async def is_primary() -> bool:
             return any(line.myself and line.is_primary for line in await read_view(client))
 
-        await until(f"{successor.address} is a primary", is_primary)
+        await until(f"{successor.address} is a primary (its log says why it is not)", is_primary)
 
 
 async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access: Access) -> None:
@@ -279,7 +295,8 @@ def failover(
 ) -> None:
     """Promote a replica in place of its primary, without losing a write.
 
-    NODE is the replica, or the primary whose best replica is to take over; the node at HOST:PORT if left out.
+    NODE is the replica, or the primary whose best replica is to take over; the node at HOST:PORT if left out. A
+    replica that could not be elected is refused with the reason, before any write is paused.
     """
     with errors_as_json(as_json, command="failover", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
@@ -287,6 +304,8 @@ def failover(
         successor = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
         old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
         line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
+        if not takeover:
+            run(lambda: require_electable(seen, successor, access, force=force))
         if dry_run:
             finish("failover", "planned", as_json, f"Planned: {line}.", node=successor.line.id)
             return

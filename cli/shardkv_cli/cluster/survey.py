@@ -43,6 +43,12 @@ class NodeReport:
     version: str | None = None  #: shardkv's, or else the server's name and version
     votes: bool = False  #: it is on the cluster's voter list
     endpoint_port: int = 0
+    quorum: bool = False  #: it has ``durability quorum``
+
+    @property
+    def host(self) -> str:
+        """Its failure domain: the address that its peers know, even if it was asked at another."""
+        return self.line.host or self.address.host
 
     @property
     def own(self) -> NodeLine | None:
@@ -112,6 +118,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     modules=frozenset(re.findall(r"^module:name=([^,]+)", text, re.MULTILINE)),
                     version=version_in(facts),
                     endpoint_port=int(facts.get("endpoint_port", "0")),
+                    quorum=facts.get("durability") == "quorum",
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)

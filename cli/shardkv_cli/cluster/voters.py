@@ -44,15 +44,15 @@ def running(seen: Survey) -> list[NodeReport]:
 
 def best_voters(seen: Survey) -> list[NodeReport]:
     """One running node of each host, with as few changes as possible."""
-    return choose_voters(running(seen), lambda node: node.address.host)
+    return choose_voters(running(seen), lambda node: node.host)
 
 
 def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
     """The voters after one has left. Another node gets its vote, if possible on a host that has none."""
     kept = [node for node in seen.nodes if node.votes and node.line.id != leaving.line.id]
-    hosts = {node.address.host for node in kept}
+    hosts = {node.host for node in kept}
     others = [node for node in running(seen) if not node.votes]
-    kept += sorted(others, key=lambda node: node.address.host in hosts)[:1]
+    kept += sorted(others, key=lambda node: node.host in hosts)[:1]
     if len(kept) < FEWEST_VOTERS:  # two voters would stop when either fails
         return sorted(kept, key=lambda node: (node.failure is not None, not node.line.slots))[:1]
     return kept

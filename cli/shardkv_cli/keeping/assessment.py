@@ -7,11 +7,12 @@ from collections.abc import Collection, Iterator
 from ..address import Address
 from ..cluster.check import examine
 from ..cluster.moves import slots_of
+from ..cluster.risks import KINDS
 from ..cluster.survey import NodeReport, Survey
 from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.
-HARMLESS = frozenset({"no-replica", "no-majority"})
+HARMLESS = frozenset({"no-replica", "no-majority", *KINDS})
 
 
 class Silence:
