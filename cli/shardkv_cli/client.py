@@ -30,6 +30,19 @@ READ_SIZE = 65536
 PORTION = 500  # requests sent before their replies are read
 # Enough to be quick on a cluster of a thousand nodes, and far from the usual limit of 1024 open files.
 AT_ONCE = 100
+#: What to do about an error reply that contains these words.
+_ADVICE = {
+    "NOAUTH": "give the password with --password or REDISCLI_AUTH, and its user with --user",
+    "cluster support disabled": "it is a standalone server or an endpoint port; give the port of a cluster node",
+}
+
+
+class Unreachable(Failure):
+    """Nothing accepts connections at a node's address."""
+
+
+class Closed(Failure):
+    """A node has closed the connection."""
 
 
 class Refused(Failure):
@@ -80,7 +93,7 @@ class Client:
         except trio.TooSlowError:
             raise Failure(f"{self.address} did not answer within {self.timeout:g} s") from None
         except (trio.BrokenResourceError, trio.ClosedResourceError):
-            raise Failure(f"{self.address} closed the connection") from None
+            raise Closed(f"{self.address} closed the connection") from None
         except hiredis.ProtocolError as error:
             raise Failure(f"{self.address} does not speak the Redis protocol: {error}") from None
         return replies
@@ -90,7 +103,8 @@ class Client:
         reply = await self.call(*words)
         if isinstance(reply, ReplyError):
             shown = "AUTH" if words[0] == "AUTH" else " ".join(str(word) for word in words[:2]).upper()
-            raise Refused(f"{self.address} answered {shown} with: {reply.text}", reply)
+            advice = "".join(f" ({text})" for words, text in _ADVICE.items() if words in reply.text)
+            raise Refused(f"{self.address} answered {shown} with: {reply.text}{advice}", reply)
         return reply
 
     async def text(self, *words: str | int) -> str:
@@ -165,26 +179,56 @@ class Client:
 @asynccontextmanager
 async def connect(address: Address, access: Access) -> AsyncIterator[Client]:
     """An authenticated ``Client`` for the block. Raises Failure if connecting or authenticating fails."""
+    client = Client(address, await _reach(address, access), access.timeout)
     try:
-        with trio.fail_after(access.timeout):
-            stream = await open_stream(address, access)
-    except trio.TooSlowError:
-        raise Failure(f"{address} cannot be reached: no answer within {access.timeout:g} s") from None
-    except OSError as error:
-        raise Failure(f"{address} cannot be reached: {why(error)}") from None
-    except trio.BrokenResourceError as error:
-        raise Failure(f"{address} cannot be reached over TLS: {why(error)}") from None
-    client = Client(address, stream, access.timeout)
-    try:
-        if access.password is not None:
-            credentials = (access.user, access.password) if access.user else (access.password,)
-            await client.ask("AUTH", *credentials)
-        # Turn off cluster-proxy for this connection, to see this node's own data. Servers that reject this have no
-        # proxy.
-        await client.call("CLIENT", "CAPA", "cluster")
+        try:
+            await _log_in(client, access)
+        except Closed as closed:
+            raise Closed(closed.message + await _why_closed(address, access)) from None
         yield client
     finally:
         await client.aclose()
+
+
+async def _reach(address: Address, access: Access) -> Stream:
+    try:
+        with trio.fail_after(access.timeout):
+            return await open_stream(address, access)
+    except trio.TooSlowError:
+        advice = "" if access.tls is None else " (a port without TLS does not answer --tls)"
+        raise Unreachable(f"{address} cannot be reached: no answer within {access.timeout:g} s{advice}") from None
+    except OSError as error:
+        raise Unreachable(f"{address} cannot be reached: {why(error)}") from None
+    except trio.BrokenResourceError as error:
+        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+            advice = f"{error.__cause__.verify_message}; --cacert names the CA that has signed it"
+        else:
+            advice = "it may be a port without TLS, or require a client certificate: --cert and --key"
+        raise Failure(f"{address} cannot be reached over TLS: {why(error)} ({advice})") from None
+
+
+async def _log_in(client: Client, access: Access) -> None:
+    if access.password is not None:
+        credentials = (access.user, access.password) if access.user else (access.password,)
+        await client.ask("AUTH", *credentials)
+    # Turn off cluster-proxy for this connection, to see this node's own data. Servers that reject this have no proxy.
+    reply = await client.call("CLIENT", "CAPA", "cluster")
+    if isinstance(reply, ReplyError) and reply.text.startswith(("DENIED", "ERR max number of clients")):
+        raise Refused(f"{client.address} refuses the connection: {reply.text}", reply)
+
+
+async def _why_closed(address: Address, access: Access) -> str:
+    """The likely reason why a node has closed a connection before its first reply, as the end of a sentence."""
+    if access.tls is not None:  # TLS 1.3 checks the client only after its handshake has ended
+        return " after the TLS handshake: it probably wants a client certificate from its CA (--cert and --key)"
+    trusting_none = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # so the handshake ends at the node's certificate
+    try:
+        with trio.move_on_after(access.timeout):
+            await trio.aclose_forcefully(await open_stream(address, Access(tls=trusting_none)))
+    except (OSError, trio.BrokenResourceError) as error:
+        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+            return ": it speaks TLS there (use --tls, with --cacert, --cert and --key as needed)"
+    return ""
 
 
 async def open_stream(address: Address, access: Access) -> Stream:

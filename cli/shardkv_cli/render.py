@@ -262,7 +262,7 @@ def lag_of(node: NodeReport, offset: int | None) -> str:
     if node.line.is_primary or node.offset is None:
         return ""
     if not node.linked:
-        return "link down"
+        return "copying" if node.copying else "link down"
     return "" if offset is None else show_bytes(max(0, offset - node.offset))
 
 

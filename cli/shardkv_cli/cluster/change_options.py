@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar
@@ -64,9 +65,26 @@ def find(seen: Survey, word: str) -> NodeReport:
         address = None
     start = word.strip().lower()
     found = [node for node in seen.nodes if node.address == address or (start and node.line.id.startswith(start))]
+    if not found and address is not None:
+        places = _resolved(address)
+        found = [node for node in seen.nodes if places & {node.address, node.line.address}]
     if len(found) == 1:
         return found[0]
     raise Failure(f"{word!r} names {'no node' if not found else f'{len(found)} nodes'} of this cluster")
+
+
+def _resolved(address: Address) -> set[Address]:
+    """The IP addresses of a host name, since a cluster lists its nodes by those."""
+    try:
+        return {Address(str(entry[4][0]), address.port) for entry in socket.getaddrinfo(address.host, address.port)}
+    except (OSError, UnicodeError):
+        return set()
+
+
+def not_a_primary(seen: Survey, replica: NodeReport) -> Failure:
+    """The error for a replica that is named where a primary is needed."""
+    primary = next((f" of {node.address}" for node in seen.nodes if node.line.id == replica.line.primary), "")
+    return Failure(f"{replica.address} is a replica{primary}: name a primary (nothing was changed)")
 
 
 def primaries_of(seen: Survey) -> list[NodeReport]:

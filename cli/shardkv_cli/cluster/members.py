@@ -15,7 +15,7 @@ from ..address import Address, address_word
 from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, show
-from .change_options import changing_options, confirmed, find, look, primaries_of, print_lines
+from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
 from .create import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
@@ -76,7 +76,9 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
             restored = await client.call("FUNCTION", "RESTORE", functions, "FLUSH")
             if isinstance(restored, ReplyError):
                 raise Failure(f"{member.address} rejected the cluster's functions: {restored.text}")
-        words = ["CLUSTER", "MEET", first.address.host, str(first.address.port)]
+        # This tool may have reached the cluster at a loopback address, which means nothing on another host.
+        host = first.address.host if first.address.host == member.host else first.host
+        words = ["CLUSTER", "MEET", host, str(first.address.port)]
         if first.line.bus_port != first.address.port + BUS_OFFSET:
             words.append(str(first.line.bus_port))
         await client.ask(*words)
@@ -136,7 +138,7 @@ def add_node(
         seen = run(lambda: look(address, access, sound=False))
         head = find(seen, primary) if primary else fewest_replicas(seen) if replica else None
         if head is not None and not head.line.is_primary:
-            raise Failure(f"{head.address} is itself a replica (nothing was changed)")
+            raise not_a_primary(seen, head)
         member = run(lambda: examine_one(new, access))
         role = f"replica of {head.address}" if head is not None else "primary without slots"
         line = f"{new} as {role}"
@@ -145,7 +147,8 @@ def add_node(
             return
         confirmed(f"Add {line}?", yes=yes)
         run(lambda: join(seen, member, head, access))
-    finish("add-node", "done", as_json, f"Added {line}; all nodes know it.", id=member.id, role=role)
+    advice = "" if head is not None else f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
+    finish("add-node", "done", as_json, f"Added {line}; all nodes know it.{advice}", id=member.id, role=role)
 
 
 # remove-node --------------------------------------------------------------------------------------------------------
@@ -328,7 +331,9 @@ def replicate(
         seen = run(lambda: look(address, access, sound=False))
         replica, head = find(seen, node), find(seen, primary)
         line = f"{replica.address} as replica of {head.address}"
-        if not head.line.is_primary or head is replica:
+        if not head.line.is_primary:
+            raise not_a_primary(seen, head)
+        if head is replica:
             raise Failure(f"{head.address} is not another primary (nothing was changed)")
         if replica.line.slots:
             raise Failure(f"{replica.address} serves slots: move them away first (nothing was changed)")

@@ -13,7 +13,7 @@ from ..client import Client, connect
 from ..exits import Failure, run
 from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json
-from .change_options import changing_options, confirmed, find, look, primaries_of, print_lines
+from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
 from .moves import Move, MoveError, rebalance, reshard, slots_of, summary
 from .moving import Mover
 from .survey import NodeReport, Survey
@@ -111,7 +111,7 @@ def reshard_command(
         ]
         for node in [taker, *givers]:
             if not node.line.is_primary:
-                raise Failure(f"{node.address} is a replica (nothing was changed)")
+                raise not_a_primary(seen, node)
         moves = planned(lambda: reshard(givers, taker, count))
         carry_out("reshard", seen, moves, access, yes=yes, dry_run=dry_run, as_json=as_json)
 
@@ -199,4 +199,7 @@ def rebalance_command(
         costs = run(lambda: costs_of(primaries, by, access))
         carrying = [node for node in primaries if weights[node.line.id] or node.line.slots]
         moves = planned(lambda: rebalance(carrying, weights, costs, threshold))
+        empty = [str(node.address) for node in primaries if node not in carrying and not node.is_witness]
+        if empty and not use_empty:
+            print_lines(as_json, f"Primaries without slots get some only with --use-empty: {', '.join(empty)}")
         carry_out("rebalance", seen, moves, access, yes=yes, dry_run=dry_run, as_json=as_json)

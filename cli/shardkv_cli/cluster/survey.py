@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, connect, each
+from ..client import Client, Unreachable, connect, each
 from ..exits import Failure
 from .view import NodeLine, keys_in, parse_info, parse_nodes
 
@@ -82,20 +82,27 @@ class Survey:
 
 async def survey(address: Address, access: Access) -> Survey:
     """Asks the node at ``address`` for its view, then every node in it. Raises Failure if the first does not answer."""
-    async with connect(address, access) as client:
-        lines = await read_view(client)
-        voters = await read_voters(client)
-        ip = client.ip
+    try:
+        async with connect(address, access) as client:
+            lines = await read_view(client)
+            voters = await read_voters(client)
+            ip = client.ip
+    except Unreachable as failure:
+        raise Unreachable(f"{failure.message}; any other node of the cluster will do") from None
 
     async def ask(line: NodeLine) -> NodeReport:
         # A node that was never met does not know its own address, and reports peers by the loopback address of the
         # MEET.
         place = Address(ip, address.port) if line.myself else line.address
+        if "noaddr" in line.flags:
+            return NodeReport(line, place, failure=f"(node {line.id[:8]}) has no address: another node has taken it")
         if not line.joined:
             return NodeReport(line, place, failure="has not joined: " + ",".join(line.flags))
         try:
             async with connect(place, access) as client:
                 view = await read_view(client)
+                if any(own.myself and own.id != line.id for own in view):
+                    return NodeReport(line, place, failure=f"is no longer node {line.id[:8]}: it has a new id")
                 info = parse_info(await client.text("CLUSTER", "INFO"))
                 text = await client.text("INFO")
                 facts = parse_info(text)

@@ -17,14 +17,15 @@ from .companion import POLL_SECONDS, WHOLE_SECONDS, how_to_reach
 
 
 async def until_healthy(place: Address, access: Access) -> Survey:
-    """Waits until a cluster passes the check. Raises Failure."""
+    """Waits until a cluster passes the check, and for a while until its replicas have their data. Raises Failure."""
     deadline = trio.current_time() + WHOLE_SECONDS
     while True:
         seen = await survey(place, access)
         serious = [finding.text for finding in examine(seen) if finding.serious]
-        if not serious:
+        late = trio.current_time() > deadline
+        if not serious and (late or all(node.linked for node in seen.nodes)):
             return seen
-        if trio.current_time() > deadline:
+        if late:
             raise Failure(
                 f"the cluster runs but is not healthy: {serious[0]} (shardkv-admin check {place} has details)"
             )
