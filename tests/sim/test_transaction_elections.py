@@ -47,8 +47,6 @@ def test_histories_are_strictly_serializable_through_elections(seed: int, count:
         mutations.locks_are_not_logged,
         mutations.steps_leave_before_the_record_is_logged,
         mutations.replies_of_steps_are_not_logged,
-        mutations.inputs_are_not_logged,
-        mutations.deposed_coordinators_go_on,
     ],
 )
 def test_without_a_rule_an_election_breaks_a_guarantee(

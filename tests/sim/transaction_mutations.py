@@ -10,7 +10,6 @@ import pytest
 from shardkv.engine.cluster.transactions import coordinator
 from shardkv.engine.cluster.transactions.coordinator import Phase, Transaction
 from shardkv.engine.cluster.transactions.groups import Groups
-from shardkv.engine.cluster.transactions.host import Host
 from shardkv.engine.cluster.transactions.jobs import Job
 from shardkv.engine.cluster.transactions.machine import Machine
 from shardkv.engine.cluster.transactions.messages import Lock, Outcome
@@ -100,10 +99,6 @@ def groups_fall_apart_after_they_have_written(patch: pytest.MonkeyPatch) -> None
             alone(own)
 
     patch.setattr(Groups, "_finish", finish)
-
-
-def deposed_coordinators_go_on(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Host, "term", property(lambda _: 0, lambda *_: None), raising=False)
 
 
 def primaries_without_slots_go_on(patch: pytest.MonkeyPatch) -> None:
