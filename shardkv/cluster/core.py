@@ -52,6 +52,7 @@ class Core:
         self.position = Position(loading=True)
         self.mflags = 0
         self.discovered = False
+        self.resigned_at: float | None = None
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
         self.candidacy: Candidacy | None = None

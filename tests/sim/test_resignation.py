@@ -24,7 +24,7 @@ def resign(world: Cluster, name: str) -> float:
 
 
 def test_the_shard_has_a_primary_at_once_and_loses_nothing(shards: Cluster) -> None:
-    assert resign(shards, "n0") <= 0.2
+    assert resign(shards, "n0") <= 0.3
     assert sum(bool(shards.view(name).me.slots) for name in ("n3", "n6")) == 1
     shards.wait(1)
     assert not shards.lost()
@@ -34,7 +34,7 @@ def test_the_shard_has_a_primary_at_once_and_loses_nothing(shards: Cluster) -> N
 @pytest.mark.parametrize(("silent", "other"), [("n3", "n6"), ("n6", "n3")])
 def test_a_replica_that_does_not_answer_is_passed_over(shards: Cluster, silent: str, other: str) -> None:
     shards.partition([silent], [name for name in shards.hosts if name != silent])
-    assert resign(shards, "n0") <= 0.6
+    assert resign(shards, "n0") <= 1.7  # it also waits for the silent one to hear that it has stepped down
     assert shards.view(other).me.slots
     assert not shards.lost()
 
@@ -49,6 +49,14 @@ def test_it_gives_up_if_the_replica_gets_no_majority(pairs: Cluster) -> None:
     pairs.crash("n2")
     assert resign(pairs, "n0") <= 6
     assert not pairs.view("n3").me.slots
+
+
+def test_it_stays_until_the_others_know_that_it_has_stepped_down(pairs: Cluster) -> None:
+    """A voter that does not know would refuse the successor a lease."""
+    pairs.delay = 0.02
+    assert pairs.order("n0", Resign()) == 1
+    pairs.until(lambda: not pairs.order("n0", Resign(0.1)), 2, "it may stop", every=0.001)
+    assert all(pairs.view(name).nodes[pairs.id("n0")].is_replica for name in pairs.hosts)
 
 
 def test_a_replica_has_nothing_to_wait_for(pairs: Cluster) -> None:

@@ -13,6 +13,7 @@ from shardkv.resp.replies import Reply
 
 from ..bus.messages import RESIGNING, Ping
 from ..core import Core
+from ..gossip import ping
 from ..nodes import FAIL, FAILING, NOFAILOVER
 from ..orders import Failover, Resign
 from ..peers import Peer
@@ -29,7 +30,9 @@ def resign(core: Core, order: Resign) -> Reply:
     """Ask a replica to take over. Returns 1 while that may still happen, and is called again until it returns 0."""
     view = core.view
     if not view.me.slots:
-        return int(order.waited < core.settings.manual_failover_timeout and _is_still_needed(core))
+        replaced = 0 < order.waited < core.settings.manual_failover_timeout
+        return int(replaced and (_tell_peers(core) or _is_still_needed(core)))
+    core.resigned_at = None
     replicas = [
         core.peers[node.id] for node in view.replicas_of(view.myself) if not node.flags & (FAILING | NOFAILOVER)
     ]
@@ -41,6 +44,16 @@ def resign(core: Core, order: Resign) -> Reply:
     chosen = replicas[int(order.waited / _TURN) % len(replicas)]
     core.send_to(chosen.id, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
     return 1
+
+
+def _tell_peers(core: Core) -> bool:
+    """Ping the nodes that may not know yet that this one has stepped down, and return whether to wait for them. A voter
+    that has not heard it backs the successor only after a node timeout."""
+    core.resigned_at = since = core.resigned_at or core.now
+    unaware = [peer for peer in core.peers.values() if peer.link_up and peer.acked < since]
+    for peer in unaware:
+        ping(core, peer)
+    return bool(unaware) and core.now < since + _PATIENCE
 
 
 def _is_still_needed(core: Core) -> bool:
