@@ -8,6 +8,7 @@ from shardkv import __version__
 
 from .cluster.backup import backup
 from .cluster.check import check
+from .cluster.config_command import config
 from .cluster.create import create_cluster
 from .cluster.fix import fix
 from .cluster.import_and_call import call, import_keys
@@ -52,6 +53,7 @@ VERBS = (
     failover,
     replicate,
     voters,
+    config,
     call,
     backup,
     restore,

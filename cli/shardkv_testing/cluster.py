@@ -115,6 +115,8 @@ class Cluster(Started):
             raise ValueError(f"no cluster has {shards} shards of 1 + {replicas} nodes")
         self.options: dict[str, Any] = {"cluster-enabled": True, "cluster-node-timeout": NODE_TIMEOUT}
         self.options |= SINGLE_ENDPOINT if single_endpoint else {}
+        if endpoint or endpoint_port:  # so that clients may change any password there
+            self.options["cluster-auth-secret"] = secrets.token_hex(16)
         self.options |= {name.replace("_", "-"): value for name, value in options.items()}
         self.nodes = [
             ClusterServer(secrets.token_hex(20), number % shards, self.options)

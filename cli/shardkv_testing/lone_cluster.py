@@ -12,6 +12,7 @@ from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import ALL_SLOTS, MASTER, Node
 from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.settings import Settings
+from shardkv.cluster.shared_config import SharedConfig
 from shardkv.cluster.view import ClusterView
 from shardkv.errors import ReplyError
 
@@ -21,6 +22,21 @@ if TYPE_CHECKING:
     from shardkv.state.session import Session
 
     from .clock import Clock
+
+
+class _Unshared:
+    """Implements ``shardkv.state.ports.SharedConfigPort`` without a disk or other nodes."""
+
+    needs_user = False
+
+    def __init__(self) -> None:
+        self.config = SharedConfig()
+
+    def store(self) -> bool:
+        return True
+
+    def spread(self, done: Callable[[bool], None]) -> bool:
+        return False
 
 
 class LoneCluster:
@@ -35,6 +51,7 @@ class LoneCluster:
         node = Node(identity, ip="127.0.0.1", port=6379, bus_port=16379, flags=MASTER, shard_id=shard, slots=ALL_SLOTS)
         self._engine, self._clock = engine, clock
         self._orders = 0
+        self.shared = _Unshared()
         self.machine = ClusterMachine(ClusterView.alone(node), Settings(writable_delay=0.0), rng, clock.seconds)
         self.machine.handle(Tick(), clock.seconds)
         engine.join_cluster(self)

@@ -16,8 +16,10 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from shardkv.cluster.shared_config import Entries
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import encoding_warning
+from shardkv.engine.cluster.adopting import adopt_users, start_with_options
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules import redis_libraries
 from shardkv.engine.modules.tables import load_config, tables_of
@@ -33,6 +35,7 @@ from .cluster.nodes_file import NodesFileFault
 from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
 from .disk.aof import AppendOnly
 from .disk.loading import LoadFault
+from .disk.shared_config_file import SharedConfigFault, read_shared, shared_path
 from .disk.snapshots import Snapshots
 from .metrics.server import MetricsServer
 from .process import clock, process
@@ -77,11 +80,12 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
     """Run a node with this command line until shutdown and return the exit code. Raises ConfigFault and StartFault."""
     config, config_file, lines = configure(line, read_file=read_file, read_stdin=read_stdin)
     log = prepare(config, lines)
+    shared = take_shared_options(config, log)
     pin_installation()
     supervisor = Supervisor(config.supervised, os.environ, log)
     if config.daemonize and not supervisor:
         process.go_to_background()
-    node = Node(config, config_file, log, supervisor)
+    node = Node(config, config_file, log, supervisor, shared)
     supervisor.starting()
     try:
         node.open()
@@ -138,6 +142,19 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
     return log
 
 
+def take_shared_options(config: Config, log: Log) -> Entries:
+    """Let the cluster's options override the node's own. Returns them with its users. Raises StartFault."""
+    try:
+        entries = (
+            read_shared(shared_path(Path(config.cluster_config_file).absolute())) if config.cluster_enabled else {}
+        )
+    except SharedConfigFault as fault:
+        raise StartFault(str(fault)) from fault
+    start_with_options(config, entries, log)
+    log.level, log.format, log.stamp = config.loglevel, config.log_format, config.log_timestamp_format
+    return entries
+
+
 def fault_of(option: str, lines: Sequence[Line], error: OSError) -> ConfigFault | StartFault:
     """A ConfigFault for the line that set ``option``."""
     reason = error.strerror or str(error)
@@ -187,8 +204,11 @@ def configure(
 class Node:
     """The components of one node, wired together."""
 
-    def __init__(self, config: Config, config_file: Path | None, log: Log, supervisor: Supervisor) -> None:
+    def __init__(
+        self, config: Config, config_file: Path | None, log: Log, supervisor: Supervisor, shared: Entries | None = None
+    ) -> None:
         self.config = config
+        self._shared = shared or {}
         self.log = log
         self._faults = Faults(log)
         self.random = Random(secrets.randbits(128))
@@ -242,6 +262,7 @@ class Node:
         except ValueError as fault:
             raise StartFault(f"locale-collate: {fault}") from fault
         load_users(self.engine.clients.access, config, log)
+        adopt_users(self.engine.clients.access, self._shared, log)
         self.world.user_lines = partial(kept_lines, self.engine.clients.access, config)
         self.reactor = Reactor(self.engine, log)
         self.world.reactor = self.reactor
@@ -277,7 +298,7 @@ class Node:
             from .cluster.cluster import ClusterNode  # a standalone node starts sooner without it
 
             self.cluster = self.world.cluster = ClusterNode(
-                self.engine, self.reactor, config, log, Path(config.cluster_config_file), self.world.tls
+                self.engine, self.reactor, config, log, Path(config.cluster_config_file), self.world.tls, self._shared
             )
             self.cluster.open()
             self.replication.client.may_dial = self.cluster.may_sync

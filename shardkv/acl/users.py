@@ -35,10 +35,10 @@ class Users:
         """``open_channels``: whether a new user may use all channels (``acl-pubsub-default``)."""
         self.catalog = catalog
         self._open_channels = open_channels
-        self.default = self._first()
+        self.default = self.first()
         self._by_name: dict[bytes, User] = {DEFAULT: self.default}
 
-    def _first(self) -> User:
+    def first(self) -> User:
         """The unconfigured default user: enabled, without a password, and with all permissions."""
         return self.changed(self.new(DEFAULT), (b"on", b"nopass", b"~*", b"&*", b"+@all"))
 
@@ -97,10 +97,13 @@ class Users:
                 selector.allowed = allowed[selector]
             user.refresh(catalog.names)
 
+    def default_with(self, password: bytes) -> User:
+        """The default user as ``requirepass`` would leave it: with this one password; empty: it needs none."""
+        return self.changed(self.default, (b"resetpass", b">" + password) if password else (b"nopass",))
+
     def set_default_password(self, password: bytes) -> None:
-        """``requirepass``: the one password of the default user; empty: it needs none."""
-        rules = (b"resetpass", b">" + password) if password else (b"nopass",)
-        self.settle(self.changed(self.default, rules))
+        """Apply ``requirepass``."""
+        self.settle(self.default_with(password))
 
     def remove(self, name: bytes) -> User | None:
         """Delete a user and return it; None if it does not exist."""
@@ -109,7 +112,7 @@ class Users:
     def replace(self, users: Iterable[User]) -> None:
         """Replace all users. If ``default`` is not among them, it is reset."""
         by_name = {user.name: user for user in users}
-        self.default.become(by_name.pop(DEFAULT) if DEFAULT in by_name else self._first())
+        self.default.become(by_name.pop(DEFAULT) if DEFAULT in by_name else self.first())
         self._by_name = {DEFAULT: self.default, **by_name}
 
     # ---- lines

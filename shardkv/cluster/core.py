@@ -344,6 +344,8 @@ class Core:
                 endpoint_port=me.endpoint_port,
                 relay_key=self.settings.relay_key if me.endpoint_port else b"",
                 position=self.position,
+                shared=self.settings.shared_digest,
+                takes_secret=self.settings.has_secret,
             )
         return self._header
 

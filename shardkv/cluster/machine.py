@@ -379,6 +379,16 @@ class ClusterMachine:
         peer = self._core.peers.get(node)
         return None if peer is None else peer.relay_key
 
+    def shares_secret(self, node: NodeId) -> bool:
+        """Whether this node logs in to another by the cluster's secret."""
+        peer = self._core.peers.get(node)
+        return self._core.settings.has_secret and (peer is None or peer.takes_secret)
+
+    def shares_config(self, node: NodeId) -> bool:
+        """Whether a node's release takes over the cluster's options and users."""
+        peer = self._core.peers.get(node)
+        return peer is not None and peer.shares_config
+
     def speaker(self, link: int) -> NodeId | None:
         """The node at the other end of a link, for CLUSTER LINKS; None while unknown."""
         return self._core.links.get(link) or self._core.inbound.get(link)

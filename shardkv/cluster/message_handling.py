@@ -127,6 +127,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.offset = header.offset
     peer.discovered = bool(header.mflags & DISCOVERED)
     peer.relay_key = header.relay_key
+    peer.shares_config, peer.takes_secret = header.shared is not None, header.takes_secret
     peer.keys, peer.position = header.keys, header.position
     if peer.id == core.view.me.primary:
         core.replica_staleness.record_primary_offset(core.now, header.offset, core.offset)

@@ -52,6 +52,9 @@ class Peer:
     offset: int = 0
     keys: int = 0
     position: Position | None = None
+    shares_config: bool = True
+    takes_secret: bool = True
+    """What its headers say. Until one is heard, it counts as a node like this one."""
     orphaned_at: float = 0.0
     """Since when this primary has had no working replica; 0: it has one."""
     voted_at: float = 0.0

@@ -45,6 +45,9 @@ class Settings:
     endpoint_port: int = 0
     relay_key: bytes = b""
     """What other nodes sign their greetings to this one with (``front.py``)."""
+    shared_digest: bytes = b""
+    """Of the stored options and users of the cluster (``shared_config.py``)."""
+    has_secret: bool = False
     seeds: tuple[tuple[str, int], ...] = ()
     """Hosts and bus ports for rediscovery; empty if addresses never change all at once."""
     forget_ttl: float = 60.0

@@ -6,7 +6,16 @@ from ..declaration.spec import TABLE as TABLE
 from .arrays import aggregating, searching, writing
 from .arrays import reading as array_reading
 from .clients import client, client_abilities, connection, listing, monitor, pubsub, tracking, transactions
-from .cluster import cluster, cluster_admin, cluster_routing, cluster_scan, migration, slot_migration, slot_stats
+from .cluster import (
+    cluster,
+    cluster_admin,
+    cluster_routing,
+    cluster_scan,
+    migration,
+    shared_config,
+    slot_migration,
+    slot_stats,
+)
 from .hashes import expiry as hash_expiry
 from .hashes import extended, hashes, importing
 from .keys import dump, keys, migrate, object, scan, sort

@@ -29,6 +29,18 @@ IMMUTABLE: Final = Mutability.IMMUTABLE
 PROTECTED: Final = Mutability.PROTECTED
 
 
+class Scope(Enum):
+    """Whom an option's value belongs to in a cluster."""
+
+    OWN = "each node"
+    EITHER = "the node, or the cluster once it is set there"
+    EQUAL = "the same, and it should be equal on all nodes"
+
+
+OWN: Final = Scope.OWN
+EQUAL: Final = Scope.EQUAL
+
+
 class Option(Generic[T]):
     """An option declaration. Reading it from a table instance returns the typed value.
 
@@ -43,6 +55,7 @@ class Option(Generic[T]):
         doc: str,
         *,
         mutable: Mutability = MODIFIABLE,
+        scope: Scope = Scope.EITHER,
         aliases: tuple[str, ...] = (),
         check: Callable[[T], str | None] | None = None,
         no_effect: str | None = None,
@@ -64,6 +77,7 @@ class Option(Generic[T]):
         self.default = default
         self.doc = doc
         self.mutable = mutable
+        self.scope = OWN if mutable is not MODIFIABLE or sensitive or file_only else scope
         self.aliases = aliases
         self.check = check
         self.no_effect = no_effect
@@ -89,6 +103,11 @@ class Option(Generic[T]):
         if instance is None:
             return self
         return self.default  # reached only while the instance is being filled
+
+    @property
+    def shareable(self) -> bool:
+        """Whether it can be set for a whole cluster."""
+        return self.scope is not OWN
 
     @property
     def effect(self) -> str:
@@ -145,11 +164,11 @@ class Table:
     names: ClassVar[Mapping[str, Option[Any]]] = {}
     """By every name: a primary one is followed by its aliases."""
 
-    def __init_subclass__(cls, title: str = "") -> None:
+    def __init_subclass__(cls, title: str = "", scope: Scope | None = None) -> None:
         cls.title = title
         own = {option.name: option for option in vars(cls).values() if isinstance(option, Option)}
         for option in own.values():
-            option.group = title
+            option.group, option.scope = title, scope or option.scope
         inherited = {
             name: option for base in cls.__bases__ if issubclass(base, Table) for name, option in base.options.items()
         }

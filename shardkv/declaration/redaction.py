@@ -17,6 +17,7 @@ SECRET_OPTIONS: Final = frozenset(
         b"tls-key-file-pass",
         b"tls-client-key-file-pass",
         b"cluster-auth-secret",
+        b"cluster-auth-secret-accepted",
     }
 )
 

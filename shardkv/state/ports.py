@@ -8,14 +8,36 @@ from typing import Any, Protocol
 from ..cluster.migration_tasks import MigrationTask
 from ..cluster.nodes import Node, NodeId
 from ..cluster.proxy.remote_requests import Plan
+from ..cluster.shared_config import SharedConfig
 from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..scripting.port import FastPath
 from .session import Session
 
 
+class SharedConfigPort(Protocol):
+    """The options and users that belong to the cluster."""
+
+    config: SharedConfig
+
+    @property
+    def needs_user(self) -> bool:
+        """Whether some node is logged in to as a user, and not by the cluster's secret."""
+
+    def store(self) -> bool:
+        """Write ``config`` to disk. Returns whether it is there."""
+
+    def spread(self, done: Callable[[bool], None]) -> bool:
+        """Begin to send it to the reachable nodes; False if there are none. Later ``done`` is told whether any has
+        stored it."""
+
+
 class ClusterPort(Protocol):
     """The cluster side of the node."""
+
+    @property
+    def shared(self) -> SharedConfigPort:
+        """The cluster's options and users."""
 
     @property
     def machine(self) -> Any:

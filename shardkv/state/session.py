@@ -80,6 +80,7 @@ class Session:
     # ---- cluster
     endpoint: bool = False  #: it has come by an endpoint port, and sees a standalone server
     relay: str = ""  #: the node of that port, if it is another
+    shares: bool = False  #: its CONFIG SET and ACL change the whole cluster (CLUSTER SHARE)
     asking: bool = False
     readonly: bool = False
     forwarded: bool = False  #: ``cluster-proxy`` has had to forward one of its requests for keys

@@ -209,6 +209,9 @@ def test_commands_that_redis_7_0_has_not_came_with_a_later_version() -> None:
         "commandlog",  # there are rows for its parts only
         "cluster|setvoters",  # Redis has no voters
         "cluster|voters",
+        "cluster|share",  # nor options and users that belong to a cluster
+        "cluster|shared",
+        "cluster|unshare",
         "himport|help",  # every container has one here
     }
 

@@ -27,7 +27,7 @@ class Front(Node):
         self.endpoint_ports = free_ports(3)
         self._turns = cycle(self.endpoint_ports)
         self._is_formed = False
-        common = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0, "save": ""}
+        common = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0, "save": "", "cluster_auth_secret": "nodes"}
         super().__init__(**common | options, endpoint_port=self.endpoint_ports[0])
         self.replicas = [
             Node(**common, endpoint_port=port, enable_debug_command="yes") for port in self.endpoint_ports[1:]

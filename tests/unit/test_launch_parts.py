@@ -52,7 +52,8 @@ def test_each_node_gets_its_own_port_and_folder_and_the_options_of_all(tmp_path:
     plan = plan_launch(2, 7000, tmp_path, ("--maxmemory", "100mb", "--save", ""), ("run-node",))
     home = tmp_path / "7001"
     assert plan.nodes[1].words == (
-        *("run-node", str(home / "node.conf"), "--port", "7001", "--dir", str(home), "--cluster-enabled", "yes"),
+        *("run-node", str(home / "node.conf"), "--include", str(home / "launch.conf")),
+        *("--port", "7001", "--dir", str(home), "--cluster-enabled", "yes"),
         *("--cluster-config-file", "nodes.conf", "--logfile", "node.log", "--maxmemory", "100mb", "--save", ""),
     )
     assert [node.probe.port for node in plan.nodes] == [7000, 7001]
@@ -115,7 +116,7 @@ def test_the_secret_is_made_once_and_only_its_owner_can_read_it(tmp_path: Path) 
 
 def test_nodes_get_the_other_nodes_of_their_host_as_seeds(tmp_path: Path) -> None:
     prepare(plan_launch(2, 7000, tmp_path, ("--bind", "::1")))
-    assert "cluster-seeds [::1]:7000 [::1]:7001\n" in (tmp_path / "7001" / "node.conf").read_text()
+    assert "cluster-seeds [::1]:7000 [::1]:7001\n" in (tmp_path / "7001" / "launch.conf").read_text()
 
 
 def test_the_secret_reaches_a_node_in_a_private_file_and_not_on_its_command_line(tmp_path: Path) -> None:
@@ -123,10 +124,23 @@ def test_the_secret_reaches_a_node_in_a_private_file_and_not_on_its_command_line
     prepare(plan)
     prepare(plan)
     secret = cluster_secret(tmp_path)
-    conf = tmp_path / "7000" / "node.conf"
+    conf = tmp_path / "7000" / "launch.conf"
     assert conf.read_text().startswith(f"cluster-auth-secret {secret}\n")
     assert stat.S_IMODE(conf.stat().st_mode) == 0o600
     assert all(secret not in word for word in plan.nodes[0].words)
+
+
+def test_a_launch_keeps_what_a_node_has_saved_but_not_what_an_earlier_release_has_launched(tmp_path: Path) -> None:
+    plan, home = plan_launch(1, 7000, tmp_path, ()), tmp_path / "7000"
+    home.mkdir()
+    (home / "node.conf").write_text("cluster-auth-secret old\ncluster-seeds a:1\nrequirepass dropped\n")
+    prepare(plan)
+    assert "dropped" not in (home / "node.conf").read_text()
+    saved = (home / "node.conf").read_text() + "cluster-node-timeout 9000\n"
+    (home / "node.conf").write_text(f"{saved}user default on nopass\n")
+    prepare(plan, "requirepass new\n")
+    assert (home / "node.conf").read_text() == saved
+    assert "cluster-node-timeout" not in (home / "launch.conf").read_text()
 
 
 def test_a_secret_that_others_could_read_is_refused(tmp_path: Path) -> None:
@@ -199,4 +213,4 @@ def test_launch_shortens_the_node_timeout_only_if_no_other_host_can_join(
     options: tuple[str, ...], is_short: bool, tmp_path: Path
 ) -> None:
     prepare(plan_launch(1, 7000, tmp_path, options))
-    assert ("cluster-node-timeout 2000\n" in (tmp_path / "7000" / "node.conf").read_text()) == is_short
+    assert ("cluster-node-timeout 2000\n" in (tmp_path / "7000" / "launch.conf").read_text()) == is_short

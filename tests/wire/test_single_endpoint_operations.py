@@ -150,7 +150,7 @@ def test_an_added_node_gets_the_options_and_the_databases() -> None:
         assert len(client.must("SENTINEL", "masters")) == 2
         assert "cluster-proxy" not in run_admin("check", places[1]).stdout
         client.must("CONFIG", "SET", "cluster-proxy-cross-slot", "no")
-        assert f"the other nodes' on {places[0]}" in " ".join(run_admin("check", places[1]).stdout.split())
+        assert f"but no on {places[0]}" in " ".join(run_admin("check", places[1]).stdout.split())
 
 
 def test_a_sentinel_client_finds_another_node_when_its_own_dies() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,10 +14,11 @@ from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
 from ..render import emit, errors_as_json, node_document, nodes_table, show
+from .configuration import Configuration, configurations, differences
 from .definitions import Comparison, compare
 from .plan import FEWEST_VOTERS
 from .risks import risks, voters_of
-from .single_endpoint import unlike_endpoints
+from .single_endpoint import is_endpoint_option
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
@@ -163,11 +164,11 @@ def differing_definitions(comparison: Comparison) -> Iterator[Finding]:
         yield Finding("definitions", text, tuple(map(str, comparison.denied)), serious=False)
 
 
-def differing_endpoints(addresses: Sequence[Address]) -> Iterator[Finding]:
-    """Nodes that would not serve the clients of a single endpoint as the others do."""
-    if places := tuple(map(str, addresses)):
-        text = f"cluster-proxy* or cluster-databases differ from the other nodes' on {', '.join(places)}"
-        yield Finding("single-endpoint", text, places, serious=False)
+def differing_configurations(told: Mapping[Address, Configuration]) -> Iterator[Finding]:
+    """Users that differ between nodes, and options that do although they are the cluster's or should be equal."""
+    for each in differences(told):
+        kind = "single-endpoint" if is_endpoint_option(each.name) else "configuration"
+        yield Finding(kind, each.text, each.odd, serious=False)
 
 
 def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
@@ -255,8 +256,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
     with errors_as_json(as_json, command="check", address=str(address), ok=False):
         seen = run(lambda: survey(address, access))
         comparison = run(lambda: compare(seen, access))
-        unlike = run(lambda: unlike_endpoints([node.address for node in seen.nodes if node.failure is None], access))
-    findings = [*examine(seen), *differing_definitions(comparison), *differing_endpoints(unlike)]
+        told = run(lambda: configurations(seen, access))
+    findings = [*examine(seen), *differing_definitions(comparison), *differing_configurations(told)]
     findings.sort(key=lambda finding: not finding.serious)
     problems = sum(finding.serious for finding in findings)
     if as_json:

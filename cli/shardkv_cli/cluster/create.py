@@ -50,14 +50,15 @@ async def examine(addresses: Sequence[Address], access: Access) -> list[Member]:
 
 
 async def refuse_without_login(members: Sequence[Member], access: Access) -> None:
-    """Raises Failure if nodes have requirepass but no masterauth, a common mistake that breaks replication."""
+    """Raises Failure if nodes have requirepass but no way to log in, a common mistake that breaks replication."""
 
     async def look(member: Member) -> bool:
         async with connect(member.address, access) as client:
-            replies = [await client.call("CONFIG", "GET", name) for name in ("requirepass", "masterauth")]
-        # Skip the check if the user may not read the options.
-        asked, given = (reply[1] if isinstance(reply, list) and len(reply) == 2 else None for reply in replies)
-        return bool(asked) and given == b""
+            names = ("requirepass", "masterauth", "cluster-auth-secret", "cluster-auth-secret-accepted")
+            replies = [await client.call("CONFIG", "GET", name) for name in names]
+        # Skip the check if the user may not read the options. A release that has the last one logs in by the secret.
+        asked, given, secret, accepted = (r[1] if isinstance(r, list) and len(r) == 2 else None for r in replies)
+        return bool(asked) and given == b"" and not (secret and accepted is not None)
 
     found = all_or_first_failure(await each(members, look))
     mute = [str(member.address) for member, is_mute in zip(members, found, strict=True) if is_mute]

@@ -16,13 +16,14 @@ from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, show
 from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
+from .configuration import configurations
 from .create import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
 from .plan import FEWEST_VOTERS, Member
 from .reshard import lines_of
 from .risks import failover_obstacle
-from .single_endpoint import match_endpoint
+from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_view, survey
 from .view import BUS_OFFSET, parse_info
 from .voters import best_voters, change_voters, voters_without
@@ -65,11 +66,11 @@ async def all_nodes_see(seen: Survey, access: Access, node: str, primary: str | 
 
 
 async def join(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
-    """Give a node the cluster's functions and the options of a single endpoint, introduce it, wait until all know it,
+    """Give a node the cluster's functions and options, introduce it, wait until all know it,
     and set its role."""
     first = next(node for node in seen.nodes if node.failure is None)
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
-        for warning in await match_endpoint(client, friend):
+        for warning in await match_options(client, friend, await configurations(seen, access)):
             show(warning, err=True)
         functions = await friend.call("FUNCTION", "DUMP")
         if isinstance(functions, bytes):

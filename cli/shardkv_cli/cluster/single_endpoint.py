@@ -9,12 +9,14 @@ from typing import Final
 
 import click
 
+from shardkv.config import Config
 from shardkv.errors import ReplyError
 
 from ..access import Access
 from ..address import HIGHEST_PORT, Address
 from ..client import Client, all_or_first_failure, connect, each
 from ..exits import Failure
+from .configuration import EQUAL_OPTIONS, Configuration, configuration_of, values_by_node
 
 SINGLE_ENDPOINT: Final = {"cluster-proxy": "yes", "cluster-proxy-cross-slot": "yes", "cluster-databases": "16"}
 
@@ -51,30 +53,33 @@ def is_single_endpoint(options: Mapping[str, str]) -> bool:
     return options.get("cluster-proxy") == options.get("cluster-proxy-cross-slot") == "yes"
 
 
-async def match_endpoint(new: Client, member: Client) -> list[str]:
-    """Give a node that joins a single endpoint the options of a member. Returns warnings. Raises Failure."""
+async def match_options(new: Client, member: Client, told: Mapping[Address, Configuration]) -> list[str]:
+    """Give a node that joins the options that should be equal and on which all members agree. Returns remarks. Raises
+    Failure."""
     if await _port_of(member) != b"0" and await _port_of(new) == b"0":
         raise Failure(f"the cluster has endpoint ports, and {new.address} has none: start it with --endpoint-port")
-    wanted, own = await endpoint_options(member), await endpoint_options(new)
-    missing = {name: value for name, value in wanted.items() if own.get(name, value) != value}
-    if int(missing.get("cluster-databases", "0")) < int(own.get("cluster-databases", "0")):
+    agreed = {name: set(values.values()) for name, values in values_by_node(told).items() if name in EQUAL_OPTIONS}
+    wanted, own = (
+        {name: min(values) for name, values in agreed.items() if len(values) == 1},
+        await configuration_of(new),
+    )
+    missing = {name: value for name, value in wanted.items() if own.options.get(name, value) != value}
+    if int(missing.get("cluster-databases", "0")) < int(own.options.get("cluster-databases", "0")):
         missing.pop("cluster-databases", None)  # it cannot be lowered
-    if not (is_single_endpoint(wanted) and missing) or await _configure(new, missing):
-        return []
-    return [_unsaved([new.address], missing)]
+    if own.shared is None:  # Redis or an earlier release
+        missing = {name: missing[name] for name in missing if is_endpoint_option(name) and is_single_endpoint(wanted)}
+    if missing and not await _configure(new, missing):
+        return [_unsaved([new.address], missing)]
+    shared = {name for found in told.values() if found.shared for name in found.shared.options}
+    names = ", ".join(name for name in missing if own.shared and name not in shared)
+    return [f"{new.address} takes over {names}. From now on the cluster's value overrides the nodes' files."] * bool(
+        names
+    )
 
 
-async def unlike_endpoints(addresses: Sequence[Address], access: Access) -> list[Address]:
-    """The nodes whose ``endpoint_options`` differ from those of the first that is a single endpoint."""
-
-    async def ask(address: Address) -> dict[str, str]:
-        async with connect(address, access) as client:
-            return await endpoint_options(client)
-
-    answers = zip(addresses, await each(addresses, ask), strict=True)
-    told = {address: options for address, options in answers if isinstance(options, dict) and options}
-    usual = next(filter(is_single_endpoint, told.values()), None)
-    return [address for address, options in told.items() if usual and not options.items() <= usual.items()]
+def is_endpoint_option(name: str) -> bool:
+    """Whether an option is among the ``endpoint_options``."""
+    return name.startswith("cluster-proxy") or name == "cluster-databases"
 
 
 async def make_single_endpoint(addresses: Sequence[Address], access: Access) -> list[str]:
@@ -110,9 +115,11 @@ async def _port_of(client: Client) -> bytes:
 
 
 async def _configure(client: Client, options: Mapping[str, str]) -> bool:
-    """Set options. Returns whether they were saved."""
+    """Set options, for the node's cluster if they can be. Returns whether they were saved."""
+    shareable = all(Config.options[name].shareable for name in options)
+    shared = shareable and not isinstance(await client.call("CLUSTER", "SHARE"), ReplyError)
     await client.ask("CONFIG", "SET", *(word for pair in options.items() for word in pair))
-    return not isinstance(await client.call("CONFIG", "REWRITE"), ReplyError)
+    return shared or not isinstance(await client.call("CONFIG", "REWRITE"), ReplyError)
 
 
 def _unsaved(addresses: Sequence[Address], options: Mapping[str, str]) -> str:

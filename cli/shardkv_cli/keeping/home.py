@@ -16,8 +16,7 @@ from ..access import Access
 from ..address import Address
 from ..cluster.newborn import Place, newborn_files
 from ..exits import Failure
-from ..launcher.launch import NODE_CONF, NODES_CONF, LaunchPlan, plan_launch, prepare
-from ..launcher.secret import write_private
+from ..launcher.launch import NODES_CONF, LaunchPlan, plan_launch, prepare
 
 #: The node options that enable per-slot load statistics.
 COUNTING: Final = ("--cluster-slot-stats-enabled", "yes")
@@ -92,17 +91,13 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
 
 def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | None) -> None:
     """Makes the folders and files of the nodes. Raises Failure."""
-    prepare(plan)
     lines = ""
     if access.password is not None and access.user is None:
         lines += "".join(f"{name} {quote(access.password)}\n" for name in ("requirepass", "masterauth"))
     if seed is not None:  # in case this host's address changes across a restart
         lines += f"cluster-seeds {seed} {' '.join(node.seed for node in plan.nodes)}\n"
+    prepare(plan, lines)
     try:
-        if lines:
-            for node in plan.nodes:
-                file = node.home / NODE_CONF
-                write_private(file, file.read_text() + lines)
         if home.newborn is not None:
             places = [
                 Place(secrets.token_hex(20), node.probe.host, node.probe.port, node.bus_port, node.tls_port)

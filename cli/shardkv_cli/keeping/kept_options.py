@@ -14,7 +14,7 @@ from shardkv_node.disk.durable_files import TempFile
 from shardkv.config import Config
 
 from ..exits import Failure
-from ..launcher.launch import NODE_CONF
+from ..launcher.node_files import LAUNCH_CONF, NODE_CONF
 from ..launcher.secret import write_private
 
 OPTIONS_FILE: Final = "node-options"
@@ -64,7 +64,8 @@ def merged(folder: Path, given: Sequence[str], *, password: bool) -> tuple[list[
                 remarks.append(
                     "The nodes' AOFs are older than their snapshots, and are ignored without --appendonly yes"
                 )
-        had_password = any(b"\nrequirepass " in path.read_bytes() for path in folder.glob(f"*/{NODE_CONF}"))
+        launched = list(folder.glob(f"*/{LAUNCH_CONF}")) or folder.glob(f"*/{NODE_CONF}")
+        had_password = any(b"\nrequirepass " in path.read_bytes() for path in launched)
         if had_password and not password and "requirepass" not in options:
             remarks.append("The last run had a password, and this one has none: give --password or REDISCLI_AUTH")
     return [word for words in options.values() for word in words], remarks

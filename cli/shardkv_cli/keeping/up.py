@@ -19,7 +19,7 @@ from ..exits import run
 from ..launcher import background
 from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
 from ..render import errors_as_json
-from . import detached, kept_options
+from . import detached, kept_options, shared_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .forming import form
@@ -133,6 +133,7 @@ def up(
         if seed is not None:
             run(lambda: require_cluster(seed, access))
         shared, remarks = kept_options.merged(folder, options, password=access.password is not None)
+        kept, _ = kept_options.merged(folder, (), password=access.password is not None)
         try:
             words = [*options_of(host, access, shared), *(COUNTING if keeping.on else ()), *shared]
             home = plan_home(shape, port, folder.absolute(), words, command, joins=seed is not None)
@@ -145,7 +146,10 @@ def up(
 
         def prepare(plan: LaunchPlan) -> None:
             create_files(plan, home, access, seed)
-            kept_options.begin_aofs([node.home for node in plan.nodes], shared)
+            homes = [node.home for node in plan.nodes]
+            kept_options.begin_aofs(homes, shared)
+            if seed is None:
+                shared_options.share(plan.folder, homes, shared, kept)
             kept_options.keep(plan.folder, shared)
 
         def launch(joined: Callable[[], None] = lambda: None) -> int:
@@ -159,7 +163,6 @@ def up(
             show_dry_run(home, None if seed is None else keeper_of([seed], list), as_json)
         elif detach:
             # A run that asks for nothing new only shows the cluster.
-            kept, _ = kept_options.merged(folder, (), password=access.password is not None)
             running = shared == kept and not keeping.on and runs(home.plan)
             if not running:
                 require_idle(home.plan)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import glob
 import shlex
 import socket
 import sys
@@ -23,11 +24,11 @@ from ..exits import Failure, run
 from ..platforms import cores, listener_on
 from ..render import emit, errors_as_json, show
 from . import background
+from .node_files import LAUNCH_CONF, NODE_CONF, write_files
 from .processes import read_record, remove_record, write_record
-from .secret import SECRET_FILE, cluster_secret, write_private
+from .secret import SECRET_FILE, cluster_secret
 from .supervise import LOG, Launcher, NodeSpec
 
-NODE_CONF = "node.conf"
 NODES_CONF = "nodes.conf"
 # Options that every node must have for itself, and one that must not be seen in a process list.
 RESERVED = {
@@ -91,9 +92,10 @@ def options_of(number: int, options: Sequence[str]) -> list[str]:
 
 
 def spec_of(probe: Address, folder: Path, command: Sequence[str], options: Sequence[str]) -> NodeSpec:
-    """One node: the file with the secret comes first, the options of the user last, so that they win."""
+    """One node: its own file comes first, the options of the user last, so that they win."""
     home = folder / str(probe.port)
     own = {
+        "--include": glob.escape(str(home / LAUNCH_CONF)),
         "--port": str(probe.port),
         "--dir": str(home),
         "--cluster-enabled": "yes",
@@ -178,17 +180,18 @@ def is_busy(host: str, port: int) -> bool:
     return False
 
 
-def prepare(plan: LaunchPlan) -> None:
-    """Makes the folders, the secret, and each node's private file. Raises Failure."""
+def prepare(plan: LaunchPlan, lines: str = "") -> None:
+    """Makes the folders, the secret, and each node's private files, which get these lines too. Raises Failure."""
     try:
         for node in plan.nodes:
             node.home.mkdir(parents=True, exist_ok=True)
         secret = cluster_secret(plan.folder)
         seeds = " ".join(node.seed for node in plan.nodes)  # in case this host's addresses change
-        text = f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\nshutdown-on-sigterm failover\n"
-        text += LOCAL_OPTIONS if plan.local else ""
+        defaults = "shutdown-on-sigterm failover\n" + LOCAL_OPTIONS * plan.local
         for node in plan.nodes:
-            write_private(node.home / NODE_CONF, text)
+            write_files(
+                node.home, node.words, f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n{lines}", defaults
+            )
     except OSError as error:
         raise Failure(f"{error.filename or plan.folder}: {error.strerror}") from None
 

@@ -61,7 +61,7 @@ class Bus:
         self._deliver = deliver
         self._log = log
         self._clock = clock
-        self._secret = secret
+        self._secret, self._accepted_secret = secret, b""
         self._passwords = passwords
         self._source = source
         self._nonce = nonce
@@ -153,6 +153,13 @@ class Bus:
             self._bytes_sent += sent
             if rest := link.queue.pop()[sent:]:
                 link.queue.append(rest)
+
+    def use_secrets(self, secret: bytes, accepted: bytes) -> None:
+        """Prove ``secret`` on new links, and accept either. Links that rest on another secret are closed."""
+        self._secret, self._accepted_secret = secret, accepted
+        for link in self._links.values():
+            if link.secret not in (b"", secret, accepted):
+                link.scope.cancel()
 
     def statistics(self) -> BusStatistics:
         """The current counters and links."""
@@ -275,7 +282,8 @@ class Bus:
 
     async def _set_up(self, link: Link, stream: Stream, role: Role, deadline: float) -> bool:
         """Run the handshake and return whether it succeeded. Failures are counted and logged."""
-        handshake = Handshake(role, self._nonce(NONCE_SIZE), self._secret, passwords=self._passwords())
+        nonce = self._nonce(NONCE_SIZE)
+        handshake = Handshake(role, nonce, self._secret, passwords=self._passwords(), accepted=self._accepted_secret)
         with trio.move_on_at(deadline) as timer:
             try:
                 connection = plain(stream)
@@ -291,7 +299,7 @@ class Bus:
             except (OSError, trio.BrokenResourceError):
                 return False
         if handshake.agreed is not None and not timer.cancelled_caught:
-            link.sealer, link.credential = handshake.sealer, handshake.credential
+            link.sealer, link.credential, link.secret = handshake.sealer, handshake.credential, handshake.proven_secret
             if handshake.unsealer is None:
                 link.reader = FrameReader()
             else:

@@ -90,6 +90,7 @@ class Link:
     dropped: bool = False  # closed by the machine, so no LinkLost is reported
     sealer: Sealer | None = None
     credential: Credential = Credential.NOT_NEEDED
+    secret: bytes = field(default=b"", repr=False)  # the one that was proven, if any
     queue: deque[bytes] = field(default_factory=deque)
     queued: int = 0  # bytes in the queue and in the send under way
     wake: trio.Event = field(default_factory=trio.Event)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import trio
 
+from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
 from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
 from shardkv.cluster.effects import AwaitCopies
@@ -34,6 +35,7 @@ from shardkv.cluster.nodes import ALL_SLOTS, Node, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
+from shardkv.cluster.shared_config import Entries, SharedConfig
 from shardkv.cluster.view import ClusterView
 from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
@@ -44,12 +46,15 @@ from shardkv.state.session import Session
 from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
 from ..disk.durable_files import FileLock
+from ..disk.shared_config_file import shared_path
 from ..endpoint.port import EndpointPort
 from ..process import clock
 from ..process.periodic import is_slowed, repeat, still_idle
 from .bus import Bus
 from .bus_links import BusLimits
+from .config_sync import ConfigSync
 from .definition_sync import DefinitionSync
+from .dialling import Dialler
 from .driver import ClusterDriver
 from .name_servers import NameServers
 from .nodes_file import NodesFile
@@ -78,7 +83,9 @@ FOREVER_SECONDS = 1e9
 class ClusterNode:
     """Implements ``shardkv.state.ports.ClusterPort`` for the engine."""
 
-    def __init__(self, engine: Engine, reactor: Reactor, config: Config, log: Log, path: Path, tls: Tls) -> None:
+    def __init__(
+        self, engine: Engine, reactor: Reactor, config: Config, log: Log, path: Path, tls: Tls, shared: Entries
+    ) -> None:
         self._engine = engine
         self._reactor = reactor
         self._config = config
@@ -104,6 +111,10 @@ class ClusterNode:
         self._unreachable: frozenset[NodeId] = frozenset()
         self._relay_key = secrets.token_bytes(KEY_SIZE)
         self.endpoint = EndpointPort(engine, reactor, tls, log, self._relay_key, self._relay_key_of)
+        self.dialler = Dialler(config, tls, lambda node: login_of(config, by_secret=self.machine.shares_secret(node)))
+        self.shared = ConfigSync(
+            SharedConfig(shared), shared_path(self._path), self.dialler, reactor, log, self._reconfigure
+        )
 
     # ---- start and stop
 
@@ -113,8 +124,10 @@ class ClusterNode:
         self._lock = lock_nodes_file(self._path)
         view = first_view(self._file, self._path, self._config, self._log)
         self._strays = view.strays if view.me.is_primary else 0
-        settings = settings_of(self._config, self._relay_key)
-        self.machine = ClusterMachine(view, settings, Random(secrets.randbits(128)), self._clock())
+        settings = settings_of(self._config, self._relay_key, self.shared.digest)
+        self.machine = self.shared.machine = ClusterMachine(
+            view, settings, Random(secrets.randbits(128)), self._clock()
+        )
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
         if not secret and not self._passwords():
@@ -134,6 +147,7 @@ class ClusterNode:
             tls=lambda: self._tls if self._config.tls_cluster else None,
             relayed=self.endpoint.take_relayed,
         )
+        self.bus.use_secrets(secret, self._config.cluster_auth_secret_accepted)
         self.driver = ClusterDriver(
             self.machine,
             self.bus,
@@ -159,7 +173,7 @@ class ClusterNode:
             self._reactor,
             self._config,
             views=lambda: self.view,
-            tls=lambda: self._tls if self._config.tls_cluster else None,
+            dialler=self.dialler,
             log=self._log,
         )
         self._definitions = DefinitionSync(
@@ -207,6 +221,7 @@ class ClusterNode:
         async with trio.open_nursery() as nursery:
             await nursery.start(self._file.run)
             await nursery.start(self.endpoint.run)
+            await nursery.start(self.shared.run)
             await nursery.start(self.bus.run, self._listening)
             self.driver.submit(self._progress())
             nursery.start_soon(self.driver.run)
@@ -268,6 +283,8 @@ class ClusterNode:
         if isinstance(message, OffsetRequest | OffsetReply) or (message and self._is_outdated_by(message.header)):
             self.driver.submit(self._progress())  # these messages need the current offset
         self.driver.submit(event)
+        if message is not None and message.header.shared not in (self.shared.digest, None):
+            self.shared.differs(message.header.sender)
         if isinstance(message, OffsetReply):
             self._renew_lease_while_ok()
         if not self.machine.steady:
@@ -423,11 +440,6 @@ class ClusterNode:
                 self.driver.submit(KeysLeft(filled))
         self.driver.submit(self._progress())
 
-    @property
-    def tls(self) -> Tls | None:
-        """The TLS setup for connecting to other nodes' client ports, if the cluster uses TLS."""
-        return self._tls if self._config.tls_cluster or self._config.tls_replication else None
-
     def finish_dropping(self, slots: tuple[int, ...]) -> None:
         """Finish deleting the old keys of slots that are about to be reused."""
         if inherited := self.machine.inherited_strays & bitmap_of(slots):
@@ -451,13 +463,17 @@ class ClusterNode:
 
     # ---- options
 
+    def _reconfigure(self) -> None:
+        self.driver.submit(Reconfigured(settings_of(self._config, self._relay_key, self.shared.digest)))
+
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
         if names & {"port", "tls-port", "endpoint-port", "availability-zone", "durability"} or any(
             name.startswith("cluster-") for name in names
         ):
             self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)
-            self.driver.submit(Reconfigured(settings_of(self._config, self._relay_key)))
+            self.bus.use_secrets(self._config.cluster_auth_secret, self._config.cluster_auth_secret_accepted)
+            self._reconfigure()
             self._renew_lease_while_ok()
             self._route(self.view)
         if "tls-replication" in names and self._engine.readiness.is_replica and self.view.me.primary:
@@ -482,6 +498,7 @@ class ClusterNode:
         if isinstance(order, ResetNode) and not isinstance(reply, ReplyError):
             self._engine.sharding.revisions.clear()  # they mean nothing in another cluster
             self._engine.sharding.ledger.replace()
+            self.shared.forget()
         return reply
 
     @property

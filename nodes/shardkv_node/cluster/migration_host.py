@@ -8,16 +8,15 @@ from typing import Any, Protocol
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.orders import AdminCommand
 
-from ..clients.tls import Tls
+from .dialling import Dialler
 
 
 class MigrationHost(Protocol):
     """Implemented, and documented, by ``ClusterNode``."""
 
     machine: ClusterMachine
+    dialler: Dialler
 
-    @property
-    def tls(self) -> Tls | None: ...
     @property
     def persisted(self) -> bool: ...
     def when_persisted(self, callback: Callable[[], None]) -> None: ...

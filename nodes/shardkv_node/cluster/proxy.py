@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from shardkv.state.session import Session
 
     from ..clients.reactor import Reactor
-    from ..clients.tls import Tls
+    from .dialling import Dialler
 
 #: Seconds between retries of waiting requests.
 LOOK_SECONDS: Final = 0.02
@@ -83,7 +83,7 @@ class RequestForwarder:
         reactor: Reactor,
         config: Config,
         views: Callable[[], ClusterView],
-        tls: Callable[[], Tls | None],
+        dialler: Dialler,
         log: Callable[[str, str], None],
     ) -> None:
         self.watching: dict[Session, dict[NodeId, list[tuple[int, bytes]]]] = {}  #: see ``ForwarderPort``
@@ -91,7 +91,7 @@ class RequestForwarder:
         reactor.send_forwarded = self._flush
         self._config = config
         self._views = views
-        self.pool = Pool(reactor, config, views, tls, self.watching)
+        self.pool = Pool(reactor, views, dialler, self.watching)
         self._log = log
         self._jobs: dict[Session, _Job] = {}
         self._later: list[tuple[float, Callable[[], None]]] = []

@@ -6,7 +6,6 @@ clients share one pipelined connection per node; a blocking client gets its own.
 
 from __future__ import annotations
 
-import os
 import socket
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -17,15 +16,14 @@ import trio
 from hiredis import pack_command
 
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
-from shardkv.cluster.routing import client_port
 from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
-    from shardkv.config import Config
 
     from ..clients.reactor import Reactor
-    from ..clients.tls import SecureSocket, Tls
+    from ..clients.tls import SecureSocket
+    from .dialling import Dialler
 
 RECEIVE: Final = 256 * 1024
 SEND: Final = 1024 * 1024
@@ -179,11 +177,11 @@ class Link:
 
     # ---- opening and closing
 
-    async def open(self, config: Config, tls: Tls | None) -> None:
+    async def open(self, dialler: Dialler) -> None:
         """Connect and authenticate. Queued requests are sent once the peer accepts."""
         try:
             with trio.fail_after(GREETING_SECONDS):
-                sock = await self._dial(config, tls)
+                sock = await dialler.polled(self.node)
         except (OSError, ValueError, trio.TooSlowError):
             self.close()
             return
@@ -192,7 +190,7 @@ class Link:
             return
         self._sock = sock
         self._reactor.add_reader(sock.fileno(), self._ready, self.close)
-        self._greet(sock, self._greeting(config))
+        self._greet(sock, self._greeting(dialler))
 
     def switch(self, protocol: LinkProtocol) -> None:
         """Go on with another protocol or database, which keeps the watches. A connection that is in use closes."""
@@ -209,24 +207,8 @@ class Link:
         except OSError:
             self.close()
 
-    async def _dial(self, config: Config, tls: Tls | None) -> socket.socket | SecureSocket:
-        node = self.node
-        secure = tls is not None and bool(node.tls_port)
-        port = client_port(node, secure)
-        source = config.bind_source_addr or None
-        stream = await trio.open_tcp_stream(node.ip or "127.0.0.1", port, local_address=source)
-        with stream.socket as wrapped:
-            wrapped.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            # From here on without trio's wrapper, which can send only by waiting.
-            sock = socket.socket(fileno=os.dup(wrapped.fileno()))
-        sock.setblocking(False)
-        return await tls.enter(sock) if tls is not None and secure else sock
-
-    def _greeting(self, config: Config) -> Sequence[Sequence[bytes]]:
-        words: list[Sequence[bytes]] = []
-        if config.masterauth:
-            user = [config.masteruser.encode("utf-8", "surrogateescape")] if config.masteruser else []
-            words.append([b"AUTH", *user, config.masterauth])
+    def _greeting(self, dialler: Dialler) -> Sequence[Sequence[bytes]]:
+        words: list[Sequence[bytes]] = [*dialler.login(self.node)]
         if self.protocol.resp3:
             words.append([b"HELLO", b"3"])
         if self.protocol.database:

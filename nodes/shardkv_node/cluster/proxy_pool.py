@@ -16,11 +16,10 @@ from .proxy_links import Link, LinkProtocol
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
     from shardkv.cluster.view import ClusterView
-    from shardkv.config import Config
     from shardkv.state.session import Session
 
     from ..clients.reactor import Reactor
-    from ..clients.tls import Tls
+    from .dialling import Dialler
 
 #: Seconds between checks of the connections.
 LOOK_SECONDS: Final = 0.2
@@ -35,15 +34,13 @@ class Pool:
     def __init__(
         self,
         reactor: Reactor,
-        config: Config,
         views: Callable[[], ClusterView],
-        tls: Callable[[], Tls | None],
+        dialler: Dialler,
         watching: Container[Session],
     ) -> None:
         self._reactor = reactor
-        self._config = config
         self._views = views
-        self._tls = tls
+        self._dialler = dialler
         self._watching = watching
         self._shared: dict[tuple[NodeId, LinkProtocol], Link] = {}
         self._private: dict[Session, dict[NodeId, Link]] = {}
@@ -98,7 +95,7 @@ class Pool:
 
     async def _open(self, link: Link) -> None:
         self._dialling += 1
-        await link.open(self._config, self._tls())
+        await link.open(self._dialler)
         self._dialling -= 1
         self._reactor.keep_yielding("proxy", bool(self._dialling or self._fresh))
         self._reactor.flush_woken()

@@ -22,7 +22,6 @@ from hiredis import ReplyError as TargetError
 
 from shardkv.cluster.nodes import ranges_of, slots_of
 from shardkv.cluster.orders import DoubtSlots, GiveSlots, OfferSlots, TakeSlots
-from shardkv.cluster.routing import client_port
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
@@ -293,26 +292,18 @@ class SlotJobs:
 
     @asynccontextmanager
     async def connected(self, node_id: str, name: str, role: str) -> AsyncIterator[_Peer]:
-        """An authenticated connection to the other side of a migration, whose ``role`` is source or target."""
-        config = self._engine.config
-        async with await self._dial(node_id, f"{name} {'to' if role == 'target' else 'from'}") as stream:
-            peer = _Peer(stream, role)
-            if config.masterauth:
-                user = [config.masteruser.encode()] if config.masteruser else []
-                await peer.ask([b"AUTH", *user, config.masterauth])
-            yield peer
-
-    async def _dial(self, node_id: str, title: str) -> Stream:
-        """A connection to a node. Raises KeyError if it is gone, OSError and trio's errors."""
-        node, tls = self._node.machine.view.nodes[node_id], self._node.tls
-        secure = tls is not None and bool(node.tls_port)
+        """An authenticated connection to the other side of a migration, whose ``role`` is source or target. Raises
+        KeyError if it is gone, OSError and trio's errors."""
+        node, dialler = self._node.machine.view.nodes[node_id], self._node.dialler
         with trio.fail_after(ANSWER_SECONDS):
-            port = client_port(node, secure)
-            source = self._engine.config.bind_source_addr or None
-            connection = await trio.open_tcp_stream(node.ip, port, local_address=source)
-        way = " by TLS" if secure else ""
-        self._log("notice", f"Slot migration {title} {node.ip}:{port}{way} begins")
-        return tls.dialled(connection) if tls is not None and secure else connection
+            stream = await dialler.stream(node)
+        where = f"{'to' if role == 'target' else 'from'} {node.ip}:{dialler.port(node)}"
+        self._log("notice", f"Slot migration {name} {where}{' by TLS' * dialler.is_secure(node)} begins")
+        async with stream:
+            peer = _Peer(stream, role)
+            for words in dialler.login(node):
+                await peer.ask(list(words))
+            yield peer
 
     async def _transfer(self, job: SlotJob, target: _Peer) -> None:
         name = ranges_word(job.slots)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import socket
 import traceback
 from collections import deque
@@ -34,6 +33,7 @@ from shardkv.state.replication.replication import Replication
 
 from ..clients.reactor import Reactor
 from ..clients.tls import SecureSocket, Tls
+from ..cluster.dialling import dial, unwrapped
 from ..disk.snapshots import number
 from ..process import clock
 from .replica_intake import DirectIntake, FileIntake, IntakeFault, intake_for
@@ -250,27 +250,23 @@ class ReplicaClient:
 
     async def _dial(self, link: ReplicaLink, host: str, port: int) -> None:
         reason = "timed out"
-        source = self._engine.config.bind_source_addr or None
         with trio.move_on_after(link.settings.timeout):
             while self._partitioned or not self.may_dial():
                 with trio.CancelScope() as self._wait:
                     await trio.sleep_forever()
             try:
-                stream = await trio.open_tcp_stream(host, port, local_address=source)
-                with stream.socket as wrapped:
-                    # From here on without trio's wrapper, which can send only by waiting.
-                    sock = socket.socket(fileno=os.dup(wrapped.fileno()))
+                sock = unwrapped(await dial(self._engine.config, host, port))
             except OSError as error:
                 reason = _error_text(error)
             except ValueError:
                 reason = "not a valid address or host name"
             else:
-                sock.setblocking(False)
                 reason = await self._enter(sock)
         now = clock.stopwatch()
         if self._sock is None:
             self._todo += link.lost(now, f"Unable to connect to MASTER {host}:{port}: {reason}")
         else:
+            link.settings = self._replication.settings()  # the primary may have said by now which login it takes
             self._todo += link.connected(now)
 
     async def _enter(self, sock: socket.socket) -> str:

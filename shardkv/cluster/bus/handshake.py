@@ -159,16 +159,20 @@ class Handshake:
         capabilities: Mapping[str, int] | None = None,
         version: int = VERSION,
         passwords: Sequence[bytes] = (),
+        accepted: bytes = b"",
     ) -> None:
-        """``nonce``: 32 fresh random bytes. ``secret``: empty for none; then any of ``passwords`` is proven."""
+        """``nonce``: 32 fresh random bytes. ``secret``: empty for none; then any of ``passwords`` is proven.
+        ``accepted``: a second secret that a dialer may prove."""
         assert len(nonce) == NONCE_SIZE, "wrong nonce size"
         self.agreed: Agreed | None = None
         self.fault: str | None = None
         self.garbage = False  # the fault is input that no node would send
         self.sealer: Sealer | None = None
         self.unsealer: Unsealer | None = None
+        self.proven_secret = b""
         self._role = role
         self._secret = secret
+        self._secrets = (secret, accepted) if accepted and role is Role.ACCEPTOR else (secret,)
         self._passwords = () if secret else passwords[:PASSWORDS_MAX]
         offered = tuple(sorted((capabilities or {}).items()))
         self._mine = Hello(version, OLDEST, nonce, bool(secret), offered, bool(self._passwords))
@@ -263,10 +267,11 @@ class Handshake:
         return None
 
     def _proven(self, message: Proof) -> bytes:
-        if not self._is_proof(self._secret, message.proof):
+        self.proven_secret = next((secret for secret in self._secrets if self._is_proof(secret, message.proof)), b"")
+        if not self.proven_secret:
             self.fault = "the peer has a different cluster-auth-secret"
             return _refusal("wrong cluster-auth-secret")
-        return self._seal(self._secret)
+        return self._seal(self.proven_secret)
 
     def _password_proven(self, proofs: tuple[bytes, ...]) -> bytes:
         for key in self._passwords:

@@ -69,6 +69,10 @@ class Header:
     """What greetings to it are signed with; empty without an endpoint port (``front.py``)."""
     position: Position | None = None
     """How far its data has come. Earlier releases send none."""
+    shared: bytes | None = None
+    """The digest of the cluster's options and users that it has stored. None: its release has no such."""
+    takes_secret: bool = False
+    """Whether nodes can log in to it by the cluster's secret."""
 
 
 @dataclass(slots=True)

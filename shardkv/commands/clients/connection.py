@@ -219,7 +219,7 @@ def _forget(session: Session) -> None:
     """Clear all connection state except the client library's name."""
     session.resp3 = False
     session.name = b""
-    session.asking = session.readonly = False
+    session.asking = session.readonly = session.shares = False
     session.reply_off = False
     session.reply_skip = 0
     session.no_evict = session.no_touch = session.monitoring = session.imports = False

@@ -17,6 +17,7 @@ from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, SetReply, Simple
 from ...state.context import Context
+from .sharing import refuse_lockout, share_if_wanted, users_now
 
 _OPEN: Final = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN: Final = _OPEN | Flags.ADMIN
@@ -73,9 +74,10 @@ def acl_setuser(ctx: Context, name: bytes, *rules: bytes) -> Simple:
         raise ReplyError(f"ERR Unmatched parenthesis in acl selector starting at '{to_text(fault.word)}'.") from None
     except RuleFault as fault:
         raise ReplyError(f"ERR Error in ACL SETUSER modifier '{to_text(fault.word)}': {fault.reason}") from None
+    refuse_lockout(ctx, {name: planned})
     access.settle(planned)
     ctx.observers.waiting.check_permissions()
-    return OK
+    return share_if_wanted(ctx, users_now(ctx, [name]), OK)
 
 
 @command(
@@ -91,7 +93,10 @@ def acl_deluser(ctx: Context, *names: bytes) -> int:
     """Deletes users and closes their connections; returns how many existed."""
     if DEFAULT in names:
         raise ReplyError("ERR The 'default' user cannot be removed")
-    return ctx.clients.access.remove(names)
+    refuse_lockout(ctx, dict.fromkeys(names))
+    existing = [name for name in names if ctx.clients.access.users.get(name) is not None]
+    removed = ctx.clients.access.remove(names)
+    return share_if_wanted(ctx, users_now(ctx, names if ctx.session.shares else existing), removed)
 
 
 def _described(selector: Selector) -> dict[bytes, bytes]:
@@ -281,9 +286,12 @@ def acl_load(ctx: Context) -> Simple:
         raise ReplyError(f"ERR Error loading ACLs, opening file '{path}': {fault.strerror or fault}") from None
     except FileFault as fault:
         raise ReplyError(f"ERR {fault}") from None
-    ctx.clients.access.replace(users)
+    access = ctx.clients.access
+    planned = {user.name: None for user in access.users} | {user.name: user for user in (access.users.first(), *users)}
+    refuse_lockout(ctx, planned)
+    access.replace(users)
     ctx.observers.waiting.check_permissions()
-    return OK
+    return share_if_wanted(ctx, users_now(ctx, planned), OK)
 
 
 @command(

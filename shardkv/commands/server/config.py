@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
+from ...acl.users import DEFAULT
+from ...cluster.shared_config import Kind, Name
 from ...config import Config
-from ...config.quoting import to_bytes
+from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import block, value
 from ...declaration.spec import command, container
@@ -11,6 +15,7 @@ from ...errors import Loading, ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
 from ...state.context import Context
 from .protection import is_local
+from .sharing import is_shared, refuse_lockout, share_if_wanted, users_now
 
 _DATABASES_MAX = 65536
 _STANDALONE_DATABASES = 16
@@ -50,11 +55,32 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
     """Sets options: all of them, or none if one is rejected."""
     if len(words) % 2:
         raise SyntaxFault
+    pairs = list(zip(words[::2], words[1::2], strict=True))
+    if not is_shared(ctx):
+        set_options(ctx, pairs)
+        return OK
+    config, access = ctx.config, ctx.clients.access
+    password = next((text for name, text in pairs if name.lower() == b"requirepass"), None)
+    if password is not None:
+        refuse_lockout(ctx, {DEFAULT: access.users.default_with(password)})
+    set_options(ctx, pairs)
+    options = [config.names[to_text(name).lower()] for name, _ in pairs]
+    values: dict[Name, str | None] = {
+        (Kind.OPTION, each.name): config.shown(each) for each in options if each.shareable
+    }
+    if password is not None:
+        access.set_default_password(password)  # this node's option may have had that value while the user had another
+        values |= users_now(ctx, [DEFAULT])
+    return share_if_wanted(ctx, values, OK)
+
+
+def set_options(ctx: Context, pairs: Sequence[tuple[bytes, bytes]]) -> None:
+    """Change options of this node: all or none. Raises ReplyError."""
     config = ctx.config
-    if (ctx.readiness.loading or ctx.readiness.loading_aside) and config.await_data(words[::2]):
+    if (ctx.readiness.loading or ctx.readiness.loading_aside) and config.await_data(name for name, _ in pairs):
         raise Loading
     before = config.snapshot()
-    changed = config.set(list(zip(words[::2], words[1::2], strict=True)), local=is_local(ctx.session))
+    changed = config.set(pairs, local=is_local(ctx.session))
     try:
         _refuse_fewer_databases(ctx)
         ctx.world.options_changed(changed)
@@ -74,7 +100,6 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
         ctx.observers.messages.bound_tracking()
     if "requirepass" in changed:
         ctx.clients.access.set_default_password(config.requirepass)
-    return OK
 
 
 def count_databases(config: Config, standalone: int) -> int:

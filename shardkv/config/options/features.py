@@ -6,7 +6,7 @@ from typing import Final
 
 from ..kinds import LONG_MAX, Choice, Flag, Integer, Memory, Text
 from ..listkinds import EventClasses, Ignored, Lines, Percentiles, Refused, Renames
-from ..schema import IMMUTABLE, PROTECTED, Option, Table
+from ..schema import EQUAL, IMMUTABLE, OWN, PROTECTED, Option, Table
 from .network import PORT
 
 _SESSIONS: Final = "Python uses OpenSSL's default session cache"
@@ -68,12 +68,14 @@ class Observation(Table, title="slow log, latency and events"):
         "",
         "Which keyspace notifications to publish: K (keyspace), E (keyevent), S, T, I and V (with hash fields), plus "
         "the event class letters.",
+        scope=EQUAL,
     )
     metrics_port = Option(
         PORT,
         0,
         "The HTTP port for the dashboard (/) and Prometheus metrics (/metrics). 0: disabled. If the default user "
         "needs a password, requests must authenticate as a user allowed to run INFO.",
+        scope=OWN,
     )
 
 
@@ -111,7 +113,7 @@ class Access(Table, title="access control"):
     acllog_max_len = Option(Integer(0, LONG_MAX), 128, "Maximum number of ACL LOG entries.")
 
 
-class Tls(Table, title="TLS"):
+class Tls(Table, title="TLS", scope=OWN):
     """Encrypted links."""
 
     tls_port = Option(PORT, 0, "The TLS port for clients. 0: disabled.")

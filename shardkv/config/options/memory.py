@@ -6,7 +6,7 @@ from typing import Final
 
 from ..kinds import INT_MIN, LONG_MAX, Choice, Flag, Integer, Limit, Memory, PowerOfTwo, Text
 from ..listkinds import OomScores
-from ..schema import IMMUTABLE, Option, Table
+from ..schema import EQUAL, IMMUTABLE, Option, Table
 
 _ALWAYS_LAZY: Final = "large values are always freed incrementally in the background"
 _NO_TEMPLATES: Final = "each hash stores its own field names"
@@ -37,6 +37,7 @@ class MemoryLimit(Table, title="memory"):
         "noeviction",
         "Which keys to evict at maxmemory: none, keys with a TTL (volatile) or any keys (allkeys). They are chosen by "
         "last access (lru), last write (lrm), access frequency (lfu), remaining TTL (ttl) or at random.",
+        scope=EQUAL,
     )
     maxmemory_samples = Option(Integer(1), 5, "How many keys are sampled to choose one for eviction.")
     maxmemory_eviction_tenacity = Option(

@@ -20,7 +20,7 @@ from ..kinds import (
     Text,
 )
 from ..listkinds import Addresses, OutputLimits
-from ..schema import IMMUTABLE, Option, Table
+from ..schema import EQUAL, IMMUTABLE, OWN, Option, Table
 from ..templates import is_valid
 
 PORT: Final = Integer(0, 65535)
@@ -49,15 +49,20 @@ def _no_rdma(value: int) -> str | None:
 class Network(Table, title="network"):
     """Where the node listens."""
 
-    port = Option(PORT, 6379, "The TCP port for clients. 0: disabled.")
+    port = Option(PORT, 6379, "The TCP port for clients. 0: disabled.", scope=OWN)
     bind = Option(
         Addresses(),
         ("*", "-::*"),
         "The addresses to listen on for clients and the cluster bus. An address prefixed with - is skipped if the "
         "host does not have it.",
+        scope=OWN,
     )
     bind_source_addr = Option(
-        Text(), "", "The source address for connections to the primary and to other cluster nodes.", check=address_only
+        Text(),
+        "",
+        "The source address for connections to the primary and to other cluster nodes.",
+        scope=OWN,
+        check=address_only,
     )
     unixsocket = Option(Text(), "", "The path of a Unix socket to listen on as well.", mutable=IMMUTABLE)
     unixsocketperm = Option(
@@ -105,21 +110,25 @@ class Clients(Table, title="clients"):
         Flag(),
         False,
         "Whether clients without cluster support can use any node. The node forwards requests for keys on other nodes.",
+        scope=EQUAL,
     )
     cluster_proxy_cross_slot = Option(
         Flag(),
         False,
         "Whether proxied commands, transactions and scripts may span slots, with the atomicity of one server.",
+        scope=EQUAL,
     )
     cluster_proxy_ordered_pipelines = Option(
         Flag(),
         False,
         "Whether the requests of a proxied pipeline take effect in order, at a round trip for each change of slot.",
+        scope=EQUAL,
     )
     cluster_proxy_sentinel_names = Option(
         Text(),
         "mymaster",
         "The service names, separated by spaces, for which a node with `cluster-proxy` answers Sentinel clients.",
+        scope=EQUAL,
     )
     maxclients = Option(Integer(1, UINT_MAX), 10_000, "How many clients may be connected at once.")
     requirepass = Option(Secret(), b"", "The password of the default user. Empty: no password.", sensitive=True)
@@ -194,6 +203,7 @@ class Process(Table, title="general"):
         "",
         "The node's zone, for clients that prefer nearby replicas. Reported by HELLO and INFO, and by CLUSTER SHARDS "
         "and SLOTS if it has the form of a hostname.",
+        scope=OWN,
     )
     extended_redis_compatibility = Option(
         Flag(),
@@ -228,7 +238,7 @@ class Process(Table, title="general"):
         check=_title_template,
     )
     locale_collate = Option(
-        Text(kept=True), "", "The locale for SORT ALPHA without STORE. Empty: taken from the environment."
+        Text(kept=True), "", "The locale for SORT ALPHA without STORE. Empty: taken from the environment.", scope=OWN
     )
     ignore_warnings = Option(
         Text(kept=True),

@@ -8,7 +8,7 @@ from typing import Final
 from ..kinds import INT_MAX, INT_MIN, LONG_MAX, Choice, Flag, Folder, Integer, Memory, Text
 from ..listkinds import SaveRules, ShutdownWords
 from ..quoting import to_bytes
-from ..schema import IMMUTABLE, PROTECTED, Option, Table
+from ..schema import EQUAL, IMMUTABLE, OWN, PROTECTED, Option, Table
 
 _NAME_MAX: Final = 255
 
@@ -81,13 +81,16 @@ class Durability(Table, title="durability"):
         "local",
         "When a write is acknowledged: once this node has it, or (quorum) once it would survive the failure or "
         "isolation of a node. quorum needs cluster mode and must be set on all nodes.",
+        scope=EQUAL,
     )
 
 
 class AppendOnly(Table, title="append only file"):
     """The append only file (AOF)."""
 
-    appendonly = Option(Flag(), False, "Whether writes are logged to the append only file (AOF).", awaits_data=True)
+    appendonly = Option(
+        Flag(), False, "Whether writes are logged to the append only file (AOF).", scope=OWN, awaits_data=True
+    )
     appendfilename = Option(
         Text(kept=True),
         "appendonly.aof",

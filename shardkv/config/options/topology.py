@@ -7,7 +7,7 @@ from typing import Final
 
 from ..kinds import INT_MAX, LONG_MAX, Choice, Flag, Integer, Limit, Memory, Secret, Switches, Text
 from ..listkinds import PrimaryAddress
-from ..schema import IMMUTABLE, Option, Table
+from ..schema import EQUAL, IMMUTABLE, OWN, Option, Table
 from ..seeds import Seeds
 from .network import PORT, address_only
 
@@ -69,14 +69,19 @@ class Replication(Table, title="replication"):
         Integer(0),
         100,
         "Priority for promotion by Sentinel; the lowest wins. 0: never promote.",
+        scope=OWN,
         aliases=("slave-priority",),
     )
-    replica_announced = Option(Flag(), True, "Whether Sentinel reports this replica.")
+    replica_announced = Option(Flag(), True, "Whether Sentinel reports this replica.", scope=OWN)
     replica_announce_ip = Option(
-        Text(), "", "The address a replica announces to its primary.", aliases=("slave-announce-ip",)
+        Text(), "", "The address a replica announces to its primary.", scope=OWN, aliases=("slave-announce-ip",)
     )
     replica_announce_port = Option(
-        PORT, 0, "The port a replica announces to its primary. 0: the port in use.", aliases=("slave-announce-port",)
+        PORT,
+        0,
+        "The port a replica announces to its primary. 0: the port in use.",
+        scope=OWN,
+        aliases=("slave-announce-port",),
     )
     replica_ignore_disk_write_errors = Option(
         Flag(), False, "Whether a replica keeps applying writes after a disk error."
@@ -182,6 +187,7 @@ class Cluster(Table, title="cluster"):
         15_000,
         "Milliseconds a node may be unreachable before its peers flag it as failing (PFAIL). Values below 200 count "
         "as 200.",
+        scope=EQUAL,
     )
     cluster_port = Option(PORT, 0, "The cluster bus port. 0: the client port plus 10000.", mutable=IMMUTABLE)
     endpoint_port = Option(
@@ -189,29 +195,44 @@ class Cluster(Table, title="cluster"):
         0,
         "A port on which the cluster is one standalone server. It speaks TLS with tls-cluster, or if port is 0. The "
         "cluster then has as many databases as a standalone server, unless cluster-databases is set. 0: none.",
+        scope=OWN,
     )
     cluster_auth_secret = Option(
         Secret(),
         b"",
-        "The shared secret that authenticates nodes on the cluster bus. Empty: joining takes the password, if any.",
-        mutable=IMMUTABLE,
+        "The secret by which nodes authenticate each other, on the bus and on their client ports. Empty: joining takes "
+        "the password, if any, and nodes log in with masterauth.",
         sensitive=True,
     )
-    cluster_announce_ip = Option(
-        Text(), "", "The address announced to peers and clients. Empty: detected from connections.", check=address_only
+    cluster_auth_secret_accepted = Option(
+        Secret(), b"", "A second secret that other nodes may use, while the secret is being changed.", sensitive=True
     )
-    cluster_announce_port = Option(PORT, 0, "The client port announced to peers and clients. 0: the port in use.")
-    cluster_announce_tls_port = Option(PORT, 0, "The TLS port announced to peers and clients. 0: the port in use.")
-    cluster_announce_bus_port = Option(PORT, 0, "The bus port announced to peers. 0: the port in use.")
-    cluster_announce_hostname = Option(Text(), "", "The hostname announced to peers and clients.", check=_host_name)
+    cluster_announce_ip = Option(
+        Text(),
+        "",
+        "The address announced to peers and clients. Empty: detected from connections.",
+        scope=OWN,
+        check=address_only,
+    )
+    cluster_announce_port = Option(
+        PORT, 0, "The client port announced to peers and clients. 0: the port in use.", scope=OWN
+    )
+    cluster_announce_tls_port = Option(
+        PORT, 0, "The TLS port announced to peers and clients. 0: the port in use.", scope=OWN
+    )
+    cluster_announce_bus_port = Option(PORT, 0, "The bus port announced to peers. 0: the port in use.", scope=OWN)
+    cluster_announce_hostname = Option(
+        Text(), "", "The hostname announced to peers and clients.", scope=OWN, check=_host_name
+    )
     cluster_announce_human_nodename = Option(
-        Text(), "", "A readable name for this node, shown in logs.", check=_node_name
+        Text(), "", "A readable name for this node, shown in logs.", scope=OWN, check=_node_name
     )
     cluster_seeds = Option(
         Seeds(),
         (),
         "Addresses to try when known nodes are unreachable. Names are resolved on every attempt, so nodes reconnect "
         "even if all their addresses have changed. Seeds never add a node to the cluster.",
+        scope=OWN,
     )
     cluster_preferred_endpoint_type = Option(
         Choice("ip", "hostname", "unknown-endpoint"),
@@ -222,6 +243,7 @@ class Cluster(Table, title="cluster"):
         Flag(),
         True,
         "Whether the whole cluster goes down when a slot has no owner. Otherwise the remaining slots are still served.",
+        scope=EQUAL,
     )
     cluster_allow_reads_when_down = Option(Flag(), False, "Whether reads are served while the cluster is down.")
     cluster_allow_pubsubshard_when_down = Option(
@@ -269,6 +291,7 @@ class Cluster(Table, title="cluster"):
         Integer(1, INT_MAX),
         1,
         "Number of databases in cluster mode, numbered from 0. Each spans all slots. A running node can only raise it.",
+        scope=EQUAL,
     )
     cluster_slot_migration_write_pause_timeout = Option(
         Integer(0, LONG_MAX),
@@ -292,6 +315,7 @@ class Cluster(Table, title="cluster"):
         Flag(),
         False,
         "Whether automatic failover is disabled for this replica.",
+        scope=OWN,
         aliases=("cluster-slave-no-failover",),
     )
     cluster_replica_validity_factor = Option(

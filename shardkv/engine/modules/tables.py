@@ -14,6 +14,7 @@ from ...config.schema import Line, Option
 from ...declaration.spec import Command
 from ...declaration.table import CommandTable
 from ...module import Module, Service, Value
+from ..cluster.adopting import MERGE
 from ..cluster.definition_commands import DEFINITIONS, SET_DEFINITIONS
 from ..cluster.sentinel import SENTINEL
 from ..cluster.transactions.command import FREEZE, TXN
@@ -30,7 +31,7 @@ class Tables:
         self.types: dict[str, type[Value]] = {}
         self.services: dict[str, type[Service]] = {}
         commands: dict[str, Command] = TABLE | {
-            each.name: each for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, SENTINEL, TXN, FREEZE)
+            each.name: each for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, MERGE, SENTINEL, TXN, FREEZE)
         }
         options = dict(Config.names)
         for module in modules:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Final
 
+from ...acl import node_login
 from ...acl.catalog import Catalog
 from ...acl.log import RefusalLog
 from ...acl.selector import Reason
@@ -76,8 +77,9 @@ class Access:
 
     def log_in(self, session: Session, name: bytes, password: bytes) -> bool:
         """Authenticate a client. Returns False, and logs it, for a wrong name or password."""
-        user = self.users.authenticated(name, password)
-        if user is None:
+        user, config = self.users.authenticated(name, password), self._config
+        secrets = (config.cluster_auth_secret, config.cluster_auth_secret_accepted) if config.cluster_enabled else ()
+        if user is None and not node_login.is_node(name, password, secrets):
             self._note(session, Reason.AUTH, self._call.words[0], name)
             return False
         session.user = user

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+from ...acl.node_login import login_of
 from ...config import Config
 from ...errors import ReplyError
 from ...replication.primary import (
@@ -217,13 +218,15 @@ class Replication:
     def settings(self) -> Settings:
         """The options of the link as they are now."""
         config, cluster = self._config, self._sharding.cluster
+        primary = "" if cluster is None else cluster.machine.view.me.primary or ""
+        user, password = login_of(config, by_secret=cluster is not None and cluster.machine.shares_secret(primary))
         return Settings(
             timeout=config.repl_timeout,
-            user=config.masteruser.encode("utf-8", "surrogateescape"),
-            password=config.masterauth,
+            user=user,
+            password=password,
             announce_ip=config.replica_announce_ip.encode("utf-8", "surrogateescape"),
             announce_port=config.replica_announce_port or (config.tls_port if config.tls_replication else config.port),
-            primary=b"" if cluster is None else (cluster.machine.view.me.primary or "").encode(),
+            primary=primary.encode(),
         )
 
     def offer(self) -> Endpoint | None:

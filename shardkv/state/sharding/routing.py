@@ -117,7 +117,8 @@ class Routes:
         if name == "exec":
             further = self._leaves_node(session.queue or ())
         elif name == "config|set":  # applications set this option themselves
-            further = session.queue is None and len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
+            alone = session.queue is None and not (session.endpoint or session.shares)
+            further = alone and len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
         elif session.queue is not None and (name in EXCLUDED or asks_shards(command)):
             further = name not in EXCLUDED
         else:

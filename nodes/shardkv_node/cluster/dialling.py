@@ -1,0 +1,71 @@
+"""How a node reaches another: from which address, whether by TLS, and under which login.
+
+| connection | to | TLS with |
+|---|---|---|
+| the bus, relayed clients | the bus port | ``tls-cluster`` |
+| forwarded requests, transactions, slots, shared configuration | the client port | either option |
+| replication | the client port | ``tls-replication``, as in Redis |
+| MIGRATE | what its client names | ``tls-cluster``, as in Redis |
+"""
+
+from __future__ import annotations
+
+import os
+import socket
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+import trio
+
+from shardkv.cluster.routing import client_port
+
+if TYPE_CHECKING:
+    from shardkv.cluster.nodes import Node, NodeId
+    from shardkv.config import Config
+
+    from ..clients.tls import SecureSocket, Stream, Tls
+
+
+async def dial(config: Config, host: str, port: int) -> trio.SocketStream:
+    """A TCP connection from ``bind-source-addr``. Raises OSError and ValueError."""
+    return await trio.open_tcp_stream(host, port, local_address=config.bind_source_addr or None)
+
+
+def unwrapped(stream: trio.SocketStream) -> socket.socket:
+    """The non-blocking socket of a stream, which is closed. Trio's wrapper can send only by waiting."""
+    with stream.socket as wrapped:
+        sock = socket.socket(fileno=os.dup(wrapped.fileno()))
+    sock.setblocking(False)
+    return sock
+
+
+class Dialler:
+    """Connects to the client ports of other nodes. ``login_for`` returns a user, or nothing, and a password."""
+
+    def __init__(self, config: Config, tls: Tls, login_for: Callable[[NodeId], tuple[bytes, bytes]]) -> None:
+        self._config = config
+        self._tls = tls
+        self._login_for = login_for
+
+    def is_secure(self, node: Node) -> bool:
+        """Whether connections to a node use TLS."""
+        return (self._config.tls_cluster or self._config.tls_replication) and bool(node.tls_port)
+
+    def port(self, node: Node) -> int:
+        """The port that they go to."""
+        return client_port(node, self.is_secure(node))
+
+    def login(self, node: Node) -> list[tuple[bytes, ...]]:
+        """The requests that they begin with."""
+        user, password = self._login_for(node.id)
+        return [(b"AUTH", user, password) if user else (b"AUTH", password)] if password else []
+
+    async def stream(self, node: Node) -> Stream:
+        """A connection for a task. Raises OSError and ValueError."""
+        stream = await dial(self._config, node.ip or "127.0.0.1", self.port(node))
+        return self._tls.dialled(stream) if self.is_secure(node) else stream
+
+    async def polled(self, node: Node) -> socket.socket | SecureSocket:
+        """A connection for the reactor. Raises OSError and ValueError."""
+        sock = unwrapped(await dial(self._config, node.ip or "127.0.0.1", self.port(node)))
+        return await self._tls.enter(sock) if self.is_secure(node) else sock

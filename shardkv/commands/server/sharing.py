@@ -1,0 +1,79 @@
+"""Makes the effect of CONFIG SET and ACL the whole cluster's; see ``shardkv.cluster.shared_config``.
+
+A command first changes this node as it does a standalone server. What that has led to is then recorded and sent.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from typing import Final, TypeVar
+
+from ...acl.user import User
+from ...acl.users import DEFAULT
+from ...cluster.shared_config import DELETED, Kind, Name
+from ...config import Config
+from ...config.quoting import to_bytes, to_text
+from ...errors import ReplyError
+from ...state.context import Context
+
+R = TypeVar("R")
+
+_NOT_STORED: Final = "ERR The change is in force, but could not be stored. Check the server logs."
+_CUT_OFF: Final = (
+    "ERR The nodes could not log in to each other after this change. Give all of them a cluster-auth-secret, or first "
+    "add a new password and make it every node's masterauth"
+)
+
+
+def is_shared(ctx: Context) -> bool:
+    """Whether this client changes options and users for the whole cluster."""
+    return ctx.sharding.cluster is not None and (ctx.session.endpoint or ctx.session.shares)
+
+
+def refuse_lockout(ctx: Context, planned: Mapping[bytes, User | None]) -> None:
+    """Raises ReplyError if the nodes log in as one of these users, and then no longer could."""
+    cluster, config = ctx.sharding.cluster, ctx.config
+    if cluster is None or not is_shared(ctx) or not cluster.shared.needs_user:
+        return
+    name = to_bytes(config.masteruser) if config.masterauth and config.masteruser else DEFAULT
+    if name in planned and _admits(ctx.clients.access.users.get(name), config) and not _admits(planned[name], config):
+        raise ReplyError(_CUT_OFF)
+
+
+def _admits(user: User | None, config: Config) -> bool:
+    if user is None or not config.masterauth:
+        return user is not None and user.is_passwordless
+    return user.accepts(config.masterauth) and bool(config.masteruser or not user.needs_no_password)
+
+
+def users_now(ctx: Context, names: Iterable[bytes]) -> dict[Name, str | None]:
+    """These users of this node, as values for ``share``."""
+    users = {name: ctx.clients.access.users.get(name) for name in names}
+    return {(Kind.USER, to_text(name)): DELETED if user is None else user.shown() for name, user in users.items()}
+
+
+def share_if_wanted(ctx: Context, values: Mapping[Name, str | None], reply: R) -> R:
+    """``share`` if the client changes the whole cluster."""
+    return share(ctx, values, reply) if values and is_shared(ctx) else reply
+
+
+def share(ctx: Context, values: Mapping[Name, str | None], reply: R) -> R:
+    """Make these values the cluster's. Outside a transaction, the reply waits until the other nodes have stored them or
+    failed to."""
+    cluster, session = ctx.sharding.cluster, ctx.session
+    assert cluster is not None
+    cluster.shared.config.change(values, cluster.view.myself, ctx.now)
+    stored = cluster.shared.store()
+    blocked = None
+
+    def send_reply(stored_elsewhere: bool) -> None:
+        if session.blocked is blocked is not None:
+            ctx.observers.waiting.end(session, reply if stored or stored_elsewhere else ReplyError(_NOT_STORED))
+
+    if cluster.shared.spread(send_reply) and not (ctx.inside or session.close_after_reply):
+        deferred: R = ctx.block((), None, lambda ctx: None, reply, done=True)
+        blocked = session.blocked
+        return deferred
+    if not stored:
+        raise ReplyError(_NOT_STORED)
+    return reply

@@ -1,0 +1,106 @@
+"""Options and users that belong to the cluster, on real nodes."""
+
+from __future__ import annotations
+
+import stat
+from contextlib import ExitStack
+
+import pytest
+
+from tests.support.endpoints import Front
+from tests.support.forks import run_admin
+from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.replication import link_is_up
+from tests.support.wire import Client
+
+pytestmark = pytest.mark.wire
+
+
+def own(node, *words, password=None):
+    """The reply on a node's own port."""
+    with Client(node.host, node.port) as client:
+        if password:
+            client("AUTH", password)
+        return client(*words)
+
+
+def place(node):
+    return f"{node.host}:{node.port}"
+
+
+def said(*words):
+    done = run_admin(*words)
+    return " ".join((done.stdout + done.stderr).split())
+
+
+def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
+    with Front(maxmemory="1gb") as front:
+        here, away = front.replicas
+        away.kill()
+        with Client(front.host, front.endpoint_ports[1]) as client:
+            client.must("CONFIG", "SET", "maxmemory", "2gb", "replica-priority", 7, "requirepass", "new")
+            client.must("ACL", "SETUSER", "app", "on", ">its", "~app:*", "+get", "(~other +set)")
+            client.must("ACL", "SETUSER", "gone", "on")
+            assert client("ACL", "DELUSER", "gone", "never") == 1
+            assert "Error in ACL SETUSER" in client("ACL", "SETUSER", "app", "nonsense").text
+            assert client.pipeline([("MULTI",), ("CONFIG", "SET", "hz", 11), ("EXEC",)])[-1] == ["OK"]
+            client.must("CONFIG", "SET", "timeout", 500)
+            users = client("ACL", "LIST")
+
+        def has_all(node):
+            options = [own(node, "CONFIG", "GET", name, password="new") for name in ("maxmemory", "hz", "timeout")]
+            wanted = [[b"maxmemory", b"%d" % 2**31], [b"hz", b"11"], [b"timeout", b"500"]]
+            return options == wanted and own(node, "ACL", "LIST", password="new") == users
+
+        assert has_all(here)
+        assert own(here, "CONFIG", "GET", "replica-priority", password="new")[1] == b"100"
+        file = here.directory / "nodes.conf.shared"
+        assert stat.S_IMODE(file.stat().st_mode) == 0o600
+        assert "new" not in file.read_text()
+
+        away.start()  # it knows neither the password nor that there is one
+        wait_for_data(lambda: has_all(away))
+        with Client(away.host, away.port) as client:
+            client.must("AUTH", "new")
+            wait_for(lambda: link_is_up(client))
+        for node in (here, away, front):
+            node.kill()
+        Node.start(front)
+        assert has_all(front)
+        assert "the cluster's value overrides this node's" in front.log()
+
+
+@pytest.mark.extended
+def test_the_admin_changes_the_cluster_and_check_names_what_differs():
+    options = {"cluster_enabled": "yes", "requirepass": "old", "masterauth": "old", "durability": "quorum"}
+    with ExitStack() as stack:
+        nodes = [stack.enter_context(Node(**options)) for _ in range(3)]
+        new = stack.enter_context(Node(**options | {"durability": "local"}))
+        first, login = place(nodes[0]), ("--password", "old")
+        assert "is ready" in said("create-cluster", *map(place, nodes), "--yes", *login)
+        assert "No option or user" in said("config", *login, first)
+        assert "Changed on all nodes" in said("config", *login, first, "setuser", "app", "on", "+@all", "-@dangerous")
+        assert "belongs to each node" in said("config", *login, first, "set", "port", 1)
+        assert "could not log in to each other" in said("config", *login, first, "set", "requirepass", "new")
+        assert own(nodes[0], "PING", password="old") == "PONG"
+
+        assert "takes over durability" in said("add-node", place(new), first, "--replica", "--yes", *login)
+        wait_for_data(lambda: b"app" in own(new, "ACL", "USERS", password="old"))
+        wait_for_data(lambda: "durability quorum user app" in said("config", *login, first))
+
+        own(new, "ACL", "DELUSER", "app", password="old")
+        own(new, "CONFIG", "SET", "durability", "local", password="old")
+        report = said("check", first, *login)
+        assert f"but local on {place(new)}" in report
+        assert f"missing or different on {place(new)}" in report
+        said("config", *login, first, "set", "durability", "quorum")
+        said("config", *login, first, "setuser", "app")
+        assert "shardkv-admin config" not in said("check", first, *login)
+
+        said("config", *login, first, "forgetuser", "app")
+        assert "does not belong to the cluster" in said("config", *login, first, "forget", "hz")
+        new.restart()
+        assert own(new, "ACL", "USERS", password="old") == [b"default"]
+        assert own(new, "CONFIG", "GET", "durability", password="old")[1] == b"quorum"
+        own(new, "CLUSTER", "RESET", password="old")
+        assert not (new.directory / "nodes.conf.shared").exists()
