@@ -222,7 +222,7 @@ def test_a_local_cluster_whose_launcher_was_killed_is_still_stopped(tmp_path: Pa
         assert len(record.living) == 6
         refused = local("start", tmp_path, "--port", base, "--node-command", NODE_COMMAND)
         assert refused.returncode == 1
-        assert refused.stderr.startswith("Error: nodes of an earlier start still run")
+        assert refused.stderr.startswith("Error: processes of an earlier launch still run")
     finally:
         local("stop", tmp_path)
     assert not record.living
