@@ -89,7 +89,7 @@ from .losses import follow_successor, keep, prepare_to_serve
 from .message_handling import handle_message
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
-from .quorum.leading import lead_shard, leads, progressed
+from .quorum.leading import lead_shard, leads, may_stand, progressed
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
 from .settings import Settings
@@ -181,6 +181,11 @@ class ClusterMachine:
     def taking(self) -> int:
         """The slots that this node will own as soon as its replicas know of it."""
         return reduce(or_, self._core.taking.values(), 0)
+
+    @property
+    def is_in_sync(self) -> bool:
+        """Whether this copy is in its shard's in-sync set, or the shard has none."""
+        return may_stand(self._core)
 
     @property
     def steady(self) -> bool:

@@ -17,7 +17,11 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
     """Let an engine see this cluster, with these slot migrations."""
     seen = {node: Liveness(keys=1000) for node in view.nodes}
     machine = SimpleNamespace(
-        view=view, liveness=lambda: seen, messages_sent=dict[str, int], messages_received=dict[str, int]
+        view=view,
+        liveness=lambda: seen,
+        messages_sent=dict[str, int],
+        messages_received=dict[str, int],
+        is_in_sync=True,
     )
     port = SimpleNamespace(machine=machine, slot_migrations=lambda: list(jobs), links_exceeded=lambda: 0, links=list)
     engine.sharding.cluster = cast(Any, port)

@@ -28,6 +28,7 @@ from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine
 
 from .names import COUNTERS, GAUGES, INSTANCE, WORDS
+from .standing import STANDING, readings
 
 #: A piece of a family has about this many samples.
 PIECE: Final = 50
@@ -265,6 +266,11 @@ def _cluster(engine: Engine) -> Iterator[Metric]:
         doc = f"The field {field} of CLUSTER INFO."
         name = COUNTERS.get(field)
         yield _gauge(field, doc, number(shown)) if name is None else _counter(name, doc, number(shown))
+    for reading in readings(engine):
+        labels, doc = STANDING[reading.name]
+        family = GaugeMetricFamily(f"redis_{reading.name}", doc, labels=labels)
+        family.add_metric(reading.labels, reading.value)
+        yield family
 
 
 def _observed(engine: Engine) -> Iterator[Metric]:

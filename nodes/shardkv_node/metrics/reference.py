@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from .names import COUNTERS, GAUGES
+from .standing import STANDING
 
 _TOP: Final = """# Metrics
 
@@ -27,6 +28,12 @@ Metrics with labels:
 | `redis_latency_spike_last`, `redis_latency_spike_duration_seconds` | `event_name` |
 | `redis_connected_slave_offset_bytes`, `redis_connected_slave_lag_seconds` | the replica |
 | `redis_slave_info` | `master_host`, `master_port`, `read_only` |
+
+A cluster node also has the numbers of CLUSTER INFO under their own names, such as `redis_cluster_state` and
+`redis_cluster_voters_ok`, and these gauges for [alerts](monitoring.md#alerts):
+
+| metric | labels | meaning |
+|---|---|---|
 """
 
 
@@ -34,7 +41,9 @@ def text() -> str:
     """The whole reference, in Markdown."""
     rows = [(f"redis_{name}", "gauge", field) for field, name in GAUGES.items()]
     rows += [(f"redis_{name}", "counter", field) for field, name in COUNTERS.items()]
-    return _TOP + "".join(f"| `{name}` | {kind} | `{field}` |\n" for name, kind, field in sorted(rows)) + _MORE
+    plain = "".join(f"| `{name}` | {kind} | `{field}` |\n" for name, kind, field in sorted(rows))
+    gauges = "".join(f"| `redis_{name}` | {', '.join(labels)} | {doc} |\n" for name, (labels, doc) in STANDING.items())
+    return _TOP + plain + _MORE + gauges
 
 
 if __name__ == "__main__":

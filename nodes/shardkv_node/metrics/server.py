@@ -1,4 +1,4 @@
-"""The HTTP endpoint on ``metrics-port``: /metrics for Prometheus, the dashboard, and /health for liveness checks.
+"""The HTTP endpoint on ``metrics-port``: /metrics for Prometheus, the dashboard, and /health and /ready for probes.
 
 Access follows the rules for INFO: protected mode rejects remote peers, and if the default user has a password, HTTP
 basic authentication is required. The endpoint is read-only, and a scrape runs in small steps so that it does not stall
@@ -23,6 +23,7 @@ from shardkv.engine.engine import Engine
 from ..process import clock
 from ..process.faults import Faults
 from .http import UNAUTHORIZED, Answer, credentials, refusal, serve
+from .standing import why_not_ready
 
 if TYPE_CHECKING:
     from .dashboard import Dashboard
@@ -109,12 +110,19 @@ class MetricsServer:
                 return await self._metrics(request)
             case b"/health":
                 return Answer(b"ok\n")
+            case b"/ready":
+                reason = why_not_ready(self._engine)
+                return refusal(503, reason) if reason else Answer(b"ok\n")
             case b"/front":
                 cluster = self._engine.sharding.cluster
                 is_front = cluster is not None and dict(cluster.endpoint_statistics())["endpoint_front"]
                 return Answer(b"ok\n") if is_front else refusal(503, "This node is not the front.")
         shown = await (await self._shown()).answer(request)
-        return refusal(404, "Not found. The paths are /, /metrics, /health and /front.") if shown is None else shown
+        return (
+            refusal(404, "Not found. The paths are /, /metrics, /health, /ready and /front.")
+            if shown is None
+            else shown
+        )
 
     async def _shown(self) -> Dashboard:
         """The dashboard. Many nodes never need it, so it is imported when it is first wanted."""

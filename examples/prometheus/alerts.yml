@@ -1,0 +1,82 @@
+# Prometheus rules for shardkv: see docs/monitoring.md. Scrape every node of a cluster, and give each cluster a job of
+# its own whose name begins with "shardkv". `shardkv-admin check` has the details of an alert, and its repair.
+groups:
+  - name: shardkv-failures
+    rules:
+      - alert: ShardkvClusterDown
+        expr: min by (job) (redis_cluster_state) == 0 or min by (job) (redis_cluster_slots_assigned) < 16384
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "A slot has no primary, or a node is cut off from most voters." }
+      - alert: ShardkvQuorumNotMet
+        expr: redis_durability_refusing == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The primary refuses reads and writes: durability quorum cannot be met." }
+      - alert: ShardkvDiskFailing
+        expr: redis_aof_last_write_status == 0 or redis_rdb_last_bgsave_status == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The node cannot write its AOF or snapshot." }
+      - alert: ShardkvNodeDown
+        expr: up{job=~"shardkv.*"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "The node does not answer Prometheus." }
+      - alert: ShardkvMemberFailing
+        expr: max by (job) (redis_cluster_failing_nodes) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations: { summary: "A member does not answer its peers. Start it, or remove it if it is lost for good." }
+      - alert: ShardkvTransactionStuck
+        expr: redis_cross_shard_oldest_lock_milliseconds > 3000
+        for: 1m
+        labels: { severity: warning }
+        annotations: { summary: "A transaction across shards keeps keys locked." }
+      - alert: ShardkvMigrationStuck
+        expr: max by (job) (redis_cluster_open_slots) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations: { summary: "Slots are open. If no migration is running, run shardkv-admin fix." }
+
+  - name: shardkv-risks
+    rules:
+      - record: job:shardkv_hosts:count
+        expr: count by (job) (count by (job, ip) (redis_cluster_voter))
+      - alert: ShardkvReplicaCannotTakeOver
+        expr: redis_cluster_copy == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "The replica has no link, is outside the in-sync set, or must not fail over." }
+      - alert: ShardkvDurabilityDiffers
+        expr: min by (job) (redis_durability_quorum) < max by (job) (redis_durability_quorum)
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Only some nodes have durability quorum." }
+      - alert: ShardkvTooFewVoters
+        expr: sum by (job) (redis_cluster_voter) < 3 and on (job) redis_slave_info
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Fewer than three voters run, so a failure can stop the cluster." }
+      - alert: ShardkvHostHasMostVotes
+        expr: >-
+          2 * sum by (job, ip) (redis_cluster_voter) >= on (job) group_left sum by (job) (redis_cluster_voter)
+          and on (job) job:shardkv_hosts:count > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Losing this host stops the cluster. Run shardkv-admin voters --auto." }
+      - alert: ShardkvHostHasMostNodes
+        expr: >-
+          2 * count by (job, ip) (redis_cluster_voter) >= on (job) group_left count by (job) (redis_cluster_voter)
+          and on (job) job:shardkv_hosts:count > 1
+          and on (job) redis_durability_quorum == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Losing this host leaves too few nodes for durability quorum." }
+      - alert: ShardkvShardOnOneHost
+        expr: >-
+          count by (job, shard) (count by (job, shard, ip) (redis_cluster_copy == 1)) == 1
+          and on (job) job:shardkv_hosts:count > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "No replica on another host could replace this shard's primary." }

@@ -1,0 +1,69 @@
+"""What a node contributes to its cluster's safety, as metrics for alerts, and whether it is ready for clients."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from shardkv.cluster.nodes import FAILING, NOFAILOVER
+from shardkv.engine.engine import Engine
+
+#: The gauges of a cluster node, with their labels and meanings.
+STANDING: Final = {
+    "cluster_voter": (("ip",), "1 if the node votes in elections, else 0."),
+    "cluster_copy": (("ip", "shard"), "1 for a primary and a replica that could replace it, 0 for another replica."),
+    "cluster_failing_nodes": ((), "Nodes that this one suspects or has marked as failed."),
+    "cluster_open_slots": ((), "Slots in migrating or importing state."),
+    "durability_quorum": ((), "1 with durability quorum, else 0."),
+    "durability_refusing": ((), "1 while a primary refuses keys because the quorum cannot be met."),
+    "durability_copies_in_sync": ((), "The size of a primary's in-sync set, itself included."),
+}
+
+
+class Reading(NamedTuple):
+    """One gauge of ``STANDING``."""
+
+    name: str
+    value: int
+    labels: tuple[str, ...] = ()
+
+
+def readings(engine: Engine) -> Iterator[Reading]:
+    """The gauges that apply to this node."""
+    if engine.sharding.cluster is None:
+        return
+    machine = engine.sharding.cluster.machine
+    view, me = machine.view, machine.view.me
+    yield Reading("cluster_voter", int(view.votes(me)), (me.ip,))
+    if view.my_shard_primary.slots:
+        able = me.is_primary or (engine.replication.linked and machine.is_in_sync and not me.flags & NOFAILOVER)
+        yield Reading("cluster_copy", int(able), (me.ip, view.my_shard_primary.shard_id))
+    yield Reading("cluster_failing_nodes", sum(bool(node.flags & FAILING) for node in view.nodes.values()))
+    yield Reading("cluster_open_slots", len(view.migrating) + len(view.importing))
+    quorum = engine.config.durability == "quorum"
+    yield Reading("durability_quorum", int(quorum))
+    if quorum and me.owns_slots:
+        order = engine.replication.quorum_acks.order
+        yield Reading("durability_refusing", int(bool(order.refusal)))
+        yield Reading("durability_copies_in_sync", 0 if order.copies is None else 1 + len(order.copies))
+
+
+def why_not_ready(engine: Engine) -> str:
+    """Why clients should not be sent to this node, and a rolling restart should not go on; empty if it is ready."""
+    replication = engine.replication
+    if engine.readiness.loading:
+        return "This node is loading its data."
+    if replication.address is not None and not replication.linked:
+        return "This replica is not in step with its primary."
+    if engine.sharding.cluster is None:
+        return ""
+    machine = engine.sharding.cluster.machine
+    if not machine.view.assigned:
+        return "This node has not joined a cluster with slots."
+    if machine.view.state != "ok":
+        return "The cluster is down, as this node sees it."
+    if machine.view.me.is_replica:
+        return "" if machine.is_in_sync else "This replica is not in the in-sync set."
+    if engine.config.durability == "quorum" and machine.view.me.owns_slots and replication.quorum_acks.order.refusal:
+        return "Durability quorum cannot be met now."
+    return ""
