@@ -12,6 +12,7 @@ from .cluster.config_command import config
 from .cluster.create import create_cluster
 from .cluster.fix import fix
 from .cluster.import_and_call import call, import_keys
+from .cluster.joining import join_command
 from .cluster.members import add_node, failover, remove_node, replicate
 from .cluster.reshard import rebalance_command, reshard_command
 from .cluster.restore import restore
@@ -47,6 +48,7 @@ VERBS = (
     check,
     fix,
     add_node,
+    join_command,
     remove_node,
     reshard_command,
     rebalance_command,

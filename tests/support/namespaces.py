@@ -161,7 +161,7 @@ class Containers(_Spaces):
     def __init__(self, count: int) -> None:
         super().__init__(*map(str, range(count)))
         self._count = count
-        self._times_moved = 0
+        self._times_moved = [0] * count
 
     def _space(self, number: int) -> str:
         return self._spaces[str(number)]
@@ -176,15 +176,16 @@ class Containers(_Spaces):
 
     def address(self, number: int) -> str:
         """A host's current address."""
-        return f"10.78.{self._times_moved}.{number + 1}"
+        return f"10.78.{self._times_moved[number]}.{number + 1}"
 
-    def move(self) -> None:
-        """Give all of them new addresses."""
-        self._times_moved += 1
-        names = [f"{self.address(number)} kv-{number} kv" for number in range(self._count)]
-        for number in range(self._count):
+    def move(self, *numbers: int) -> None:
+        """Give these hosts new addresses, or all of them."""
+        for number in numbers or range(self._count):
+            self._times_moved[number] += 1
             _ip("-n", self._space(number), "addr", "flush", "dev", "eth0", "scope", "global")
             _ip("-n", self._space(number), "addr", "add", f"{self.address(number)}/16", "dev", "eth0")
+        names = [f"{self.address(number)} kv-{number} kv-{number}.kv kv" for number in range(self._count)]
+        for number in range(self._count):
             (_ETC / self._space(number) / "hosts").write_text("\n".join(["127.0.0.1 localhost", *names, ""]))
 
     def within(self, number: int) -> tuple[str, ...]:

@@ -1,0 +1,115 @@
+# One primary and two replicas behind the Service "shardkv": see docs/containers.md. These manifests are validated
+# against the schemas, and their commands are tested in network namespaces. They have not run on Kubernetes.
+#
+#   kubectl create secret generic kv --from-literal=password=... --from-literal=bus-secret=...
+#   kubectl apply -f examples/kubernetes/shardkv.yaml
+
+# For applications: redis://:PASSWORD@shardkv:6379 is one standalone server.
+apiVersion: v1
+kind: Service
+metadata: { name: shardkv }
+spec:
+  selector: { app: shardkv }
+  ports: [{ name: redis, port: 6379, targetPort: endpoint }]
+---
+# For the nodes, which must find each other before they are ready.
+apiVersion: v1
+kind: Service
+metadata: { name: kv }
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: { app: shardkv }
+  ports:
+    - { name: node, port: 7000 }
+    - { name: metrics, port: 9121 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: { name: kv }
+spec:
+  maxUnavailable: 1
+  selector: { matchLabels: { app: shardkv } }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: { name: kv }
+spec:
+  serviceName: kv
+  replicas: 3
+  # No pod is ready before all three have started once.
+  podManagementPolicy: Parallel
+  selector: { matchLabels: { app: shardkv } }
+  template:
+    metadata: { labels: { app: shardkv } }
+    spec:
+      terminationGracePeriodSeconds: 60
+      automountServiceAccountToken: false
+      enableServiceLinks: false # they would set SHARDKV_PORT
+      securityContext: { runAsNonRoot: true, runAsUser: 999, runAsGroup: 999, fsGroup: 999 }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector: { matchLabels: { app: shardkv } }
+      containers:
+        - name: node
+          image: shardkv # built from examples/containers/Dockerfile: put your registry and tag here, and below
+          env:
+            - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            - { name: REDISCLI_AUTH, valueFrom: { secretKeyRef: { name: kv, key: password } } }
+            - { name: BUS_SECRET, valueFrom: { secretKeyRef: { name: kv, key: bus-secret } } }
+          args: [
+              --port, "7000",
+              --endpoint-port, "6379",
+              --metrics-port, "9121",
+              --requirepass, $(REDISCLI_AUTH),
+              --masterauth, $(REDISCLI_AUTH),
+              --cluster-enabled, "yes",
+              --cluster-auth-secret, $(BUS_SECRET),
+              --cluster-announce-ip, $(POD_IP),
+              --cluster-seeds, "kv:7000",
+              --cluster-node-timeout, "2000",
+              --durability, quorum,
+              --appendonly, "yes",
+              --maxmemory, 1gb,
+            ]
+          ports:
+            - { name: endpoint, containerPort: 6379 }
+            - { name: node, containerPort: 7000 }
+            - { name: bus, containerPort: 17000 }
+            - { name: metrics, containerPort: 9121 }
+          # A failover takes a few seconds, in which the pods stay ready and let new connections wait.
+          readinessProbe: { httpGet: { path: /ready, port: metrics }, periodSeconds: 2, failureThreshold: 5 }
+          livenessProbe:
+            { httpGet: { path: /health, port: metrics }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 12 }
+          resources:
+            requests: { cpu: "1", memory: 2Gi }
+            limits: { memory: 2Gi }
+          volumeMounts: [{ name: data, mountPath: /data }]
+        # Forms the cluster, or puts a node with an empty disk in the place of its predecessor. Then it sleeps.
+        - name: join
+          image: shardkv
+          env:
+            - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            - { name: REDISCLI_AUTH, valueFrom: { secretKeyRef: { name: kv, key: password } } }
+          workingDir: /tmp
+          command:
+            - sh
+            - -c
+            - |
+              trap 'exit 0' TERM
+              shardkv-admin join $(POD_IP):7000 kv-0.kv:7000 kv-1.kv:7000 kv-2.kv:7000 --timeout 2 &
+              wait $! || exit
+              touch joined
+              sleep infinity &
+              wait
+          readinessProbe: { exec: { command: [test, -f, joined] }, periodSeconds: 2 }
+          resources:
+            requests: { cpu: 10m, memory: 128Mi }
+            limits: { memory: 128Mi }
+  volumeClaimTemplates:
+    - metadata: { name: data }
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: { requests: { storage: 8Gi } }
