@@ -6,6 +6,7 @@ A rejected command changes nothing, and a damaged file is either rejected or con
 from __future__ import annotations
 
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 from hypothesis import given
@@ -17,6 +18,7 @@ from shardkv.cluster.events import Ordered
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import SLAVE, Node
 from shardkv.cluster.settings import Settings
+from shardkv.cluster.shared_config import SharedConfig
 from shardkv.cluster.view import ClusterView
 from shardkv.commands import TABLE
 from shardkv.errors import ReplyError
@@ -45,6 +47,7 @@ class Port:
             Node(C, "127.0.0.1", 7002, 17002, flags=SLAVE, primary=B),
         ]
         self.machine = ClusterMachine(view.with_nodes(known).assign(A, 0x3FF), Settings(), Random(1), 100.0)
+        self.shared = SimpleNamespace(config=SharedConfig())
 
     def order(self, order: Any) -> Any:
         """The machine's answer."""

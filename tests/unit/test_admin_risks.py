@@ -114,7 +114,7 @@ def test_a_replica_that_would_not_be_elected_is_named_and_protects_nothing():
     outside = but(seen, "a1", in_sync=("a2",))
     for broken, words in [
         (but(seen, "b1", ("nofailover",)), "redis-cli -h b -p 1 CONFIG SET cluster-replica-no-failover no"),
-        (but(outside, "b1", quorum=False), "redis-cli -h b -p 1 CONFIG SET durability quorum"),
+        (but(outside, "b1", quorum=False), "shardkv-admin config a:1 set durability quorum"),
         (outside, "not in the in-sync set"),
     ]:
         replica, host = said(broken)

@@ -25,10 +25,10 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("redis-server") is None, reason="needs redis-server"),
 ]
 
-# redis-server has no cluster secret, so this wrapper drops the private file and execs it.
+# redis-server has no cluster secret, so this wrapper drops the private files and execs it.
 NODE = """\
 import os, sys
-os.execvp("redis-server", ["redis-server", *sys.argv[2:], "--save", "", "--cluster-node-timeout", "2000"])
+os.execvp("redis-server", ["redis-server", *sys.argv[4:], "--save", "", "--cluster-node-timeout", "2000"])
 """
 NODE_COMMAND = shlex.join([sys.executable, "-c", NODE])
 
@@ -195,7 +195,7 @@ def test_the_local_cluster_starts_is_found_running_stops_and_comes_back(tmp_path
     try:
         first = local("start", folder, *words)
         assert first.returncode == 0, first.stdout + first.stderr
-        assert f"redis-cli -c -p {base}" in first.stdout
+        assert f"redis-cli -c -h 127.0.0.1 -p {base}" in first.stdout
         assert first.stdout.count("primary") == first.stdout.count("replica") == 3
         again = local("start", folder, *words)
         assert again.returncode == 0

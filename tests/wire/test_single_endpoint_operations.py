@@ -144,7 +144,7 @@ def test_an_added_node_gets_the_options_and_the_databases() -> None:
             plain.mset({A: 1, B: 2})
         places = f"{new.host}:{new.port}", f"{first.host}:{first.port}"
         added = run_admin("add-node", *places, "--replica-of", places[1], "--yes")
-        assert "Restart them only with --" in " ".join(added.stderr.split()), added.stderr
+        assert "takes over cluster-databases" in " ".join(added.stderr.split()), added.stderr
         wait_for(lambda: link_is_up(client))
         assert client.pipeline([("SELECT", 5), ("MGET", A, B)]) == ["OK", [b"1", b"2"]]
         assert len(client.must("SENTINEL", "masters")) == 2

@@ -77,7 +77,7 @@ def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | Non
     if not primary.quorum or replica.line.id in primary.in_sync:
         return None
     if not replica.quorum:
-        repair = _setting(replica, "durability quorum")
+        repair = f"run shardkv-admin config {primary.address} set durability quorum"
         return Obstacle(f"it lacks its primary's durability quorum, so it never joins the in-sync set ({repair})")
     if primary.durability != "agreed":
         return None  # the primary does not know its set

@@ -61,10 +61,11 @@ class ConfigSync:
 
     @property
     def needs_user(self) -> bool:
-        """See the port, as for the next two."""
+        """See the port."""
         return not all(self.machine.shares_secret(node.id) for node in self._others())
 
     def store(self) -> bool:
+        """See the port."""
         if (digest := self.config.digest) != self.digest:
             try:
                 write_shared(self._path, self.config.entries)
@@ -77,6 +78,7 @@ class ConfigSync:
         return True
 
     def spread(self, done: Callable[[bool], None]) -> bool:
+        """See the port."""
         nodes = [node for node in self._others() if not node.flags & FAILING and self.machine.shares_config(node.id)]
         if nodes:
             self._nursery.start_soon(self._spread, nodes, done)
