@@ -279,6 +279,20 @@ def test_a_front_that_is_cut_off_and_a_relay_that_freezes_keep_no_clients():
             assert client("LLEN", "jobs") == 1
 
 
+@pytest.mark.extended
+def test_a_relay_that_was_only_suspected_is_served_again():
+    with Cluster(shards=1, replicas=2, endpoint=True, cluster_node_timeout=2000) as cluster:
+        first = front_of(cluster)
+        others = [node for node in cluster.nodes if node is not first]
+        for node in others:
+            node.kill()
+        wait_for(lambda: first.request("CLUSTER", "NODES").count("fail?") == 2)  # alone, it cannot mark them as failed
+        for node in others:
+            node.restart()
+            with endpoint_of(node) as client:
+                assert client("PING") == "PONG"
+
+
 # ---- a second shard
 
 

@@ -243,8 +243,7 @@ class ClusterNode:
         for slots, callback in taking:
             self.when_taken(slots, callback)
         self._renew_lease_while_ok()
-        if self.view.state != "ok":
-            self.endpoint.view_changed(self.view)  # no Route reports the voters that stop answering from now on
+        self.endpoint.notice(self.view)
         self._jobs.look()
         self._proxy.announce()
         self._forget_empty_strays()
@@ -283,6 +282,7 @@ class ClusterNode:
         if isinstance(message, OffsetRequest | OffsetReply) or (message and self._is_outdated_by(message.header)):
             self.driver.submit(self._progress())  # these messages need the current offset
         self.driver.submit(event)
+        self.endpoint.notice(self.view)
         if message is not None and message.header.shared not in (self.shared.digest, None):
             self.shared.differs(message.header.sender)
         if isinstance(message, OffsetReply):

@@ -81,6 +81,11 @@ class EndpointPort:
 
     # ---- the front changes
 
+    def notice(self, view: ClusterView) -> None:
+        """``view_changed`` if it has. Suspicions begin and end without a new route, and they count here."""
+        if view is not self._view:
+            self.view_changed(view)
+
     def view_changed(self, view: ClusterView) -> None:
         """Follow the front. A node becomes it once it may serve, and then stays it while its lease is renewed."""
         self._view = view
