@@ -31,20 +31,21 @@ def main() -> int:
         return 0
     missed = False
     for kind in [chosen.server] if chosen.server else KINDS:
-        with deployed(kind) as trio:
-            for story in [name for name in writes.STORIES if chosen.only in name] * chosen.runs:
+        for story in [name for name in writes.STORIES if chosen.only in name] * chosen.runs:
+            with deployed(kind) as trio:  # a new one each time: after a failover, Sentinel delays the next
                 told = writes.tell(trio, story)
-                late = kind != "sentinel" and told.pause > PAUSES.get(story, told.pause)
-                wrong = late or (kind == "quorum" and told.lost > 0)
-                missed |= wrong
-                result = f"{told.acknowledged:6} acknowledged {told.lost:5} lost, pause {told.pause:5.2f} s"
-                print(f"{kind:9}{story:31}{result}{'  MISSED' * wrong}", flush=True)
-            for queue in [name for name in queues.PROGRAMS if chosen.only in f"{name} jobs"] * chosen.runs:
-                result = "left out: it is not installed"
-                if queues.is_installed(queue):
+            late = kind != "sentinel" and told.pause > PAUSES.get(story, told.pause)
+            wrong = late or (kind == "quorum" and told.lost > 0)
+            missed |= wrong
+            result = f"{told.acknowledged:6} acknowledged {told.lost:5} lost, pause {told.pause:5.2f} s"
+            print(f"{kind:9}{story:31}{result}{'  MISSED' * wrong}", flush=True)
+        for queue in [name for name in queues.PROGRAMS if chosen.only in f"{name} jobs"] * chosen.runs:
+            result = "left out: it is not installed"
+            if queues.is_installed(queue):
+                with deployed(kind) as trio:
                     jobs = queues.run(trio, queue)
-                    result = f"{jobs.enqueued:6} enqueued {jobs.lost:9} lost, {jobs.repeated} run twice"
-                print(f"{kind:9}{f'{queue} jobs':31}{result}", flush=True)
+                result = f"{jobs.enqueued:6} enqueued {jobs.lost:9} lost, {jobs.repeated} run twice"
+            print(f"{kind:9}{f'{queue} jobs':31}{result}", flush=True)
     return int(missed)
 
 
