@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any, Final
 
 from ..declaration.flags import Flags
+from ..declaration.reach import Reach
 from ..declaration.spec import TABLE, Command, register
 from ..resp.replies import Simple
 from .help_syntax import subcommand_lines
@@ -62,6 +63,7 @@ def declare() -> None:
                 _body_for(container),
                 flags=Flags.LOADING | Flags.STALE,
                 group=container.group,
+                reach=Reach.NODE,
                 since=_SINCE.get(container.name, container.since),
                 acl=("connection",) if container.name == "command" else (),
                 drop_acl=("pubsub",),  # PUBSUB HELP publishes nothing

@@ -17,6 +17,7 @@ from .docstrings import docstring_of
 from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from .grammar import Arg, arity_of, key_specs_of, syntax_of
 from .parsing import Body, make_caller
+from .reach import UNROUTED, Reach, default_reach
 
 F = TypeVar("F", bound=Body)
 
@@ -105,6 +106,7 @@ class Command:
     raw: bool
     find_keys: Callable[[list[bytes]], list[int]] | None
     parent: str | None
+    reach: Reach
     subcommands: dict[bytes, Command] = field(default_factory=dict)
     module: str = ""  #: the name of the module that declares it
     internal: bool = False  #: for other nodes; COMMAND does not list it
@@ -129,6 +131,8 @@ class Command:
     loads_stale: bool = False
     runs_script: bool = False
     roams: bool = False  #: keys it expires are propagated one by one, not in a transaction
+    routed: bool = False  #: in a cluster, it may belong to another node
+    pinned: bool = False  #: its keys have to be served here: it is neither forwarded nor part of a transaction
     queueable: bool = False  #: in MULTI no gate can object to queueing it, for a plain client on a calm node
 
     def __post_init__(self) -> None:
@@ -144,6 +148,8 @@ class Command:
         self.no_auth = Flags.NO_AUTH in self.flags
         self.asks = Flags.ASKING in self.flags
         self.queueable = not (self.name in NOT_QUEUED or Flags.NO_MULTI in self.flags or Flags.PROTECTED in self.flags)
+        self.routed = bool(self.keys) or self.reach not in UNROUTED
+        self.pinned = bool(self.keys) and self.reach in (Reach.OWN_KEYS, Reach.SUBSCRIPTION)
         self._derive_range()
 
     def _derive_range(self) -> None:
@@ -172,6 +178,16 @@ class Command:
     def word(self) -> str:
         """The name as a user types it: ``client list``."""
         return self.name.replace("|", " ")
+
+    @property
+    def asks_shards(self) -> bool:
+        """Whether this is a module's command that may send a request to all shards (``AskShards``)."""
+        return self.reach is Reach.MODULE and not self.internal
+
+    @property
+    def checks_permissions(self) -> bool:
+        """Whether it checks the user's permissions while it runs."""
+        return self.runs_script or self.name in ("sort", "sort_ro")
 
     @property
     def syntax(self) -> str:
@@ -246,6 +262,7 @@ def make_command(
     flags: Flags = Flags.NONE,
     group: str,
     since: str,
+    reach: Reach | None = None,
     complexity: str = "O(1)",
     arity: int | None = None,
     keys: Sequence[KeySpec] | None = None,
@@ -263,6 +280,8 @@ def make_command(
     words = name.lower().split(" ")
     full = "|".join(words)
     specs = tuple(keys) if keys is not None else key_specs_of(grammar, len(words))
+    if reach is None and len(words) == 2 and not specs and words[0] in TABLE:
+        reach = TABLE[words[0]].reach
     return Command(
         name=full,
         body=body,
@@ -283,6 +302,7 @@ def make_command(
         raw=raw,
         find_keys=find_keys,
         parent=words[0] if len(words) == 2 else None,
+        reach=reach or default_reach(group, has_keys=bool(specs)),
     )
 
 
@@ -301,7 +321,9 @@ def register(name: str, body: Body, grammar: tuple[Arg, ...] = (), **details: An
     return made
 
 
-def container(name: str, *, group: str, since: str, doc: str, flags: Flags = Flags.NONE) -> None:
+def container(
+    name: str, *, group: str, since: str, doc: str, flags: Flags = Flags.NONE, reach: Reach | None = None
+) -> None:
     """Declare a command that only has subcommands, and its HELP."""
 
     def no_body(ctx: Any, *words: bytes) -> Any:
@@ -314,6 +336,7 @@ def container(name: str, *, group: str, since: str, doc: str, flags: Flags = Fla
         flags=flags,
         group=group,
         since=since,
+        reach=reach,
         complexity="Depends on subcommand.",
         arity=-2,
         drop_acl=_ALL,

@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..commands.server.config import apply_config
 from ..commands.server.info.info import render
 from ..keyspace.slots import key_slot
@@ -141,8 +140,8 @@ class Engine:
                 and command.fewest <= len(words) <= command.most
                 and (
                     not self.sharding.routing
-                    or not (command.keys or command.name in OF_ALL_SHARDS)
-                    or self.commands.routes.refusal(session, command, words) is None
+                    or not command.routed
+                    or self.commands.routes.stays(session, command, words)
                 )
             ):
                 reply = self.commands.call(session, command, words)

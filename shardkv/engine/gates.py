@@ -11,7 +11,6 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any, Final, TypeAlias
 
-from ..cluster.proxy.plans import OF_ALL_SHARDS
 from ..declaration.flags import Flags
 from ..declaration.spec import Command
 from ..errors import ReplyError
@@ -54,7 +53,7 @@ def check(ctx: Context, session: Session, command: Command, words: list[bytes]) 
     if not command.fewest <= len(words) <= command.most:
         return command.arity_error()
     if session.plain and ctx.readiness.calm:
-        needs_route = ctx.sharding.routing and (command.keys or command.name in OF_ALL_SHARDS)
+        needs_route = ctx.sharding.routing and command.routed
         return ctx.commands.route(session, command, words) if needs_route else None
     for gate in gates_of(command):
         answer = gate(ctx, session, command, words)
@@ -77,7 +76,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
         without |= {checks.authenticated, checks.permitted}
     if not command.flags & Flags.NO_MULTI:
         without.add(checks.outside_transactions)
-    if not command.keys and command.name != "exec" and command.name not in OF_ALL_SHARDS and not command.is_write:
+    if not command.routed and command.name != "exec" and not command.is_write:
         without.add(checks.routed)
     if not (command.is_write or command.flags & Flags.READONLY or command.name == "exec"):
         without.add(checks.redirected)

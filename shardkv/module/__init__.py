@@ -6,6 +6,7 @@ The names in ``__all__`` keep their meaning within a major version of shardkv.
 from ..config.kinds import Flag, Integer, Text
 from ..config.schema import Option, Table
 from ..declaration.flags import Flags
+from ..declaration.reach import Reach
 from ..errors import ReplyError, WrongType
 from ..persist.rdb.module_codec import Reader, Writer
 from ..resp.replies import OK, Simple
@@ -31,6 +32,7 @@ __all__ = [
     "Malformed",
     "Module",
     "Option",
+    "Reach",
     "Reader",
     "Reads",
     "ReplyError",

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
@@ -12,6 +13,16 @@ _BREAKS: Final = "\x00-\x1f\x85\u2028\u2029"
 _NOT_IN_VALUE: Final = re.compile(f"[{_BREAKS}]")
 _NOT_IN_NAME: Final = re.compile(f"[{_BREAKS}:]")
 _NOT_IN_WORD: Final = re.compile(f"[{_BREAKS}#,=\ud800-\udfff]")
+_UNITS: Final = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
+
+
+@lru_cache(maxsize=32)
+def human(size: int) -> str:
+    """Bytes in the largest fitting unit: ``1.19M``."""
+    for unit, letter in _UNITS:
+        if size >= unit:
+            return f"{size / unit:.2f}{letter}"
+    return f"{size}B"
 
 
 def one_word(text: str) -> str:

@@ -17,6 +17,7 @@ from shardkv.cluster.proxy.scan import scan
 from shardkv.cluster.proxy.transactions import watch, watched_transaction
 from shardkv.cluster.proxy.waiting import Timeout, at_the_owner, first_of
 from shardkv.cluster.view import ClusterView
+from shardkv.commands import TABLE
 from shardkv.keyspace.slots import key_slot
 from shardkv.resp.encoder import encode
 
@@ -106,23 +107,16 @@ def test_the_node_that_a_redirection_names(place: str, named: Node | None) -> No
 
 
 def test_values_come_in_the_order_of_their_keys() -> None:
-    division = divide("mget", [b"MGET", b"a", b"b", b"{a}x"])
-    assert division is not None
+    division = divide(TABLE["mget"], [b"MGET", b"a", b"b", b"{a}x"])
     reply, steps = carry_out(divided(division, repeatable=True), answers(array(b"1", None), array(b"2")))
     assert reply == array(b"1", b"2", None)
     assert steps == [["a: MGET a {a}x", "b: MGET b"]]
 
 
 def test_counts_are_added_and_any_error_becomes_the_reply() -> None:
-    division = divide("del", [b"DEL", b"a", b"b"])
-    assert division is not None
+    division = divide(TABLE["del"], [b"DEL", b"a", b"b"])
     assert carry_out(divided(division, repeatable=False), answers(b":1\r\n", b":1\r\n"))[0] == b":2\r\n"
     assert carry_out(divided(division, repeatable=False), answers(b":1\r\n", b"-ERR no\r\n"))[0] == b"-ERR no\r\n"
-
-
-def test_msetnx_and_sinter_are_not_split_by_slot() -> None:
-    assert divide("msetnx", [b"MSETNX", b"a", b"1", b"b", b"2"]) is None
-    assert divide("sinter", [b"SINTER", b"a", b"b"]) is None
 
 
 def test_one_slot_of_each_shard_is_asked_for_all_keys() -> None:
@@ -269,7 +263,7 @@ def whole(words: Sequence[bytes], slot: int) -> Division:
 
 
 def test_each_slots_part_of_a_transaction_is_atomic() -> None:
-    parted = divide("mget", [b"MGET", b"b", b"a"])
+    parted = divide(TABLE["mget"], [b"MGET", b"b", b"a"])
     assert parted is not None
     requests = [whole([b"INCR", b"a"], A), whole([b"INCR", b"b"], B), parted]
     told = answers(b"*0\r\n", array(1, [b"1"]), array(2, [b"2"]))

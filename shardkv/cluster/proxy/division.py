@@ -5,53 +5,65 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from typing import Final, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
+from ...errors import ReplyError
 from ...keyspace.slots import key_slot
+from ...resp.encoder import encode_error
 from ...resp.reply_cutter import elements
 from .remote_requests import Plan, RemoteRequest
 
 Words: TypeAlias = Sequence[bytes]
 
+
+class Divisible(Protocol):
+    """What ``divide`` needs of a command's declaration."""
+
+    step: int
+    last: int
+
+    def arity_error(self) -> ReplyError:
+        """The error for a wrong number of arguments."""
+
+
 _OK: Final = b"+OK\r\n"
 _ERROR: Final = ord("-")
-_COUNTED: Final = frozenset({"del", "exists", "touch", "unlink"})
 
 
 @dataclass(frozen=True, slots=True)
 class Division:
     """One request per slot, and the function that merges their replies."""
 
-    parts: Sequence[tuple[int, Words]]
+    parts: Sequence[tuple[int, list[bytes]]]
     join: Callable[[Sequence[bytes]], bytes]
 
 
-def divide(name: str, words: Words) -> Division | None:
-    """Split a request whose arity is valid; None if it cannot be split."""
-    if name == "mset":
-        places = _by_slot(words[1::2])
-        pairs = [(slot, [word for at in found for word in words[1 + 2 * at : 3 + 2 * at]]) for slot, found in places]
-        return Division([(slot, (words[0], *group)) for slot, group in pairs], join_oks)
-    if name != "mget" and name not in _COUNTED:
-        return None
-    keys = words[1:]
-    places = _by_slot(keys)
-    parts = [(slot, (words[0], *(keys[at] for at in found))) for slot, found in places]
-    return Division(parts, partial(in_place, [found for _, found in places]) if name == "mget" else join_counts)
+def divide(command: Divisible, words: Words, place_of: Callable[[bytes], int] = key_slot) -> Division:
+    """Split a request of ``Reach.EACH_KEY`` by the place of each key. Words after the last key's go to all parts."""
+    width, end = command.step, len(words) + command.last + 1
+    if (end - 1) % width:
+        return Division([], lambda replies: encode_error(command.arity_error().text))
+    places: dict[int, list[int]] = {}
+    for number, key in enumerate(words[1:end:width]):
+        places.setdefault(place_of(key), []).append(number)
+    parts = []
+    for place, numbers in places.items():
+        own = [word for number in numbers for word in words[1 + width * number : 1 + width * (number + 1)]]
+        parts.append((place, [words[0], *own, *words[end:]]))
+    return Division(parts, partial(_join, [*places.values()]))
+
+
+def _join(places: Sequence[Sequence[int]], replies: Sequence[bytes]) -> bytes:
+    """Counts are added, and arrays have an element for each key."""
+    if replies[0].startswith(b":"):
+        return join_counts(replies)
+    return in_place(places, replies) if replies[0].startswith(b"*") else join_oks(replies)
 
 
 def divided(division: Division, *, repeatable: bool) -> Plan:
     """Send each part to its slot's owner."""
     replies = yield [RemoteRequest((words,), slot, repeatable=repeatable) for slot, words in division.parts]
     return division.join(replies)
-
-
-def _by_slot(keys: Sequence[bytes]) -> Sequence[tuple[int, list[int]]]:
-    """The keys' positions, by slot."""
-    places: dict[int, list[int]] = {}
-    for place, key in enumerate(keys):
-        places.setdefault(key_slot(key), []).append(place)
-    return list(places.items())
 
 
 def in_place(places: Sequence[Sequence[int]], replies: Sequence[bytes]) -> bytes:

@@ -22,40 +22,6 @@ if TYPE_CHECKING:
 #: Returns the current view of the cluster.
 Views: TypeAlias = Callable[[], ClusterView]
 
-#: Commands that apply to all shards with ``cluster-proxy-cross-slot``, and otherwise to one node.
-ONLY_CROSS_SLOT: Final = frozenset(
-    {
-        "client|tracking",
-        "config|set",
-        "function|kill",
-        "psubscribe",
-        "script|kill",
-        "ssubscribe",
-        "subscribe",
-        "sunsubscribe",
-        "swapdb",
-    }
-)
-#: Commands that may apply to all shards.
-OF_ALL_SHARDS: Final = ONLY_CROSS_SLOT | frozenset(
-    {
-        "dbsize",
-        "flushall",
-        "flushdb",
-        "function|delete",
-        "function|flush",
-        "function|load",
-        "function|restore",
-        "keys",
-        "randomkey",
-        "scan",
-        "script|exists",
-        "script|flush",
-        "script|load",
-        "wait",
-        "waitaof",
-    }
-)
 _ERROR: Final = ord("-")
 _NO_SCRIPT: Final = b"-NOSCRIPT"
 _CACHED: Final = b"*1\r\n:1\r\n"

@@ -35,8 +35,6 @@ _PLACES: Final = {
     "blmpop": (1, 1),
     "bzmpop": (1, 1),
 }
-#: The non-blocking, single-key equivalent of each blocking pop.
-POPS: Final = {"blpop": b"LPOP", "brpop": b"RPOP", "bzpopmin": b"ZPOPMIN", "bzpopmax": b"ZPOPMAX"}
 
 
 def stream_options(words: Words) -> dict[bytes, int]:

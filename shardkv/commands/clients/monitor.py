@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import NO_REPLY, OK
@@ -15,6 +16,7 @@ from ...state.context import Context
     "MONITOR",
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE,
     group="server",
+    reach=Reach.CONNECTION,
     since="1.0.0",
     complexity="",
 )

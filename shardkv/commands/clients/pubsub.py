@@ -8,6 +8,7 @@ from typing import Final
 from ...cluster.orders import SendPublish
 from ...declaration.flags import AtIndex, Flags, KeySpec, KeyUse, Range
 from ...declaration.grammar import maybe, pattern, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError, WrongSubcommand
 from ...pubsub.channels import Way, own_names
@@ -75,6 +76,7 @@ def _unsubscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
     value("channel", many=True),
     flags=_LISTEN | Flags.DENYOOM,
     group="pubsub",
+    reach=Reach.SUBSCRIPTION,
     since="2.0.0",
     complexity="O(N) where N is the number of channels to subscribe to",
 )
@@ -88,6 +90,7 @@ def subscribe(ctx: Context, *channels: bytes) -> Reply:
     pattern("pattern", many=True),
     flags=_LISTEN | Flags.DENYOOM,
     group="pubsub",
+    reach=Reach.SUBSCRIPTION,
     since="2.0.0",
     complexity="O(N) where N is the number of patterns to subscribe to",
 )
@@ -101,6 +104,7 @@ def psubscribe(ctx: Context, *patterns: bytes) -> Reply:
     value("shardchannel", many=True),
     flags=_LISTEN | Flags.DENYOOM,
     group="pubsub",
+    reach=Reach.SUBSCRIPTION,
     since="7.0.0",
     complexity="O(N) where N is the number of shard channels to subscribe to",
     keys=_SHARD_CHANNELS,
@@ -118,6 +122,7 @@ def ssubscribe(ctx: Context, *channels: bytes) -> Reply:
     maybe(value("channel", many=True)),
     flags=_LISTEN,
     group="pubsub",
+    reach=Reach.CONNECTION,
     since="2.0.0",
     complexity="O(N) where N is the number of channels to unsubscribe from",
 )
@@ -131,6 +136,7 @@ def unsubscribe(ctx: Context, *channels: bytes) -> Reply:
     maybe(pattern("pattern", many=True)),
     flags=_LISTEN,
     group="pubsub",
+    reach=Reach.CONNECTION,
     since="2.0.0",
     complexity="O(N) where N is the number of patterns to unsubscribe from",
 )
@@ -144,6 +150,7 @@ def punsubscribe(ctx: Context, *patterns: bytes) -> Reply:
     maybe(value("shardchannel", many=True)),
     flags=_LISTEN,
     group="pubsub",
+    reach=Reach.SUBSCRIPTION,
     since="7.0.0",
     complexity="O(N) where N is the number of shard channels to unsubscribe from",
     keys=_SHARD_CHANNELS,
@@ -171,6 +178,7 @@ def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> 
     value("message"),
     flags=_PUBLISH,
     group="pubsub",
+    reach=Reach.MESSAGE,
     since="2.0.0",
     complexity="O(N+M) where N is the number of subscribers of the channel and M is the number of subscribed patterns",
 )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...pubsub.tracking import Tracking
@@ -26,6 +27,7 @@ _FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
     maybe(flag("NOLOOP")),
     flags=_FLAGS,
     group="connection",
+    reach=Reach.SUBSCRIPTION,
     since="6.0.0",
     complexity="O(1). Some options may introduce additional complexity.",
     raw=True,  # the options are validated before ON or OFF

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import key
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import OK, Reply, Simple
@@ -55,6 +56,7 @@ def discard(ctx: Context) -> Simple:
     key("key", KeyUse.RO, many=True),
     flags=_OPEN,
     group="transactions",
+    reach=Reach.WATCHED_KEYS,
     since="2.2.0",
     complexity="O(1) for every key.",
 )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...resp.replies import OK, Reply
 from ...state.context import Context
@@ -10,7 +11,7 @@ from .cluster import cluster_port
 
 
 # Redis counts these three with the connection commands for ACL.
-@command("ASKING", flags=Flags.FAST, group="cluster", since="3.0.0", acl=("connection",))
+@command("ASKING", flags=Flags.FAST, group="cluster", reach=Reach.CONNECTION, since="3.0.0", acl=("connection",))
 def asking(ctx: Context) -> Reply:
     """Allows the next command to access a slot that is being imported."""
     cluster_port(ctx)
@@ -26,7 +27,12 @@ def _refuse_standalone(ctx: Context) -> None:
 
 
 @command(
-    "READONLY", flags=Flags.FAST | Flags.LOADING | Flags.STALE, group="cluster", since="3.0.0", acl=("connection",)
+    "READONLY",
+    flags=Flags.FAST | Flags.LOADING | Flags.STALE,
+    group="cluster",
+    reach=Reach.CONNECTION,
+    since="3.0.0",
+    acl=("connection",),
 )
 def readonly(ctx: Context) -> Reply:
     """Allows this connection to read from a replica."""
@@ -37,7 +43,12 @@ def readonly(ctx: Context) -> Reply:
 
 
 @command(
-    "READWRITE", flags=Flags.FAST | Flags.LOADING | Flags.STALE, group="cluster", since="3.0.0", acl=("connection",)
+    "READWRITE",
+    flags=Flags.FAST | Flags.LOADING | Flags.STALE,
+    group="cluster",
+    reach=Reach.CONNECTION,
+    since="3.0.0",
+    acl=("connection",),
 )
 def readwrite(ctx: Context) -> Reply:
     """Turns off READONLY for this connection."""

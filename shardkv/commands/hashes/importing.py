@@ -9,6 +9,7 @@ from typing import Final
 from ...config import Config
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import key, value
+from ...declaration.reach import Reach
 from ...declaration.spec import TABLE, command, container
 from ...errors import ReplyError, WrongType
 from ...persist.rdb.payload import dump
@@ -27,7 +28,13 @@ if kind ~= 'none' and kind ~= 'hash' then
 end
 return redis.pcall('RESTORE', KEYS[1], 0, ARGV[1], 'REPLACE')"""
 
-container("HIMPORT", group="hash", since="8.10.0", doc="A container for commands that load hashes with equal fields.")
+container(
+    "HIMPORT",
+    group="hash",
+    reach=Reach.CONNECTION,
+    since="8.10.0",
+    doc="A container for commands that load hashes with equal fields.",
+)
 TABLE["himport"].categories |= {"hash"}
 
 
@@ -77,6 +84,7 @@ def himport_prepare(ctx: Context, fieldset: bytes, *fields: bytes) -> Simple:
     _FIELDSET,
     value("value", many=True),
     flags=Flags.WRITE | Flags.DENYOOM,
+    reach=Reach.CONNECTION,
     complexity="O(N) for N fields",
 )
 def himport_set(ctx: Context, name: bytes, fieldset: bytes, *values: bytes) -> Simple:

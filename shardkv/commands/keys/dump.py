@@ -6,6 +6,7 @@ from typing import Final
 
 from ...declaration.flags import READ, Doc, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.extended_values import is_extended
@@ -74,6 +75,7 @@ def restore(ctx: Context, words: list[bytes]) -> Simple:
     *_GRAMMAR,
     flags=Flags.WRITE | Flags.DENYOOM | Flags.ASKING,
     group="server",
+    reach=Reach.OWN_KEYS,
     since="3.0.0",
     complexity=_COMPLEXITY,
     history=_HISTORY,

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ...declaration.flags import CHANGE, READ, Flags, KeyUse
 from ...declaration.grammar import flag, integer, key, maybe
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
@@ -63,6 +64,7 @@ class Elsewhere:
     key("key", KeyUse.RO, many=True),
     flags=Flags.READONLY | Flags.FAST,
     group="generic",
+    reach=Reach.EACH_KEY,
     since="1.0.0",
     complexity="O(N) for N keys",
     history={"3.0.3": "Accepts multiple `key` arguments."},
@@ -85,6 +87,7 @@ def type_(ctx: Context, name: bytes) -> Simple:
     key("key", KeyUse.RO, many=True),
     flags=Flags.READONLY | Flags.FAST,
     group="generic",
+    reach=Reach.EACH_KEY,
     since="3.2.1",
     complexity="O(N) for N keys",
     tips=_SUM,
@@ -108,6 +111,7 @@ def touch(ctx: Context, *names: bytes) -> int:
     key("key", KeyUse.RM | KeyUse.DELETE, many=True),
     flags=Flags.WRITE,
     group="generic",
+    reach=Reach.EACH_KEY,
     since="1.0.0",
     complexity="O(N) for N keys",
     tips=_SUM,
@@ -122,6 +126,7 @@ def del_(ctx: Context, *names: bytes) -> int:
     key("key", KeyUse.RM | KeyUse.DELETE, many=True),
     flags=Flags.WRITE | Flags.FAST,
     group="generic",
+    reach=Reach.EACH_KEY,
     since="4.0.0",
     complexity="O(1) for each key; large values are freed in the background",
     tips=_SUM,
@@ -135,6 +140,7 @@ def unlink(ctx: Context, *names: bytes) -> int:
     "RANDOMKEY",
     flags=Flags.READONLY | Flags.ROAMING,
     group="generic",
+    reach=Reach.KEYSPACE,
     since="1.0.0",
     tips=("request_policy:all_shards", "response_policy:special", "nondeterministic_output"),
 )

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from ...declaration.flags import AtIndex, AtKeyword, Flags, KeySpec, KeyUse, Range
 from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.rdb.packing import Packing
@@ -122,6 +123,7 @@ def _key_positions(words: list[bytes]) -> list[int]:
     maybe(key("key", _USE, token="KEYS", many=True)),
     flags=Flags.WRITE,
     group="generic",
+    reach=Reach.OWN_KEYS,
     since="2.6.0",
     complexity="O(N) for N keys and their elements",
     acl=("dangerous",),

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import integer, maybe, pattern, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.database import Database, glob_keys
@@ -42,6 +43,7 @@ def _filter(text: bytes) -> Callable[[bytes], bool] | None:
     pattern("pattern"),
     flags=Flags.READONLY,
     group="generic",
+    reach=Reach.KEYSPACE,
     since="1.0.0",
     complexity="O(N) for N keys in the database",
     acl=("dangerous",),  # it blocks all other clients
@@ -70,6 +72,7 @@ def _any(name: bytes) -> bool:
     maybe(value("type", token="TYPE")),
     flags=Flags.READONLY | Flags.ROAMING,
     group="generic",
+    reach=Reach.SCAN,
     since="2.8.0",
     complexity="O(1) for every call, O(N) for a full iteration over N keys",
     history={"6.0.0": "Added the `TYPE` option."},

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, double, flag, integer, maybe, one_of
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.replies import NullArray
@@ -74,6 +75,7 @@ class _Move:
     _HOW_MANY,
     flags=Flags.WRITE | Flags.DENYOOM,
     group="list",
+    reach=Reach.MOVE,
     since="8.10.0",
     complexity=_COMPLEXITY,
     raw=True,
@@ -92,6 +94,7 @@ def lmovem(ctx: Context, words: list[bytes]) -> Any:
     _HOW_MANY,
     flags=Flags.WRITE | Flags.DENYOOM | Flags.BLOCKING,
     group="list",
+    reach=Reach.MOVE,
     since="8.10.0",
     complexity=_COMPLEXITY,
     raw=True,

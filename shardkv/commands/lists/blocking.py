@@ -6,6 +6,7 @@ from typing import Any
 
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import integer, key
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...state.context import Context
 from ...values.lists import ListValue
@@ -31,6 +32,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     TIMEOUT,
     flags=BLOCKING_WRITE,
     group="list",
+    reach=Reach.FIRST_KEY,
     since="2.0.0",
     complexity="O(N) for N keys",
     history=TIMEOUT_HISTORY,
@@ -47,6 +49,7 @@ def blpop(ctx: Context, words: list[bytes]) -> Any:
     TIMEOUT,
     flags=BLOCKING_WRITE,
     group="list",
+    reach=Reach.FIRST_KEY,
     since="2.0.0",
     complexity="O(N) for N keys",
     history=TIMEOUT_HISTORY,
@@ -82,6 +85,7 @@ def _move(ctx: Context, words: list[bytes], propagated: tuple[bytes, ...], *, fr
     TIMEOUT,
     flags=BLOCKING_WRITE | Flags.DENYOOM,
     group="list",
+    reach=Reach.MOVE,
     since="6.2.0",
     raw=True,  # the timeout has its own errors
 )
@@ -98,6 +102,7 @@ def blmove(ctx: Context, words: list[bytes]) -> Any:
     TIMEOUT,
     flags=BLOCKING_WRITE | Flags.DENYOOM,
     group="list",
+    reach=Reach.MOVE,
     since="2.2.0",
     history=TIMEOUT_HISTORY,
     doc_flags=Doc.DEPRECATED,
@@ -119,6 +124,7 @@ def brpoplpush(ctx: Context, words: list[bytes]) -> Any:
     COUNT,
     flags=BLOCKING_WRITE,
     group="list",
+    reach=Reach.FIRST_KEY,
     since="7.0.0",
     complexity="O(N+M) for N keys and M elements popped",
     raw=True,  # the timeout has its own errors

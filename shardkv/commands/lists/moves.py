@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from ...declaration.flags import Doc, Flags, KeyUse
 from ...declaration.grammar import Arg, flag, integer, key, one_of
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.replies import NullArray
@@ -62,6 +63,7 @@ def move(ctx: Context, source: bytes, destination: bytes, *, from_left: bool, to
     side("whereto"),
     flags=Flags.WRITE | Flags.DENYOOM,
     group="list",
+    reach=Reach.MOVE,
     since="6.2.0",
     raw=True,
 )
@@ -77,6 +79,7 @@ def lmove(ctx: Context, words: list[bytes]) -> bytes | None:
     DESTINATION,
     flags=Flags.WRITE | Flags.DENYOOM,
     group="list",
+    reach=Reach.MOVE,
     since="1.2.0",
     doc_flags=Doc.DEPRECATED,
     replaced_by="`LMOVE` with the `RIGHT` and `LEFT` arguments",
@@ -107,6 +110,7 @@ def multi_pop(count: int, *, left: bool) -> Pop[ListValue]:
     COUNT,
     flags=Flags.WRITE,
     group="list",
+    reach=Reach.FIRST_KEY,
     since="7.0.0",
     complexity="O(N+M) for N keys and M elements popped",
     raw=True,

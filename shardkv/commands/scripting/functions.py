@@ -9,6 +9,7 @@ from typing import Any, Final
 from ...cluster.definitions import Kind
 from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
 from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError, WrongSubcommand
 from ...persist.rdb.libraries import dump_libraries, read_libraries
@@ -65,7 +66,7 @@ def fcall_ro(ctx: Context, words: list[bytes]) -> Any:
 # ---- FUNCTION
 
 
-container("FUNCTION", group="scripting", since="7.0.0", doc="A container for function commands.")
+container("FUNCTION", group="scripting", reach=Reach.NODE, since="7.0.0", doc="A container for function commands.")
 
 
 @contextmanager
@@ -86,6 +87,7 @@ def _changing_libraries(ctx: Context) -> Iterator[None]:
     value("function-code"),
     flags=_WRITES | Flags.DENYOOM,
     group="scripting",
+    reach=Reach.FUNCTIONS,
     since="7.0.0",
     complexity="O(1), not counting compilation",
     tips=_ALL_SHARDS,
@@ -108,6 +110,7 @@ def function_load(ctx: Context, words: list[bytes]) -> bytes:
     value("library-name"),
     flags=_WRITES,
     group="scripting",
+    reach=Reach.FUNCTIONS,
     since="7.0.0",
     tips=_ALL_SHARDS,
 )
@@ -124,6 +127,7 @@ def function_delete(ctx: Context, name: bytes) -> Simple:
     _FLUSH_TYPE,
     flags=_WRITES,
     group="scripting",
+    reach=Reach.FUNCTIONS,
     since="7.0.0",
     complexity="O(N) where N is the number of functions deleted",
     tips=_ALL_SHARDS,
@@ -209,6 +213,7 @@ def function_dump(ctx: Context) -> bytes:
     maybe(one_of("policy", flag("FLUSH"), flag("APPEND"), flag("REPLACE"))),
     flags=_WRITES | Flags.DENYOOM,
     group="scripting",
+    reach=Reach.FUNCTIONS,
     since="7.0.0",
     complexity="O(N) where N is the number of functions on the payload",
     tips=_ALL_SHARDS,
@@ -261,6 +266,7 @@ def function_stats(ctx: Context) -> dict[bytes, Any]:
     "FUNCTION KILL",
     flags=Flags.NOSCRIPT | Flags.ALLOW_BUSY,
     group="scripting",
+    reach=Reach.RUNNING_SCRIPT,
     since="7.0.0",
     tips=("request_policy:all_shards", "response_policy:one_succeeded"),
 )

@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from ...declaration.flags import AtIndex, Flags, KeyNum, KeySpec, KeyUse
 from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.replies import OK, Simple
@@ -91,7 +92,9 @@ def evalsha_ro(ctx: Context, words: list[bytes]) -> Any:
 
 # ---- SCRIPT
 
-container("SCRIPT", group="scripting", since="2.6.0", doc="A container for Lua scripts management commands.")
+container(
+    "SCRIPT", group="scripting", reach=Reach.NODE, since="2.6.0", doc="A container for Lua scripts management commands."
+)
 
 _ALL_NODES: Final = ("request_policy:all_nodes", "response_policy:all_succeeded")
 
@@ -101,6 +104,7 @@ _ALL_NODES: Final = ("request_policy:all_nodes", "response_policy:all_succeeded"
     value("script"),
     flags=Flags.NOSCRIPT | Flags.STALE,
     group="scripting",
+    reach=Reach.SCRIPT_CACHE,
     since="2.6.0",
     complexity="O(N) for a script of N bytes",
     tips=_ALL_NODES,
@@ -115,6 +119,7 @@ def script_load(ctx: Context, script: bytes) -> bytes:
     value("sha1", many=True),
     flags=Flags.NOSCRIPT,
     group="scripting",
+    reach=Reach.KNOWN_SCRIPTS,
     since="2.6.0",
     complexity="O(N) for N digests",
     tips=("request_policy:all_shards", "response_policy:agg_logical_and"),
@@ -141,6 +146,7 @@ def script_show(ctx: Context, sha: bytes) -> bytes:
     maybe(one_of("flush-type", flag("ASYNC"), flag("SYNC"))),
     flags=Flags.NOSCRIPT,
     group="scripting",
+    reach=Reach.SCRIPT_CACHE,
     since="2.6.0",
     complexity="O(N) for N cached scripts",
     tips=_ALL_NODES,
@@ -159,6 +165,7 @@ def script_flush(ctx: Context, words: list[bytes]) -> Simple:
     "SCRIPT KILL",
     flags=Flags.NOSCRIPT | Flags.ALLOW_BUSY,
     group="scripting",
+    reach=Reach.RUNNING_SCRIPT,
     since="2.6.0",
     tips=("request_policy:all_shards", "response_policy:one_succeeded"),
 )
@@ -173,6 +180,7 @@ def script_kill(ctx: Context) -> Simple:
     one_of("mode", flag("YES"), flag("SYNC"), flag("NO")),
     flags=Flags.NOSCRIPT,
     group="scripting",
+    reach=Reach.CONNECTION,
     since="3.2.0",
     raw=True,  # it has its own error
 )

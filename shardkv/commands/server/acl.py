@@ -11,6 +11,7 @@ from ...acl.users import DEFAULT, FileFault
 from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import flag, integer, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.rights import refusal_text
 from ...declaration.spec import command, container
 from ...errors import ReplyError, WrongSubcommand
@@ -38,7 +39,13 @@ _BAD_BITS: Final = (
     "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096"
 )
 
-container("ACL", group="server", since="6.0.0", doc="A container for commands that manage users and permissions.")
+container(
+    "ACL",
+    group="server",
+    reach=Reach.NODE,
+    since="6.0.0",
+    doc="A container for commands that manage users and permissions.",
+)
 
 
 def _too_many(words: list[bytes], most: int) -> None:

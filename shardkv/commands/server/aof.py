@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...persist.aof.state import REWRITING_CHILD
@@ -15,6 +16,7 @@ from .debug import debug
     "BGREWRITEAOF",
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.NO_ASYNC_LOADING,
     group="server",
+    reach=Reach.EACH_SHARD,
     since="1.0.0",
     complexity="O(1)",
 )

@@ -8,6 +8,7 @@ from typing import Final
 
 from ...config.quoting import to_bytes
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...persist.aof.backup import BackupPort
@@ -16,7 +17,13 @@ from ...state.context import Context
 
 _subcommand: Final = partial(command, flags=Flags.ADMIN | Flags.NOSCRIPT, group="server", since="8.10.0")
 
-container("BACKUP", group="server", since="8.10.0", doc="A container for commands that back up the node's data.")
+container(
+    "BACKUP",
+    group="server",
+    reach=Reach.SNAPSHOT,
+    since="8.10.0",
+    doc="A container for commands that back up the node's data.",
+)
 
 
 def _backup(ctx: Context, *states: str) -> BackupPort:

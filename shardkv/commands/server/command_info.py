@@ -8,6 +8,7 @@ from typing import Any, Final
 from ...declaration.flags import AtIndex, AtKeyword, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from ...declaration.grammar import Arg, Kind, maybe, one_of, value
 from ...declaration.key_use import keys_with_use
+from ...declaration.reach import Reach
 from ...declaration.spec import CATEGORIES, Command, command, register
 from ...errors import ReplyError, SyntaxFault
 from ...resp.encoder import encode
@@ -114,6 +115,7 @@ register(
     command_,
     flags=_FLAGS,
     group="server",
+    reach=Reach.NODE,
     since="2.8.13",
     complexity="O(N) where N is the total number of Redis commands",
     arity=-1,

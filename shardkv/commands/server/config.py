@@ -10,6 +10,7 @@ from ...config import Config
 from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import block, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import Loading, ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
@@ -21,7 +22,7 @@ _DATABASES_MAX = 65536
 _STANDALONE_DATABASES = 16
 _FLAGS = Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 
-container("CONFIG", group="server", since="2.0.0", doc="A container for configuration commands.")
+container("CONFIG", group="server", reach=Reach.NODE, since="2.0.0", doc="A container for configuration commands.")
 
 
 @command(
@@ -46,6 +47,7 @@ def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
     block("parameter_value", value("parameter"), value("value"), many=True),
     flags=_FLAGS,
     group="server",
+    reach=Reach.OPTIONS,
     since="2.0.0",
     complexity="O(N) for N options",
     history={"7.0.0": "Added the ability to set multiple parameters in one call."},
@@ -144,7 +146,7 @@ def config_rewrite(ctx: Context) -> Simple:
     return OK
 
 
-@command("CONFIG RESETSTAT", flags=_FLAGS, group="server", since="2.0.0", tips=ALL_NODES_AGREE)
+@command("CONFIG RESETSTAT", flags=_FLAGS, group="server", reach=Reach.EACH_SHARD, since="2.0.0", tips=ALL_NODES_AGREE)
 def config_resetstat(ctx: Context) -> Simple:
     """Resets the counters that INFO reports."""
     reset_stats(ctx)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import integer, maybe
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...resp.numbers import parse_int
 from ...resp.replies import Verbatim
@@ -50,6 +51,7 @@ def _place(points: Sequence[tuple[int, int]], x: int, y: int) -> str:
     maybe(integer("version", token="VERSION")),
     flags=Flags.READONLY | Flags.FAST,
     group="server",
+    reach=Reach.NODE,
     since="5.0.0",
     raw=True,  # further arguments are dimensions; invalid ones are ignored
 )

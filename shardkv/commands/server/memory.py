@@ -7,6 +7,7 @@ from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import integer, key, maybe
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import SyntaxFault
 from ...keyspace.size_estimate import weight
@@ -89,6 +90,7 @@ def memory_malloc_stats(ctx: Context) -> Verbatim:
 @command(
     "MEMORY PURGE",
     group="server",
+    reach=Reach.EACH_SHARD,
     since=_SINCE,
     tips=("request_policy:all_shards", "response_policy:all_succeeded"),
 )

@@ -8,6 +8,7 @@ from typing import Any
 from ...config.quoting import to_text
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, maybe, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError, SyntaxFault
 from ...resp.replies import OK, Simple
@@ -20,7 +21,14 @@ _LOADING = _FLAGS | Flags.NO_ASYNC_LOADING | Flags.PROTECTED
 container("MODULE", group="server", since="4.0.0", doc="A container for module commands.")
 
 
-@command("MODULE LIST", flags=_FLAGS, group="server", since="4.0.0", tips=("nondeterministic_output_order",))
+@command(
+    "MODULE LIST",
+    flags=_FLAGS,
+    group="server",
+    reach=Reach.NODE,
+    since="4.0.0",
+    tips=("nondeterministic_output_order",),
+)
 def module_list(ctx: Context) -> list[Any]:
     """Returns the loaded modules, the built-in ones included."""
     return ctx.modules.listing()

@@ -9,6 +9,7 @@ from ...cluster import slot_state
 from ...cluster.definitions import Definitions
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...replication.primary import Phase, Replica
@@ -62,6 +63,7 @@ _ADDRESS: Final = one_of(
     _ADDRESS,
     flags=_FOLLOW,
     group="server",
+    reach=Reach.NODE,
     since="5.0.0",
     arity=3,  # two words in either form
     raw=True,  # takes either an address or NO ONE
@@ -76,6 +78,7 @@ def replicaof(ctx: Context, words: list[bytes]) -> Simple:
     _ADDRESS,
     flags=_FOLLOW,
     group="server",
+    reach=Reach.NODE,
     since="1.0.0",
     arity=3,  # as for REPLICAOF
     raw=True,  # as for REPLICAOF
@@ -90,7 +93,7 @@ def slaveof(ctx: Context, words: list[bytes]) -> Simple:
 
 @command(
     "ROLE", flags=Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST, group="server", since="2.8.12",
-    acl=("admin", "dangerous"),  # the replication topology is for operators
+    reach=Reach.NODE, acl=("admin", "dangerous"),  # the replication topology is for operators
 )  # fmt: skip
 def role(ctx: Context) -> Reply:
     """Returns the node's role and replication offset, with its replicas or its primary."""
@@ -113,7 +116,7 @@ def role(ctx: Context) -> Reply:
 # ---- synchronization
 
 
-@command("SYNC", flags=_SYNC, group="server", since="1.0.0")
+@command("SYNC", flags=_SYNC, group="server", reach=Reach.SNAPSHOT, since="1.0.0")
 def sync(ctx: Context) -> Any:
     """Starts replication on this connection: a snapshot, followed by all writes."""
     _refuse_filtered(ctx)
@@ -126,6 +129,7 @@ def sync(ctx: Context) -> Any:
     integer("offset"),
     flags=_SYNC,
     group="server",
+    reach=Reach.SNAPSHOT,
     since="2.8.0",
     arity=-3,  # FAILOVER may follow
     raw=True,  # FAILOVER is not in the documented grammar
@@ -163,6 +167,7 @@ def _take_over(ctx: Context, replication_id: str) -> None:
     "REPLCONF",
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.ALLOW_BUSY,
     group="server",
+    reach=Reach.CONNECTION,
     since="3.0.0",
     arity=-1,  # any number of pairs
     raw=True,  # pairs of a name and a value
@@ -301,6 +306,7 @@ _SETTERS: Final[dict[bytes, Callable[[Replica, bytes], None]]] = {
     value("timeout"),
     flags=Flags.BLOCKING,
     group="generic",
+    reach=Reach.WRITTEN_SHARDS,
     since="3.0.0",
     acl=("connection",),  # Redis puts it in @connection
     drop_acl=("keyspace",),
@@ -333,6 +339,7 @@ def wait(ctx: Context, count: int, timeout: bytes) -> Any:
     value("timeout"),
     flags=Flags.BLOCKING,
     group="generic",
+    reach=Reach.WRITTEN_SHARDS,
     since="7.2.0",
     acl=("connection",),  # as for WAIT
     drop_acl=("keyspace",),
@@ -384,6 +391,7 @@ def wait_timeout(word: bytes) -> int:
     maybe(integer("milliseconds", token="TIMEOUT")),
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.STALE,
     group="server",
+    reach=Reach.NODE,
     since="6.2.0",
     arity=-1,  # all arguments are optional
     raw=True,  # options come in any order; FORCE need not follow TO

@@ -5,6 +5,7 @@ from __future__ import annotations
 from ...config.quoting import to_bytes
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.database import Database
@@ -22,6 +23,7 @@ _FLUSH_TYPE = maybe(one_of("flush-type", flag("ASYNC"), flag("SYNC")))
     "DBSIZE",
     flags=Flags.READONLY | Flags.FAST,
     group="server",
+    reach=Reach.KEYSPACE,
     since="1.0.0",
     acl=("keyspace",),  # a keyspace command, although in the server group
     tips=("request_policy:all_shards", "response_policy:agg_sum"),
@@ -36,6 +38,7 @@ def dbsize(ctx: Context) -> int:
     _FLUSH_TYPE,
     flags=Flags.WRITE,
     group="server",
+    reach=Reach.KEYSPACE,
     since="1.0.0",
     complexity="O(N) where N is the number of keys in the selected database",
     acl=("keyspace", "dangerous"),
@@ -58,6 +61,7 @@ def flushdb(ctx: Context, words: list[bytes]) -> Simple:
     _FLUSH_TYPE,
     flags=Flags.WRITE,
     group="server",
+    reach=Reach.KEYSPACE,
     since="1.0.0",
     complexity="O(N) where N is the total number of keys in all databases",
     acl=("keyspace", "dangerous"),
@@ -100,6 +104,7 @@ def _check_flush_type(words: list[bytes]) -> None:
     value("index2"),
     flags=Flags.WRITE | Flags.FAST,
     group="server",
+    reach=Reach.DATABASES,
     since="4.0.0",
     complexity="O(N) for N clients that watch or are blocked on keys of the two databases",
     acl=("keyspace", "dangerous"),
@@ -129,6 +134,7 @@ def _named_index(word: bytes, which: str) -> int:
     "TIME",
     flags=Flags.LOADING | Flags.STALE | Flags.FAST,
     group="server",
+    reach=Reach.NODE,
     since="2.6.0",
     tips=("nondeterministic_output",),
 )
@@ -143,6 +149,7 @@ def time(ctx: Context) -> list[bytes]:
     maybe(value("section", many=True)),
     flags=Flags.LOADING | Flags.STALE,
     group="server",
+    reach=Reach.EACH_SHARD,
     since="1.0.0",
     acl=("dangerous",),
     tips=("nondeterministic_output", "request_policy:all_shards", "response_policy:special"),

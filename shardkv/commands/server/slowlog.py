@@ -6,6 +6,7 @@ from typing import Any
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import integer, maybe
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import WrongSubcommand
 from ...resp.replies import OK, Simple
@@ -15,7 +16,7 @@ from .commandlog import count_of, shown
 _FLAGS = Flags.ADMIN | Flags.LOADING | Flags.STALE
 _DEFAULT = 10
 
-container("SLOWLOG", group="server", since="2.2.12", doc="A container for slow log commands.")
+container("SLOWLOG", group="server", reach=Reach.EACH_SHARD, since="2.2.12", doc="A container for slow log commands.")
 
 
 @command(

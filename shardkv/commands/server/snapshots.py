@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import flag, maybe, one_of
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...persist.snapshots import SNAPSHOT_CHILDREN
@@ -20,6 +21,7 @@ _FAILED = "ERR"
     "SAVE",
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.NO_ASYNC_LOADING | Flags.NO_MULTI,
     group="server",
+    reach=Reach.EACH_SHARD,
     since="1.0.0",
     complexity="O(N) where N is the total number of keys in all databases",
 )
@@ -41,6 +43,7 @@ def save(ctx: Context) -> Simple:
     maybe(one_of("operation", flag("SCHEDULE"), flag("CANCEL"))),
     flags=Flags.ADMIN | Flags.NOSCRIPT | Flags.NO_ASYNC_LOADING,
     group="server",
+    reach=Reach.EACH_SHARD,
     since="1.0.0",
     complexity="O(1)",
     history={"3.2.2": "Added the `SCHEDULE` option.", "8.1.0": "Added the `CANCEL` option."},
@@ -89,6 +92,7 @@ def _cancel(ctx: Context) -> Simple:
     "LASTSAVE",
     flags=Flags.LOADING | Flags.STALE | Flags.FAST,
     group="server",
+    reach=Reach.EACH_SHARD,
     since="1.0.0",
     complexity="O(1)",
     acl=("admin", "dangerous"),

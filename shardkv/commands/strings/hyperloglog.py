@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from ...declaration.flags import READ, AtIndex, Doc, Flags, KeySpec, KeyUse, Range
 from ...declaration.grammar import key, maybe, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError
 from ...resp.replies import OK, Simple
@@ -200,6 +201,7 @@ _TOLERANCE: Final = 5 * 1.04 / 128
     "PFSELFTEST",
     flags=Flags.ADMIN,
     group="hyperloglog",
+    reach=Reach.NODE,
     since="2.8.9",
     complexity="N/A",
     doc_flags=Doc.SYSCMD,

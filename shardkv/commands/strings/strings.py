@@ -6,6 +6,7 @@ from typing import Any
 
 from ...declaration.flags import CHANGE, READ, Doc, Flags, KeyUse
 from ...declaration.grammar import block, flag, integer, key, maybe, one_of, value
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, WrongType
 from ...resp.replies import OK
@@ -53,6 +54,7 @@ def get(ctx: Context, name: bytes) -> bytes | None:
     key("key", READ, many=True),
     flags=Flags.READONLY | Flags.FAST,
     group="string",
+    reach=Reach.EACH_KEY,
     since="1.0.0",
     complexity="O(N) for N keys",
     tips=("request_policy:multi_shard",),
@@ -252,6 +254,7 @@ def _pairs(ctx: Context, words: tuple[bytes, ...]) -> list[tuple[bytes, bytes]]:
     block("data", key("key", _OVERWRITE), value("value"), many=True),
     flags=Flags.WRITE | Flags.DENYOOM,
     group="string",
+    reach=Reach.EACH_KEY,
     since="1.0.1",
     complexity="O(N) for N keys",
     tips=("request_policy:multi_shard", "response_policy:all_succeeded"),

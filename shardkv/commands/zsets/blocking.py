@@ -6,6 +6,7 @@ from typing import Any
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import integer, key
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...state.context import Context
 from ...values.zsets import ZSetValue
@@ -28,6 +29,7 @@ def _pop(ctx: Context, words: list[bytes], *, lowest: bool) -> Any:
     TIMEOUT,
     flags=BLOCKING_WRITE | Flags.FAST,
     group="sorted-set",
+    reach=Reach.FIRST_KEY,
     since="5.0.0",
     complexity="O(log(N)) for N members",
     history=TIMEOUT_HISTORY,
@@ -45,6 +47,7 @@ def bzpopmin(ctx: Context, words: list[bytes]) -> Any:
     TIMEOUT,
     flags=BLOCKING_WRITE | Flags.FAST,
     group="sorted-set",
+    reach=Reach.FIRST_KEY,
     since="5.0.0",
     complexity="O(log(N)) for N members",
     history=TIMEOUT_HISTORY,
@@ -65,6 +68,7 @@ def bzpopmax(ctx: Context, words: list[bytes]) -> Any:
     COUNT,
     flags=BLOCKING_WRITE,
     group="sorted-set",
+    reach=Reach.FIRST_KEY,
     since="7.0.0",
     complexity="O(K)+O(M*log(N)) for K keys and M of N members",
     raw=True,  # the timeout has its own errors

@@ -6,6 +6,7 @@ from typing import Any
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import Arg, flag, integer, key, maybe, one_of
+from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import SyntaxFault
 from ...resp.replies import NullArray, Pairs
@@ -96,6 +97,7 @@ def multi_pop(count: int, *, lowest: bool) -> Pop[ZSetValue]:
     COUNT,
     flags=Flags.WRITE,
     group="sorted-set",
+    reach=Reach.FIRST_KEY,
     since="7.0.0",
     complexity="O(K)+O(M*log(N)) for K keys and M of N members",
     raw=True,

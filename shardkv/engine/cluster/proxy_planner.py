@@ -4,20 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from ...cluster.proxy import plans
 from ...cluster.proxy.division import Division, divide, divided
 from ...cluster.proxy.earlier_releases import Move, move, split_transaction
-from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...cluster.proxy.remote_requests import Plan
+from ...cluster.proxy.reports import each_shard, info_of_all
 from ...cluster.proxy.scan import scan
 from ...cluster.proxy.transactions import transaction, watch, watched_transaction
-from ...cluster.proxy.waiting import POPS, Timeout, at_the_owner, first_of
+from ...cluster.proxy.waiting import Timeout, at_the_owner, first_of
 from ...commands.hashes.importing import as_script
 from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
+from ...commands.server.info.info import render
+from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...declaration.spec import Command
 from ...errors import ReplyError, SyntaxFault
 from ...keyspace.slots import key_slot
@@ -25,19 +28,11 @@ from ...resp.encoder import NULL2, NULL3, NULL_ARRAY2
 from ...state.context import Context
 from ...state.modules.shards import write_to_shards
 from ...state.session import Session
-from ...state.sharding.routing import EXCLUDED
+from ...state.sharding.ways import Way
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...cluster.view import ClusterView
-
-#: Commands that move an element between two lists.
-_MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush"})
-#: Commands that concern their connection, besides those of the group "connection".
-_OF_A_CONNECTION: Final = frozenset(
-    {"asking", "monitor", "readonly", "readwrite", "script|debug", "replconf"}
-    | {f"{kind}{verb}" for kind in ("", "p", "s") for verb in ("subscribe", "unsubscribe")}
-)
 
 
 class Planner:
@@ -57,24 +52,23 @@ class Planner:
     # ---- a request
 
     def request(
-        self, session: Session, command: Command, words: list[bytes], watched: Callable[[NodeId, bytes], None]
+        self, way: Way, session: Session, command: Command, words: list[bytes], watched: Callable[[NodeId, bytes], None]
     ) -> Plan | None:
-        """The plan for a request, or None if it cannot be forwarded. ``watched`` is called with each key that a node
-        watches for it. Raises ReplyError."""
-        name = command.name
-        if name in EXCLUDED:
-            return None
-        if name in OF_ALL_SHARDS:
-            return self.of_all_shards(command, words) if self.view().size else None
+        """The plan for FORWARD, SPLIT or ALL_SHARDS, or None if there is no node for it. ``watched`` is called with
+        each key that a node watches for it. Raises ReplyError."""
+        if way is Way.ALL_SHARDS:
+            return self.of_all_shards(session, command, words) if self.view().size else None
         keys = [words[position] for position in command.key_positions(words)]
+        if command.reach is Reach.WATCHED_KEYS:
+            return watch(keys, self.view, watched)
+        if way is Way.SPLIT:
+            return self._split(session, command, words, keys)
         if not keys:
             return self._to_primaries(session, command, words)
-        slots = set(map(key_slot, keys))
-        if len(slots) > 1:
-            return self._spread(session, command, words, keys, watched)
-        slot = slots.pop()
-        if name == "watch":
-            return watch(keys, self.view, watched)
+        return self._to_owner(session, command, words, key_slot(keys[0]))
+
+    def _to_owner(self, session: Session, command: Command, words: list[bytes], slot: int) -> Plan:
+        name = command.name
         if name == "himport|set":
             words = as_script(session, words, self._ctx.config)
         if name in ("evalsha", "evalsha_ro") and self._ctx.scripts.knows(words[1]):
@@ -98,11 +92,13 @@ class Planner:
         limited = session.user is not None and not session.user.unrestricted  # the primary cannot check its keys
         return plans.one_slot(words, slots.bit_length() - 1, private=True) if slots and not limited else None
 
-    def of_all_shards(self, command: Command, words: list[bytes]) -> Plan:
+    def of_all_shards(self, session: Session, command: Command, words: list[bytes]) -> Plan:
         """The plan for a command without keys that applies to all shards. Raises ReplyError."""
         name, views = command.name, self.view
-        if name == "swapdb":
-            raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
+        if name == "info":
+            return info_of_all(words, self._own_info(session, words), views, session.resp3)
+        if command.reach is Reach.EACH_SHARD:
+            return each_shard(name, words, views)
         if name == "scan":
             cursor = parse_cursor(words[1])
             pattern, count, kind = options_of(words)
@@ -121,41 +117,28 @@ class Planner:
             return plans.keys(words, views)
         if name == "randomkey":
             return plans.random_key(words, views, self._ctx.rng)
-        if name == "script|exists":
+        if command.reach is Reach.KNOWN_SCRIPTS:
             return plans.known_scripts(words, views)
-        if name.startswith(("script", "config")) and self._ctx.sharding.spanning:
+        if command.reach in (Reach.SCRIPT_CACHE, Reach.OPTIONS) and self._ctx.sharding.spanning:
             return plans.to_all_nodes(words, views)
-        return plans.everywhere(words, views, repeatable=name.startswith("script"), spares=name.startswith("function"))
+        repeatable, spares = command.reach is Reach.SCRIPT_CACHE, command.reach is Reach.FUNCTIONS
+        return plans.everywhere(words, views, repeatable=repeatable, spares=spares)
 
-    def _spread(
-        self,
-        session: Session,
-        command: Command,
-        words: list[bytes],
-        keys: list[bytes],
-        watched: Callable[[NodeId, bytes], None],
-    ) -> Plan | None:
-        """The plan for keys in several slots, if the command can be split."""
-        name = command.name
-        if name == "mset" and not len(words) % 2:
-            raise command.arity_error()
-        division = divide(name, words)
-        if division is not None:
-            return divided(division, repeatable=not command.is_write)
-        if name in POPS:
-            deadline_of(self._ctx, words[-1])  # validated here, because it is not forwarded
-            timeout = Timeout(name, words, self._ctx.time.stopwatch)
-            return first_of(POPS[name], keys, timeout, _nothing(session))
-        if not self._ctx.config.cluster_proxy_cross_slot:
-            return None
-        if name == "watch":
-            return watch(keys, self.view, watched)
-        return self._move(session, command, words)
+    def _own_info(self, session: Session, words: list[bytes]) -> bytes:
+        self._ctx.session = session
+        return to_bytes(render(self._ctx, [to_text(word).lower() for word in words[1:]]))
 
-    def _move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
-        """The plan for LMOVE and its variants across slots, if a shard runs an earlier release."""
+    def _split(self, session: Session, command: Command, words: list[bytes], keys: list[bytes]) -> Plan:
+        if command.reach is Reach.EACH_KEY:
+            return divided(divide(command, words), repeatable=not command.is_write)
+        deadline_of(self._ctx, words[-1])  # validated here, because it is not forwarded
+        timeout = Timeout(command.name, words, self._ctx.time.stopwatch)
+        return first_of(command.name.removeprefix("b").upper().encode(), keys, timeout, _nothing(session))
+
+    def move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
+        """The plan for a move of one element across slots, if a shard runs an earlier release."""
         name = command.name
-        if name not in _MOVES:
+        if command.reach is not Reach.MOVE or name.endswith("movem") or not self._ctx.config.cluster_proxy_cross_slot:
             return None
         ends = [word.upper() for word in words[3:5]] if "lmove" in name else [b"RIGHT", b"LEFT"]
         if not {*ends} <= {b"LEFT", b"RIGHT"}:
@@ -201,10 +184,9 @@ class Planner:
     def unfit(session: Session, queue: list[tuple[Command, list[bytes]]]) -> ReplyError | None:
         """The error for a transaction that would use the connection between the nodes as if it were the client's."""
         selects = [words[1] for command, words in queue if command.name == "select"]
-        harmless = {"ping", "echo", *(["select"] if selects[-1:] == [b"%d" % session.db.index] else [])}
+        harmless = {"ping", "echo", "unwatch", *(["select"] if selects[-1:] == [b"%d" % session.db.index] else [])}
         for command, _ in queue:
-            own = command.group == "connection" or command.name in _OF_A_CONNECTION or command.parent == "himport"
-            if own and command.name not in harmless:
+            if command.reach in (Reach.CONNECTION, Reach.SUBSCRIPTION) and command.name not in harmless:
                 return ReplyError(f"ERR cluster-proxy cannot forward '{command.name}' inside MULTI")
         return None
 
@@ -219,7 +201,11 @@ class Planner:
         """Split a queued request by slot. A keyless one gets the slot ``last``."""
         slots = {key_slot(words[position]) for position in command.key_positions(words)}
         if len(slots) > 1:
-            return divide(command.name, words)
+            return (
+                divide(command, words)
+                if command.reach is Reach.EACH_KEY and len(words) % command.step == 1 % command.step
+                else None
+            )
         return Division([(slots.pop() if slots else last, words)], itemgetter(0))
 
 

@@ -9,15 +9,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
-from functools import cache, partial
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from ...cluster.proxy.pipelines import Piped, pipeline, reads
-from ...cluster.proxy.plans import ONLY_CROSS_SLOT
 from ...cluster.proxy.remote_requests import RUN_BYTES, RUN_MAX, Plan
 from ...cluster.proxy.scan import own_keys, page
 from ...commands.keys.scan import options_of, parse_cursor
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
@@ -27,7 +27,7 @@ from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
 from ...state.ports import ForwarderPort, Peers
 from ...state.session import Blocked, Session
-from ...state.sharding.routing import EXCLUDED, WHOLE_KEYSPACE, Elsewhere, uses_patterns
+from ...state.sharding.ways import Queued, Way, is_excluded, is_forwarded_as_is, slots_of, uses_patterns, way_of
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import Planner
 from .sentinel import Announcer
@@ -35,14 +35,12 @@ from .spanning import Done, Spanning
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import Watch
-from .transactions.requests import Queued, is_excluded, needs_transaction
 from .transactions.scans import OWN_KEYS, UNDECIDED
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
     from ...state.context import Context
 
-_WAITS: Final = frozenset({"wait", "waitaof"})
 _UNTRACKED_WRITES: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
 #: The replies to MULTI and to the commands that it has queued.
@@ -50,7 +48,7 @@ _ALL_QUEUED: Final = re.compile(rb"(?:\+OK\r\n)?(?:\+QUEUED\r\n)+")
 
 
 class Proxying:
-    """Decides which requests are forwarded, and blocks their clients until the replies arrive."""
+    """Sends requests the way that ``way_of`` has chosen, and blocks their clients until the replies arrive."""
 
     __slots__ = ("_announcer", "_ctx", "_planner", "_spanning", "forwarder", "transactions")
 
@@ -80,71 +78,73 @@ class Proxying:
         self._announcer.look()
 
     def admit(self, session: Session, command: Command, words: list[bytes]) -> Any:
-        """``Routes.admit``, forwarding the requests that would be redirected."""
-        on = self._ctx.sharding.proxying
-        refusal = self._ctx.commands.routes.admit(session, command, words)
-        wanted = (on and refusal is not None) or (command.name == "exec" and session in self.forwarder.watching)
-        if refusal is POSTPONED or not wanted:
-            return refusal
-        return self.take(session, command, words, None if refusal is Elsewhere.TOO else refusal)
-
-    def take(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
-        """Forward a request that routing refused, or that concerns all shards. Returns NO_REPLY if it was forwarded,
-        QUEUED in a transaction, and otherwise the error."""
-        if not self._ctx.sharding.may_forward(session, command):
-            return refusal
+        """The gate ``routed``: None for a request that runs here. Otherwise NO_REPLY if it is on its way, QUEUED,
+        POSTPONED or an error."""
+        ctx, routes = self._ctx, self._ctx.commands.routes
+        if not ctx.sharding.proxying and session not in self.forwarder.watching:
+            return routes.admit(session, command, words)
+        refusal = routes.refusal(session, command, words)
+        way = routes.way(session, command, words, served=refusal is None or refusal is POSTPONED)
+        if way is Way.HERE or way is Way.REDIRECT:
+            return routes.admit(session, command, words) if refusal is POSTPONED else refusal
         for gate in (in_subscriber_mode, not_from_replicas, not_monitoring, not_paused):
-            objection = gate(self._ctx, session, command, words)
+            objection = gate(ctx, session, command, words)
             if objection is not None:
                 return objection
-        if command.name == "exec":
-            return self._execute(session, command, words)
-        if session.queue is not None:
-            return self._queue(session, command, words)
         try:
-            return self._take_request(session, command, words, refusal)
+            return self._take(way, session, command, words, None if refusal is POSTPONED else refusal)
         except ReplyError as error:
             return error.as_reply()
 
-    def _take_request(self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None) -> Any:
-        """``take`` outside MULTI. Raises ReplyError."""
-        ctx, name = self._ctx, command.name
-        if name in _WAITS:
-            return self._wait(session, command, words)
-        if name == "scan" and self._planner.view().size > 1:
-            return self._scan(session, command, words)
-        if ctx.sharding.spanning:
-            if name in ("script|kill", "function|kill"):
+    def _take(
+        self, way: Way, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None
+    ) -> Any:
+        """Send a request on its way. ``refusal``: what Redis Cluster answers. Raises ReplyError."""
+        if command.name == "exec":
+            return self._execute(way, session, command, words)
+        match way:
+            case Way.REFUSE:
+                tool = (
+                    "use shardkv-admin backup" if command.reach is Reach.SNAPSHOT else "send it to each node's own port"
+                )
+                where = " inside MULTI" if command.reach is Reach.EACH_SHARD else ""
+                return ReplyError(f"ERR '{command.word}'{where} would cover only one of the shards; {tool}")
+            case Way.QUEUE:
+                return self._queue(session, command, words)
+            case Way.WAIT:
+                return self._wait(session, command, words)
+            case Way.SCAN:
+                return self._scan(session, command, words)
+            case Way.KILL:
                 return self._spanning.kill_script(session, command, words)
-            if name in ONLY_CROSS_SLOT and name not in ("swapdb", "config|set"):
+            case Way.SUBSCRIBE:
                 return self._spanning.listen(session, command, words)
-            if name == "script|exists":
-                return None  # this node looks up the scripts of its clients, wherever they run
-            if self._is_transaction(session, command, words):
+            case Way.TRANSACTION:
                 instead = partial(self._forward_instead, session, command, words, refusal)
                 return self._spanning.transact(session, command, words, [(command, words)], None, instead)
-        plan = self._planner.request(session, command, words, partial(self._watches, session))
+        plan = self._planner.request(way, session, command, words, partial(self._watches, session))
         if plan is None:
             return refusal
         self._forward(session, command, words, plan)
         return NO_REPLY
 
-    def _is_transaction(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        if command.name in ("watch", "scan") or is_excluded(command, words):
-            return False
-        has_keys = command.runs_script or bool(command.key_positions(words)) or command.name in WHOLE_KEYSPACE
-        return has_keys and needs_transaction(self._ctx, session, [(command, words)])
-
     def _forward_instead(
         self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done
     ) -> None:
         """A shard runs an earlier release: treat a request as that release does."""
+        ctx, plan = self._ctx, None
         limited = session.user is not None and not session.user.unrestricted
+        way = way_of(ctx.sharding, ctx.scripts.store, session, command, words, served=False, spanning=False)
         try:
-            plan = self._planner.request(session, command, words, partial(self._watches, session))
+            if command.reach is Reach.DATABASES:
+                refusal = ReplyError("ERR SWAPDB is not allowed in cluster mode")
+            elif way is Way.REDIRECT:
+                plan = self._planner.move(session, command, words)
+            elif not (limited and command.checks_permissions):
+                plan = self._planner.request(way, session, command, words, partial(self._watches, session))
         except ReplyError as error:
-            plan, refusal = None, error
-        if plan is None or (limited and (command.runs_script or command.name.startswith("sort"))):
+            refusal = error
+        if plan is None:
             done(encode(refusal or _CROSS_SLOT, session.resp3))
         else:
             self.forwarder.carry(session, plan, done)
@@ -163,12 +163,18 @@ class Proxying:
         """SCAN over the whole cluster, or over this node's keys for a cluster client. Raises ReplyError."""
         cursor, scans, views = parse_cursor(words[1]), self.transactions.scans, self._planner.view
         options_of(words)
+        if views().size <= 1:
+            if views().size:
+                self._forward(session, command, words, self._planner.of_all_shards(session, command, words))
+            return NO_REPLY if views().size else None
         marks = cursor & ~(UNDECIDED - 1)
         done = self._block(session, command, words)
 
         def go_on(at: int, own: bool) -> None:
             request = [words[0], b"%d" % at, *words[2:]]
-            plan = own_keys(words, views, at, OWN_KEYS) if own else self._planner.of_all_shards(command, request)
+            plan = (
+                own_keys(words, views, at, OWN_KEYS) if own else self._planner.of_all_shards(session, command, request)
+            )
             if not session.closed:
                 self.forwarder.carry(session, plan, done)
 
@@ -194,7 +200,7 @@ class Proxying:
         if self._ctx.sharding.spanning:
             if is_excluded(command, words):
                 return _CROSS_SLOT
-        elif command.name in EXCLUDED or len({key_slot(words[at]) for at in command.key_positions(words)}) != 1:
+        elif command.pinned or len(slots_of(command, words)) != 1:
             return _CROSS_SLOT
         if command.name == "himport|set":
             return ReplyError("ERR cluster-proxy cannot forward HIMPORT SET inside MULTI")
@@ -234,7 +240,7 @@ class Proxying:
                 if ctx.observers.messages.held is not None:
                     ctx.observers.messages.replied()
             else:
-                repeatable = bool(_repeatable(command))
+                repeatable = _repeatable(command)
                 writes = writes or not repeatable
                 groups.setdefault(slot, []).append(Piped(len(replies), words, repeatable))
                 replies.append(b"")
@@ -272,7 +278,7 @@ class Proxying:
             if request is not None:
                 (words,) = RequestParser().feed(request)
                 command = self._ctx.commands.look_up(words)
-                piped = Piped(place, words, command is not None and bool(_repeatable(command)))
+                piped = Piped(place, words, command is not None and _repeatable(command))
                 groups.setdefault(key_slot(words[1]), []).append(piped)
         groups = {slot: group for slot, group in groups.items() if any(replies[each.place] is None for each in group)}
         self.forwarder.carry(session, pipeline(groups, [reply or b"" for reply in replies]), done)
@@ -280,7 +286,7 @@ class Proxying:
     @staticmethod
     def repeatable(command: Command) -> bool | None:
         """Whether a command can be sent twice. None unless it is answered at once, for any client."""
-        return _repeatable(command)
+        return _repeatable(command) if is_forwarded_as_is(command) else None
 
     def _count(self, command: Command) -> None:
         """Count a forwarded request. The one that the client blocks on is counted when its reply arrives."""
@@ -290,23 +296,21 @@ class Proxying:
 
     def _only_slot(self, command: Command | None, words: list[bytes]) -> int:
         """The slot of a non-blocking request that its owner can answer for any client; otherwise -1."""
-        if command is None or _repeatable(command) is None or not command.fewest <= len(words) <= command.most:
+        if command is None or not is_forwarded_as_is(command) or not command.fewest <= len(words) <= command.most:
             return -1
         if command.first == command.last == 1 and command.simple_range:
             return key_slot(words[1])
         if uses_patterns(command, words):
             return -1
-        keys = [words[position] for position in command.key_positions(words)]
-        slots = set(map(key_slot, keys))
+        slots = slots_of(command, words)
         return slots.pop() if len(slots) == 1 else -1
 
     # ---- transactions
 
-    def _execute(self, session: Session, command: Command, words: list[bytes]) -> Any:
+    def _execute(self, way: Way, session: Session, command: Command, words: list[bytes]) -> Any:
         """Forward EXEC. Returns None for an aborted transaction, which the local EXEC refuses."""
         ctx, queue = self._ctx, session.queue
-        if queue is None:
-            return None
+        assert queue is not None
         if session.queue_broken or ctx.clients.transactions.is_watch_broken(session):
             return self._abort(session)
         for request, its_words in queue if session.restricted else ():
@@ -318,7 +322,7 @@ class Proxying:
         if watched and not all(self.forwarder.remembers(session, node) for node in watched):
             ctx.clients.transactions.end(session)
             return NullArray
-        if ctx.sharding.spanning and (watched or session.watching or needs_transaction(ctx, session, queue)):
+        if way is Way.TRANSACTION:
             return self._transact(session, command, words, queue)
         plan = self._plan_of_exec(session, queue)
         if isinstance(plan, ReplyError):
@@ -360,11 +364,8 @@ class Proxying:
             else:
                 self.forwarder.carry(session, plan, done)
 
-        try:
-            session.queue = None
-            return self._spanning.transact(session, command, words, queue, watches, instead)
-        except ReplyError as error:
-            return error.as_reply()
+        session.queue = None
+        return self._spanning.transact(session, command, words, queue, watches, instead)
 
     def _watches(self, session: Session, node: NodeId, key: bytes) -> None:
         self.forwarder.watching.setdefault(session, {}).setdefault(node, []).append((session.db.index, key))
@@ -410,12 +411,8 @@ class Proxying:
             self._ctx.observers.messages.replied()
 
 
-@cache
-def _repeatable(command: Command) -> bool | None:
-    special = command.flags & (Flags.BLOCKING | Flags.NO_MULTI | Flags.PROTECTED) or command.runs_script
-    if special or not command.keys or command.name in EXCLUDED | {"watch", "himport|set"}:
-        return None
-    return bool(command.flags & Flags.READONLY)
+def _repeatable(command: Command) -> bool:
+    return Flags.READONLY in command.flags
 
 
 def _wait_on(ctx: Context) -> None:

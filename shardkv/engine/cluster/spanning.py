@@ -12,11 +12,12 @@ from ...errors import ReplyError
 from ...resp.encoder import OK_BYTES, encode, encode_error
 from ...resp.replies import NO_REPLY
 from ...state.client_pause import POSTPONED
+from ...state.sharding.ways import Queued
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import LATER, YES, End, Kill, Mark, Outcome, Watch, Words
 from .transactions.relay import interests_of
-from .transactions.requests import Layout, Queued, keys_of, request_of
+from .transactions.requests import Layout, keys_of, request_of
 from .transactions.wire import packer
 
 if TYPE_CHECKING:

@@ -29,7 +29,6 @@ from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
 from ...acl.user import User
-from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...state.context import Context
 from ...state.upgrades import outdated_replica
 from ...state.session import Session

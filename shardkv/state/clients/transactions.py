@@ -5,7 +5,6 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from ...cluster.proxy.plans import OF_ALL_SHARDS
 from ...errors import ReplyError
 from ...resp.encoder import QUEUED_BYTES, encode
 from ...resp.replies import Encoded, NullArray
@@ -78,11 +77,7 @@ class Transactions:
             command = look_up(words)
             if command is None or not command.queueable or not command.fewest <= len(words) <= command.most:
                 break
-            if (
-                routes is not None
-                and (command.keys or command.name in OF_ALL_SHARDS)
-                and routes.refusal(session, command, words) is not None
-            ):
+            if routes is not None and command.routed and not routes.stays(session, command, words):
                 break
             queue.append((command, words))
             size += sum(map(len, words))

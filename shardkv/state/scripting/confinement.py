@@ -7,7 +7,7 @@ import re
 from functools import lru_cache
 from typing import Final
 
-from ...cluster.proxy.plans import OF_ALL_SHARDS
+from ...declaration.reach import PER_SHARD
 from ...declaration.spec import TABLE
 
 _KEY: Final = rb"KEYS\s*\[\s*[\w+\- ]+\]"
@@ -21,6 +21,7 @@ _API: Final = re.compile(
 _INDIRECT: Final = re.compile(
     rb"\b(?:_G|[gs]etfenv|load|loadstring)\b|no-cluster|(?<!#)\bKEYS\b(?!\s*\[)|\bKEYS\s*\[[^]]*\][\w\s,[\].]*=(?!=)"
 )
+_PUBLISH: Final = re.compile(rb"""["']publish["']""", re.IGNORECASE)
 
 
 @lru_cache(maxsize=1024)
@@ -29,14 +30,20 @@ def is_confined(body: bytes) -> bool:
     return not _INDIRECT.search(body) and all(map(_is_confined_use, _API.finditer(body)))
 
 
+@lru_cache(maxsize=1024)
+def may_publish(code: bytes) -> bool:
+    """Whether a script or a library has the name of PUBLISH as a string."""
+    return _PUBLISH.search(code) is not None
+
+
 def _is_confined_use(use: re.Match[bytes]) -> bool:
     if use["command"] is None:
         return use["harmless"] is not None
     command = TABLE.get(use["command"].decode().lower())
-    if command is None or command.subcommands or command.name in OF_ALL_SHARDS:
+    if command is None or command.subcommands:
         return False
     if not command.keys:
-        return True
+        return not command.routed or command.reach in PER_SHARD
     if use["after"] is None or not command.simple_range or command.first != 1:
         return False
     return command.last == 1 or use["after"] == b")"

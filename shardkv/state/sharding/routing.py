@@ -2,47 +2,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from enum import Enum
 from typing import Any, Final
 
-from ...cluster.proxy.plans import OF_ALL_SHARDS, ONLY_CROSS_SLOT
 from ...cluster.routing import RequestTraits, refuse_waiting, route
+from ...declaration.reach import Reach
 from ...declaration.spec import Command
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ..call import Call
 from ..client_pause import POSTPONED
 from ..ports import ModulesPort
-from ..scripting.confinement import is_confined
 from ..scripting.store import ScriptStore
 from ..session import Blocked, Session
 from .locks import EVERYTHING, Claim
 from .sharding import Sharding
+from .ways import Way, uses_patterns, way_of
 
 #: Core commands that may update the keys which a module's value refers to.
 _RENAMES: Final = frozenset({"rename", "renamenx"})
-#: Commands without keys that work on all of them.
-WHOLE_KEYSPACE: Final = frozenset({"dbsize", "flushall", "flushdb", "keys", "randomkey", "scan", "swapdb"})
-#: Those commands of modules without keys that apply to one node. The others may ask all shards.
-_OF_ONE_NODE: Final = frozenset({"ft.config", "ft.cursor", "ft.debug"})
-#: Commands that apply to this connection or this node: never forwarded, nor part of a transaction across shards.
-EXCLUDED: Final = frozenset({"migrate", "restore-asking", "ssubscribe", "sunsubscribe"})
-#: Commands whose keys must stay in one slot, so that they migrate together.
-ONE_SLOT: Final = frozenset({"ts.createrule", "ts.deleterule"})
-_QUEUED_WITH_CARE: Final = EXCLUDED | ONE_SLOT
 #: Commands that give a slot away or open it, which waits until the slot has no locks.
 _MOVES_SLOTS: Final = frozenset({"cluster|setslot"})
 #: Commands that tell a migration whether keys are left. They wait likewise: a locked key may be about to be created.
 _LISTS_SLOTS: Final = frozenset({"cluster|countkeysinslot", "cluster|getkeysinslot"})
 NAMES_A_SLOT: Final = _MOVES_SLOTS | _LISTS_SLOTS
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
-
-
-class Elsewhere(Enum):
-    """Where a request without keys belongs."""
-
-    TOO = 1  #: on other nodes, if the proxy may forward it
 
 
 class Routes:
@@ -63,21 +46,28 @@ class Routes:
             self._sharding.migrating_keys.hold(session, words, migrate=command.name == "migrate")
         return refusal
 
+    def way(self, session: Session, command: Command, words: list[bytes], *, served: bool) -> Way:
+        """See ``way_of``. While a script is busy, this node's own requests get BUSY or stop it."""
+        sharding = self._sharding
+        if served and self._call.in_script:
+            return Way.HERE
+        return way_of(sharding, self._store, session, command, words, served=served, spanning=sharding.spanning)
+
+    def stays(self, session: Session, command: Command, words: list[bytes]) -> bool:
+        """Whether a request may run here at once."""
+        if self.refusal(session, command, words) is not None:
+            return False
+        return not self._sharding.proxying or self.way(session, command, words, served=True) is Way.HERE
+
     def refusal(self, session: Session, command: Command, words: list[bytes], admitted: int | None = None) -> Any:
-        """None if the request is served here; otherwise a redirection, POSTPONED for a write to migrating keys, or
-        ``Elsewhere.TOO`` if the proxy sends it to all shards. EXEC is routed by its queued commands.
-        ``admitted``: the slot of the running request, for which its ASKING still holds."""
+        """What Redis Cluster makes of a request's keys: None if they are served here; otherwise a redirection, or
+        POSTPONED for a write to migrating keys. EXEC is routed by its queued commands. ``admitted``: the slot of the
+        running request, for which its ASKING still holds."""
         if self._sharding.stands_alone(session):
             return None
-        if self._sharding.spanning and self._spans(session, command, words):
-            return Elsewhere.TOO
         keys = _keys_of(session, command, words)
         if not keys:
-            spread = self._sharding.proxying and (
-                (command.name in OF_ALL_SHARDS and command.name not in ONLY_CROSS_SLOT)
-                or self._is_for_primaries(session, command, words)
-            )
-            return Elsewhere.TOO if spread else None
+            return None
         slot = key_slot(keys[0])
         if self._sharding.served[slot] and not session.asking:
             if self._sharding.cluster is not None:
@@ -107,38 +97,10 @@ class Routes:
 
     def queues_anywhere(self, session: Session, command: Command) -> bool:
         """Whether a calm node may queue a command whatever its keys are, since its EXEC may span shards."""
-        ordinary = command.first == 1 and command.queueable and command.name not in _QUEUED_WITH_CARE
+        ordinary = (
+            command.first == 1 and command.queueable and not command.pinned and command.reach is not Reach.ONE_SLOT
+        )
         return ordinary and self._sharding.spanning and self._sharding.may_forward(session, command)
-
-    def _spans(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        """Whether a request goes to the proxy even if its declared keys are here. So does an EXEC as soon as one
-        key is not."""
-        name = command.name
-        if name == "exec":
-            further = self._leaves_node(session.queue or ())
-        elif name == "config|set":  # applications set this option themselves
-            alone = session.queue is None and not (session.endpoint or session.shares)
-            further = alone and len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
-        elif session.queue is not None and (name in EXCLUDED or asks_shards(command)):
-            further = name not in EXCLUDED
-        else:
-            further = name in ONLY_CROSS_SLOT or self.reaches_further(command, words)
-        return further and not self._call.in_script and self._sharding.may_forward(session, command)
-
-    def _leaves_node(self, queue: Sequence[tuple[Command, list[bytes]]]) -> bool:
-        served = self._sharding.served
-        for command, words in queue:
-            if command.first == 1 and not served[key_slot(words[1])]:
-                return True
-        return any(self.reaches_further(command, words) or asks_shards(command) for command, words in queue)
-
-    def reaches_further(self, command: Command, words: list[bytes]) -> bool:
-        """Whether a request may use keys that it does not name. A script that is not cached here counts as one."""
-        if not command.runs_script:
-            return command.name in WHOLE_KEYSPACE or uses_patterns(command, words)
-        name, cache = command.name, self._store.cache
-        script = cache.by_sha(words[1]) if "sha" in name else None if name[0] == "f" else cache.by_body(words[1])
-        return script is None or not is_confined(script.body)
 
     def writes_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request may write a migrating key that it names, or names a sealed one. In a cluster a script names
@@ -180,7 +142,7 @@ class Routes:
             keys += named
             if (each.runs_script or uses_patterns(each, request)) and self._sharding.stands_alone(session):
                 slots = EVERYTHING
-            elif named and (each.runs_script or each.name in ("sort", "sort_ro")):
+            elif named and each.checks_permissions:
                 slots |= 1 << key_slot(named[0])
             elif each.name in NAMES_A_SLOT:
                 slots |= self._slot_to_drain(each, request[2])
@@ -194,17 +156,6 @@ class Routes:
         if cluster is None or not word.isdigit() or len(word) > 5:
             return 0
         return 1 << int(word) if command.name in _MOVES_SLOTS or int(word) in cluster.view.migrating else 0
-
-    def _is_for_primaries(self, session: Session, command: Command, words: list[bytes]) -> bool:
-        """Whether this is a module's write without keys, and this node a replica. Where it stands for one server, so is
-        a write whose keys cannot be found, which has to get a primary's error."""
-        cluster = self._sharding.cluster
-        if self._sharding.spanning and cluster is not None and (command.keys or command.name == "exec"):
-            is_replica = cluster.view.me.is_replica and not self._call.in_script
-            return bool(is_replica and self._store.writes(session, command, words))
-        if not (command.is_write and command.module) or command.internal or cluster is None:
-            return False
-        return cluster.view.me.is_replica and session.queue is None and not self._call.in_script
 
     def waiting_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
         """The error for a client blocked on a slot that is no longer served here, or None."""
@@ -253,21 +204,6 @@ class Routes:
             except ReplyError as error:
                 return error
         return refusal
-
-
-def asks_shards(command: Command) -> bool:
-    """Whether this is a module's command that may send a request to all shards (``AskShards``)."""
-    return bool(command.module) and not (command.keys or command.internal or command.name in _OF_ONE_NODE)
-
-
-def is_for_all_shards(command: Command) -> bool:
-    """Whether a transaction has to lock all shards for a command."""
-    return command.name in WHOLE_KEYSPACE or asks_shards(command)
-
-
-def uses_patterns(command: Command, words: list[bytes]) -> bool:
-    """Whether this is a SORT that may read other keys."""
-    return command.name in ("sort", "sort_ro") and any(word.upper() in (b"BY", b"GET") for word in words[2:])
 
 
 def _names_shard_channels(session: Session, command: Command) -> bool:

@@ -21,10 +21,6 @@ from .migrating_keys import MigratingKeys
 from .replica_reads import ReplicaReads
 from .revisions import Revisions
 
-#: Commands that check the user's permissions while they run, like scripts.
-_CHECKS_PERMISSIONS: Final = frozenset({"sort", "sort_ro"})
-
-
 #: How many clients that have fetched the slot map are remembered.
 _MAP_READERS_MAX: Final = 4096
 
@@ -153,8 +149,7 @@ class Sharding:
         if self.spanning:
             return True
         limited = session.user is not None and not session.user.unrestricted
-        checks = command.runs_script or command.name in _CHECKS_PERMISSIONS
-        return session.tracking is None and not (limited and checks)
+        return session.tracking is None and not (limited and command.checks_permissions)
 
     def is_relayed(self, session: Session) -> bool:
         """Whether a subscriber hears shard channels wherever their slots are, or is a node that listens for such."""

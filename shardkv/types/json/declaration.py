@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from ...declaration.flags import CHANGE, READ, AtIndex, KeySpec, Range
 from ...declaration.grammar import Arg, arity_of, block, flag, integer, key, maybe, one_of, value
-from ...module import Context, Flags, Module
+from ...module import Context, Flags, Module, Reach
 from ...resp.replies import Reply
 from .document import Document
 from .nodes import Steps
@@ -76,6 +76,7 @@ _declare(
     "Returns the values at one path in several documents.",
     key("key", READ, many=True),
     PATH,
+    reach=Reach.EACH_KEY,
     complexity=PER_BYTE,
 )
 _declare(

@@ -10,7 +10,7 @@ from typing import Final
 from ...declaration import grammar
 from ...declaration.flags import CHANGE
 from ...errors import WrongType
-from ...module import Context, ReplyError
+from ...module import Context, Reach, ReplyError
 from . import compaction, syntax
 from .arguments import Arguments, refusal, to_float, to_integer, wrong_arity
 from .creation import create
@@ -144,6 +144,7 @@ def _add(ctx: Context, words: list[bytes]) -> int:
     raw=True,
     since="1.0.0",
     complexity="O(N*M) for N samples and M compaction rules",
+    reach=Reach.EACH_KEY,
 )
 def ts_madd(ctx: Context, words: list[bytes]) -> list[int | ReplyError]:
     """Adds samples to existing series. Returns the timestamp or an error for each."""

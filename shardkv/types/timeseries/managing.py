@@ -7,7 +7,7 @@ from typing import Final
 from ...commands.keys.links import require_linked_keys
 from ...declaration.flags import CHANGE, Flags
 from ...declaration.grammar import integer, key, maybe
-from ...module import Context
+from ...module import Context, Reach
 from ...resp.replies import OK, Reply
 from . import compaction, syntax
 from .aggregation import Aggregator
@@ -79,6 +79,7 @@ def ts_del(ctx: Context, words: list[bytes]) -> int:
     raw=True,
     flags=Flags.WRITE | Flags.FAST,
     since="1.0.0",
+    reach=Reach.ONE_SLOT,
 )
 def ts_createrule(ctx: Context, words: list[bytes]) -> Reply:
     """Creates a compaction rule: samples added to the source from now on are aggregated into the destination."""
@@ -109,7 +110,9 @@ def ts_createrule(ctx: Context, words: list[bytes]) -> Reply:
     return OK
 
 
-@module.command("TS.DELETERULE", grammar=_RULE_KEYS, raw=True, flags=Flags.WRITE | Flags.FAST, since="1.0.0")
+@module.command(
+    "TS.DELETERULE", grammar=_RULE_KEYS, raw=True, flags=Flags.WRITE | Flags.FAST, since="1.0.0", reach=Reach.ONE_SLOT
+)
 def ts_deleterule(ctx: Context, words: list[bytes]) -> Reply:
     """Deletes a compaction rule. The destination keeps its samples."""
     _, source_key, name = words

@@ -7,6 +7,7 @@ from functools import lru_cache
 from typing import Final, TypeAlias
 
 from ....acl.selector import Reason
+from ....cluster.proxy.reports import MERGED_SECTIONS, lacking
 from ....pubsub.channels import Way
 from ....resp.info_text import field_lines, one_word
 from ....state.context import Context
@@ -306,6 +307,9 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
         if name in wanted:
             fields = SECTIONS[title](ctx, facts)
             texts.append(_module_text(title, fields) if name == "modules" else f"# {title}\r\n{field_lines(fields)}")
+    if ctx.session.endpoint and ctx.sharding.sharded and not wanted.isdisjoint(MERGED_SECTIONS):
+        assert ctx.sharding.cluster is not None
+        texts.append(lacking(ctx.sharding.cluster.view.size - 1))
     for module in ctx.modules.listing() if wanted - _ALL else ():
         name = module[b"name"].decode()
         if name.lower() in wanted:

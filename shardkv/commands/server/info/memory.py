@@ -9,10 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from ....keyspace.size_estimate import ENTRY, EXPIRY
+from ....resp.info_text import human
 from ....state.context import Context
 from ....state.keys.footprint import STARTUP
 from ....state.world import Facts
-from .fields import Fields, human, two_decimals
+from .fields import Fields, two_decimals
 
 if TYPE_CHECKING:
     from ....state.scripting.scripts import Scripts

@@ -7,16 +7,16 @@ from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from ....declaration.reach import Reach
 from ....errors import FAULTS, OutOfMemory
 from ....keyspace.slots import key_slot
 from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
 from ....state.faults import log_fault
-from ....state.sharding.routing import uses_patterns
+from ....state.sharding.ways import uses_patterns
 from .coordinator import TOKEN, Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
 from .messages import DONE, Answer, End, Mark, Outcome, Request, Step, Unwait, Wait
 from .plans import (
-    MOVES,
     NULLS,
     Call,
     Round,
@@ -270,7 +270,7 @@ class Job:
             pinned = yield from pin_last_ids(transaction, call)
             self.request = self.request._replace(commands=[(name, db, pinned, None)])
         groups: dict[NodeId | None, list[bytes]] = {}
-        for key in dict.fromkeys(call.keys[:1] if name in MOVES else call.keys):
+        for key in dict.fromkeys(call.keys[:1] if call.command.reach is Reach.MOVE else call.keys):
             groups.setdefault(host.view.owners[transaction.places[key]], []).append(key)
         for node, keys in groups.items():
             self._waits_at[node] = None

@@ -8,22 +8,23 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from functools import cache, partial
+from functools import cache
 from itertools import takewhile
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
-from ....cluster.proxy.division import first_error, in_place, join_array, join_counts, join_oks
+from ....cluster.proxy.division import divide, first_error, join_array, join_counts, join_oks
 from ....cluster.proxy.waiting import stream_options
 from ....commands.keys.sort import pattern_keys
 from ....declaration.flags import Flags, KeyUse
+from ....declaration.reach import Reach
 from ....errors import ReplyError, WrongType
 from ....keyspace.database import Database
 from ....resp.encoder import NULL2, NULL3, NULL_ARRAY2, encode, encode_error
 from ....resp.reply_cutter import elements, text_of
 from ....state.session import Session
 from ....state.sharding.ledger import unpack
-from ....state.sharding.routing import asks_shards, is_for_all_shards, uses_patterns
+from ....state.sharding.ways import is_for_all_shards, uses_patterns
 from .coordinator import Transaction
 from .host import Waits
 from .messages import BYTES_MAX, EXPORT, GATHER, INSTALL, MERGE, Step, Words
@@ -35,17 +36,6 @@ if TYPE_CHECKING:
 Plan: TypeAlias = Waits[bytes]
 
 NULLS: Final = (NULL2, NULL3, NULL_ARRAY2)
-#: Commands that take from the first of their keys that has anything: the position of their count of keys, if any.
-POPS: Final = {"blpop": 0, "brpop": 0, "bzpopmin": 0, "bzpopmax": 0, "lmpop": 1, "zmpop": 1, "blmpop": 2, "bzmpop": 2}
-#: Commands that move elements from their first key to their second.
-MOVES: Final = frozenset({"lmove", "blmove", "rpoplpush", "brpoplpush", "lmovem", "blmovem"})
-#: Commands that do the same for each key: the words per key, and the words after the last.
-_EACH: Final = {
-    **dict.fromkeys(("del", "exists", "touch", "unlink", "mget"), (1, 0)),
-    "mset": (2, 0),
-    "json.mget": (1, 1),
-    "ts.madd": (3, 0),
-}
 _ERROR: Final = ord("-")
 _WRONG_TYPE: Final = encode_error(WrongType().text)
 _STREAM_ID: Final = re.compile(rb">|\d{1,18}(-\d{1,18})?")
@@ -99,7 +89,7 @@ def has_effects(command: Command) -> bool:
 @cache
 def needs_one_round(command: Command) -> bool:
     """Whether ``round_of`` has the steps of a command, whatever its arguments are."""
-    return command.name in _EACH or _has_one_key(command)
+    return command.reach is Reach.EACH_KEY or _has_one_key(command)
 
 
 @cache
@@ -109,7 +99,7 @@ def _has_one_key(command: Command) -> bool:
 
 def round_of(transaction: Transaction, call: Call) -> Round | None:
     """The steps of a command that needs only one round, or None. Its keys must be locked."""
-    name, places = call.command.name, transaction.places
+    places = transaction.places
     if _has_one_key(call.command):
         return Round([(places[call.words[1]], call.step())], _first)
     keys = call.keys
@@ -120,7 +110,10 @@ def round_of(transaction: Transaction, call: Call) -> Round | None:
     anchor = places[keys[0]]
     if all(places[key] == anchor for key in keys):
         return Round([(anchor, call.step())], _first)
-    return _split(transaction, call, keys) if name in _EACH else None
+    if call.command.reach is not Reach.EACH_KEY:
+        return None
+    division = divide(call.command, call.words, places.__getitem__)
+    return Round([(anchor, call.step(words)) for anchor, words in division.parts], division.join)
 
 
 _first: Final = itemgetter(0)
@@ -128,15 +121,15 @@ _first: Final = itemgetter(0)
 
 def plan_of(transaction: Transaction, call: Call) -> Plan:
     """Run any command but a script, and return its reply."""
-    name = call.command.name
-    if name in POPS:
+    name, reach = call.command.name, call.command.reach
+    if reach is Reach.FIRST_KEY:
         return _pop_first(transaction, call)
-    if name in MOVES and call.words[1] in transaction.reserved:
+    if reach is Reach.MOVE and call.words[1] in transaction.reserved:
         return _at_once(_on_no_keys(transaction, call))
     simple = round_of(transaction, call)
     if simple is not None:
         return _run_round(transaction, call, simple)
-    return _PLANS.get(name, _gather if asks_shards(call.command) else _on_copies)(transaction, call)
+    return _PLANS.get(name, _gather if call.command.asks_shards else _on_copies)(transaction, call)
 
 
 def _at_once(reply: bytes) -> Plan:
@@ -171,7 +164,7 @@ def sharing_copies(call: Call, following: Iterable[Call]) -> list[Call]:
     """If a command runs beside copies, it and the following ones that repeat it or only use the key that it writes.
     Otherwise nothing."""
     name, keys = call.command.name, call.keys
-    if not keys or name in _PLANS or name in POPS or name in MOVES:
+    if not keys or name in _PLANS or call.command.reach in (Reach.FIRST_KEY, Reach.MOVE):
         return []
     written = [_written_key(call)]
 
@@ -241,36 +234,15 @@ def _sort(transaction: Transaction, call: Call) -> Plan:
     return (yield from _on_copies(transaction, call, more))
 
 
-# ---- the same for each key
-
-
-def _split(transaction: Transaction, call: Call, keys: Words) -> Round:
-    name, words = call.command.name, call.words
-    width, tail = _EACH[name]
-    end = len(words) - tail
-    if (end - 1) % width:
-        return Round([], lambda replies: encode_error(call.command.arity_error().text))
-    positions: dict[int, list[int]] = {}
-    for number, key in enumerate(keys):
-        positions.setdefault(transaction.places[key], []).append(number)
-    steps = []
-    for anchor, numbers in positions.items():
-        own = [word for number in numbers for word in words[1 + width * number : 1 + width * (number + 1)]]
-        steps.append((anchor, call.step([words[0], *own, *words[end:]])))
-    if name == "mset":
-        return Round(steps, join_oks)
-    return Round(steps, join_counts if call.command.group == "generic" else partial(in_place, [*positions.values()]))
-
-
 # ---- lists, sets and sorted sets
 
 
 def _pop_first(transaction: Transaction, call: Call) -> Plan:
-    words, counted = call.words, POPS[call.command.name]
+    words = call.words
     positions = call.command.key_positions(words)
     for key in dict.fromkeys(call.keys):
         if key not in transaction.absent and key not in transaction.reserved:
-            before = [*words[:counted], b"1"] if counted else words[:1]
+            before = [*words[: positions[0] - 1], b"1"] if positions[0] > 1 else words[:1]  # with the count of keys
             step = call.step([*before, key, *words[positions[-1] + 1 :]])
             (reply,) = yield from transaction.run([(transaction.places[key], step)], writes=True)
             if reply not in NULLS:

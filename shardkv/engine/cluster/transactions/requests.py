@@ -1,4 +1,4 @@
-"""Which requests of a client become transactions, and what their coordinator is told."""
+"""What the coordinator of a transaction is told about a client's request."""
 
 from __future__ import annotations
 
@@ -9,10 +9,9 @@ from ....cluster.proxy.waiting import Timeout
 from ....config.quoting import to_bytes
 from ....declaration.flags import Flags
 from ....errors import Loading, ReplyError
-from ....keyspace.slots import key_slot
 from ....resp.encoder import encode
 from ....resp.numbers import parse_int
-from ....state.sharding.routing import EXCLUDED, ONE_SLOT, is_for_all_shards
+from ....state.sharding.ways import Queued, is_for_all_shards
 from .messages import BYTES_MAX, KEYS_MAX, Invocation, Request, Source, Watch, Words
 from .plans import has_effects
 
@@ -21,38 +20,12 @@ if TYPE_CHECKING:
     from ....state.context import Context
     from ....state.session import Session
 
-Queued: TypeAlias = "tuple[Command, Words]"
 #: For each command of an EXEC: None if the transaction answers it; its error; or the command, for this node to run.
 Layout: TypeAlias = "list[bytes | Queued | None]"
 
 
 def keys_of(command: Command, words: Words) -> Words:
     return [words[at] for at in command.key_positions(words)]
-
-
-def is_excluded(command: Command, words: Words) -> bool:
-    """Whether a request cannot be part of a transaction across shards."""
-    if command.name in ONE_SLOT:
-        return len(set(map(key_slot, keys_of(command, words)))) > 1
-    return command.name in EXCLUDED or (command.is_write and not (command.keys or is_for_all_shards(command)))
-
-
-def needs_transaction(ctx: Context, session: Session, queue: Sequence[Queued]) -> bool:
-    """Whether commands cannot simply be forwarded to the owner of one slot."""
-    slots = {key_slot(words[at]) for command, words in queue for at in command.key_positions(words)}
-    if len(slots) != 1:
-        return True
-    limited = session.user is not None and not session.user.unrestricted
-    for command, words in queue:
-        if ctx.commands.routes.reaches_further(command, words) or (limited and _checks_permissions(command)):
-            return True
-        if not command.keys and command.name not in ("ping", "publish"):  # it concerns this node or this connection
-            return True
-    return False
-
-
-def _checks_permissions(command: Command) -> bool:
-    return command.runs_script or command.name in ("sort", "sort_ro")
 
 
 def request_of(

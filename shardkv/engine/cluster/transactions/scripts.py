@@ -11,7 +11,6 @@ from collections import OrderedDict
 from typing import Any, Final
 
 from ....errors import OutOfMemory, ReplyError
-from ....keyspace.slots import key_slot
 from ....resp.encoder import encode, encode_error
 from ....resp.numbers import parse_int
 from ....resp.replies import OK
@@ -19,7 +18,7 @@ from ....resp.reply_parser import parse_reply
 from ....scripting.shebang import ScriptFlags
 from ....state.scripting.running import Running
 from ....state.session import Session
-from ....state.sharding.routing import EXCLUDED, ONE_SLOT
+from ....state.sharding.ways import is_excluded
 from .coordinator import Failed, Transaction
 from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
@@ -151,7 +150,7 @@ class _Run:
             return self._select(words[1])
         call = Call(command, self._db, self._interpreter.resp3, words)
         keys = call.keys
-        if command.name in EXCLUDED or (command.name in ONE_SLOT and len(set(map(key_slot, keys))) > 1):
+        if keys and is_excluded(command, words):
             return _CROSS_SLOT
         for key in keys:
             if key not in transaction.places:

@@ -47,13 +47,13 @@ cdef int perform(Lane lane, Turn *turn, list words) except -1:
 
 
 cdef bint served_here(Lane lane, Request *request, CommandEntry known, list words) except -1:
-    if not lane.routing or (known.keyless and known.name not in OF_ALL_SHARDS):
+    if not lane.routing or (known.keyless and not known.command.routed):
         return True
     if known.scripted and request.count > 3 and words[2] == b"1" and not lane.engine.sharding.spanning:
         return lane.served[slot_of(request.word[3].text, request.word[3].size)] != 0
     if known.single and request.key != NULL:
         return lane.served[request.slot] != 0
-    return lane.engine.commands.routes.refusal(<object>lane.session, known.command, words) is None
+    return lane.engine.commands.routes.stays(<object>lane.session, known.command, words)
 
 
 cdef int invoke(Lane lane, Turn *turn, CommandEntry known, list words) except -1:

@@ -8,6 +8,7 @@ from shardkv.declaration.grammar import block, flag, integer, maybe, one_of, val
 from shardkv.module import OK, Context, ReplyError
 from shardkv.resp.replies import Reply
 
+from ....module import Reach
 from ..arguments import Arguments, shown
 from ..declaration import READS, command, counted, module
 from ..service import Indexes, check_rights
@@ -90,7 +91,18 @@ def profile_shard(ctx: Context, words: list[bytes]) -> Reply:
     return ctx.run_steps(answer_coordinator(ctx, words[2:], profile))
 
 
-@command("FT.CURSOR", READS, _ACTION, _INDEX, integer("id"), _COUNT, acl="read", since="1.1.0", complexity="O(count)")
+@command(
+    "FT.CURSOR",
+    READS,
+    _ACTION,
+    _INDEX,
+    integer("id"),
+    _COUNT,
+    acl="read",
+    since="1.1.0",
+    complexity="O(count)",
+    reach=Reach.NODE,
+)
 def cursor(ctx: Context, words: list[bytes]) -> Reply:
     """Returns the next rows of a cursor (READ), deletes it (DEL), or deletes the expired ones (GC)."""
     from ..aggregate.cursors import Cursors

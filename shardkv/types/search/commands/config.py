@@ -10,6 +10,7 @@ from shardkv.declaration.grammar import flag, maybe, one_of, value
 from shardkv.module import OK, Context, Flag, Integer, Option, ReplyError, Simple
 from shardkv.resp.replies import Reply
 
+from ....module import Reach
 from ..arguments import MISSING, NOT_CONVERTIBLE, OUT_OF_BOUNDS, shown, to_integer
 from ..declaration import READS, command
 from ..options import UNLIMITED, SearchOptions
@@ -50,7 +51,7 @@ _LIMITS: Final = ("MAXSEARCHRESULTS", "MAXAGGREGATERESULTS")
 
 
 @command("_FT.CONFIG", READS, _ACTION, value("option"), maybe(value("value")), acl="admin", internal=True)
-@command("FT.CONFIG", READS, _ACTION, value("option"), maybe(value("value")), acl="admin")
+@command("FT.CONFIG", READS, _ACTION, value("option"), maybe(value("value")), acl="admin", reach=Reach.EACH_SHARD)
 def config(ctx: Context, words: list[bytes]) -> Reply:
     """Reads (GET), describes (HELP) or changes (SET) a search option of this node. Deprecated: use CONFIG."""
     settings, name, action = ctx.options(SearchOptions), shown(words[2]).upper(), words[1].upper()

@@ -17,6 +17,7 @@ from shardkv.declaration.grammar import maybe, value
 from shardkv.module import OK, Context, ReplyError, Simple
 from shardkv.resp.replies import Reply
 
+from ....module import Reach
 from ..arguments import Arguments, Steps, number_text, shown, to_integer, with_simple_strings
 from ..declaration import READS, command
 from ..service import UNKNOWN_INDEX, Indexes, check_rights
@@ -32,7 +33,9 @@ _PER_SLICE: Final = 256
 
 
 @command("_FT.DEBUG", READS, *_GRAMMAR, acl=_ACL, internal=True)
-@command("FT.DEBUG", READS, *_GRAMMAR, acl=_ACL, complexity="O(N) for the N entries that are shown")
+@command(
+    "FT.DEBUG", READS, *_GRAMMAR, acl=_ACL, complexity="O(N) for the N entries that are shown", reach=Reach.ONE_SHARD
+)
 def debug(ctx: Context, words: list[bytes]) -> Reply:
     """Shows the terms, tags and document ids of an index on this node, or frees its removed documents. See HELP."""
     name = shown(words[1]).upper()
