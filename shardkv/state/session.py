@@ -21,6 +21,8 @@ NAME_BYTES: Final = 400
 FEW_NAMES_BYTES: Final = 4096
 #: The approximate size of a session without its buffers, in bytes.
 SESSION_BYTES: Final = 1600
+#: The address of the session that runs the steps of transactions across shards.
+STEPS: Final = "transaction"
 
 
 @dataclass(slots=True)
@@ -41,6 +43,7 @@ class Blocked:
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
     needs_key: bool = False  #: a key that does not exist cannot end the wait
     elsewhere: bool = False  #: it was forwarded to another node
+    pinning: bool = False  #: such an XREAD whose ``$`` has yet to be read there
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
     done: bool = False  #: the command has taken effect and only its reply waits, so nothing may interrupt it
     #: the keys that a command in slices reads, each with whether its invalidation waits for the reply; None: all keys
@@ -148,6 +151,11 @@ class Session:
     def held(self) -> bool:
         """Whether further requests have to wait."""
         return self.blocked is not None or self.postponed
+
+    @property
+    def shown_blocked(self) -> bool:
+        """Whether CLIENT LIST and INFO say that it waits. Others rely on that to mean that it misses nothing."""
+        return self.postponed or (self.blocked is not None and not self.blocked.pinning)
 
     @property
     def kind(self) -> str:

@@ -443,7 +443,7 @@ def test_a_transaction_that_a_shard_refuses_or_that_is_too_large_changes_nothing
     finally:
         full.must("CONFIG", "SET", "maxmemory", 0)
     client.must("SET", B, 1)
-    assert "limited to 100000 keys" in text_of(client("DEL", B, *range(100_000)))
+    assert "64 MB of arguments" in text_of(client("MSET", B, 2, A, b"x" * 2**26))
     assert client("GET", B) == b"1"
 
 

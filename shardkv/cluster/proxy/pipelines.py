@@ -6,7 +6,7 @@ together, so they cannot be reordered.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from ...resp.reply_cutter import ReplyCutter, elements
@@ -41,6 +41,14 @@ def reads(groups: Mapping[int, Sequence[Piped]], replies: list[bytes], owners: S
                     replies[piped.place] = reply
             return b"".join(replies)
     return (yield from pipeline(groups, replies))
+
+
+def one_by_one(requests: Iterable[tuple[int, Piped]]) -> Plan:
+    """Send each request to the owner of its slot when the one before it has been answered."""
+    replies: list[bytes] = []
+    for slot, piped in requests:
+        replies += yield (RemoteRequest((piped.words,), slot, repeatable=piped.repeatable),)
+    return b"".join(replies)
 
 
 def pipeline(groups: Mapping[int, Sequence[Piped]], replies: list[bytes]) -> Plan:

@@ -6,7 +6,7 @@ plan polls which keys exist and pops from the first. No element is popped twice 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from itertools import chain, repeat
 from typing import Final
 
@@ -14,7 +14,7 @@ from ...keyspace.slots import key_slot
 from ...resp.reply_cutter import elements, text_of
 from .division import Words
 from .plans import Views
-from .remote_requests import Pause, Plan, RemoteRequest, is_refusal, node_named
+from .remote_requests import Pause, Plan, RemoteRequest, enclose, is_refusal, node_named
 
 #: Polling intervals in seconds: initially, and after ``_EAGER`` polls.
 _SOON: Final = 0.02
@@ -85,6 +85,25 @@ class Timeout:
         words = list(self._words)
         words[self._place] = b"%d" % max(1, round(left)) if self._scale > 1 else b"%.3f" % left
         return words
+
+
+def pin_last_ids(words: Words, streams: int, slot: int) -> Generator[Sequence[RemoteRequest], list[bytes], Words]:
+    """An XREAD of one slot with the ID that each ``$`` stands for now. The shared connection is open already, and keeps
+    its order with the later requests of other clients."""
+    pinned = list(words)
+    places = [at for at in range(len(words) - streams, len(words)) if words[at] == b"$"]
+    if places:
+        probes = [(b"XREVRANGE", words[at - streams], b"+", b"-", b"COUNT", b"1") for at in places]
+        (found,) = yield (enclose(probes, slot, repeatable=True),)
+        for at, reply in zip(places, () if found[0] == _ERROR else elements(found), strict=False):
+            pinned[at] = last_id(reply)
+    return pinned
+
+
+def last_id(reply: bytes) -> bytes:
+    """The ID in the reply to an XREVRANGE of one entry; without one, the ID before all others."""
+    entries = [] if reply[0] == _ERROR else elements(reply)
+    return (text_of(elements(entries[0])[0]) or b"") if entries else b"0-0"
 
 
 def at_the_owner(timeout: Timeout, slot: int, views: Views, nothing: bytes, *, repeatable: bool) -> Plan:

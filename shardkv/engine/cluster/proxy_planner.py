@@ -13,7 +13,7 @@ from ...cluster.proxy.remote_requests import Plan
 from ...cluster.proxy.reports import each_shard, info_of_all
 from ...cluster.proxy.scan import scan
 from ...cluster.proxy.transactions import transaction, watch, watched_transaction
-from ...cluster.proxy.waiting import Timeout, at_the_owner, first_of
+from ...cluster.proxy.waiting import Timeout, at_the_owner, first_of, pin_last_ids
 from ...commands.hashes.importing import as_script
 from ...commands.keys.blocking import deadline_of
 from ...commands.keys.scan import options_of, parse_cursor
@@ -78,9 +78,19 @@ class Planner:
         repeatable = bool(command.flags & Flags.READONLY)
         if command.flags & Flags.BLOCKING:
             timeout = Timeout(name, words, self._ctx.time.stopwatch)
+            if timeout.waits and name == "xread":
+                return self._read_streams(session, command, words, slot)
             if timeout.waits:
                 return at_the_owner(timeout, slot, self.view, _nothing(session), repeatable=repeatable)
         return plans.one_slot(words, slot, repeatable=repeatable)
+
+    def _read_streams(self, session: Session, command: Command, words: list[bytes], slot: int) -> Plan:
+        """The client counts as blocked only when it can miss no entry."""
+        pinned = yield from pin_last_ids(words, len(command.key_positions(words)), slot)
+        if session.blocked is not None:
+            session.blocked.pinning = False
+        timeout = Timeout(command.name, pinned, self._ctx.time.stopwatch)
+        return (yield from at_the_owner(timeout, slot, self.view, _nothing(session), repeatable=True))
 
     def _to_primaries(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
         """The plan for a write without keys that a replica has received."""

@@ -8,11 +8,12 @@ owner of the keys, and the scripts and SORT of a restricted user, which need ACL
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from functools import partial
+from itertools import chain, groupby, islice
 from typing import TYPE_CHECKING, Any, Final
 
-from ...cluster.proxy.pipelines import Piped, pipeline, reads
+from ...cluster.proxy.pipelines import Piped, one_by_one, pipeline, reads
 from ...cluster.proxy.remote_requests import RUN_BYTES, RUN_MAX, Plan
 from ...cluster.proxy.scan import own_keys, page
 from ...commands.keys.scan import options_of, parse_cursor
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
 
 _UNTRACKED_WRITES: Final = "ERR %s cannot track writes that cluster-proxy forwarded to other nodes"
 _CROSS_SLOT: Final = ReplyError("CROSSSLOT Keys in request don't hash to the same slot")
+#: From this many round trips on, a transaction is cheaper for a pipeline that keeps its order.
+_TOGETHER_FROM: Final = 10
 #: The replies to MULTI and to the commands that it has queued.
 _ALL_QUEUED: Final = re.compile(rb"(?:\+OK\r\n)?(?:\+QUEUED\r\n)+")
 
@@ -212,6 +215,11 @@ class Proxying:
         if self._ctx.sharding.follows_redirects(session):
             return at
         ctx, waiting = self._ctx, session.waiting
+        ordered = ctx.sharding.ordering or session.endpoint
+        if ordered and (taken := self._take_together(session, chain(islice(requests, at, None), waiting))):
+            for _ in range(at + taken - len(requests)):
+                waiting.popleft()
+            return min(at + taken, len(requests))
         replies: list[bytes] = []
         groups: dict[int, list[Piped]] = {}
         end, size, first, writes = len(requests), 0, at, False
@@ -224,7 +232,7 @@ class Proxying:
             slot = self._only_slot(command, words)
             if command is None or slot < 0 or not ctx.readiness.calm:
                 break
-            if groups and ctx.sharding.ordering and slot not in groups:
+            if groups and ordered and slot not in groups:
                 break
             if at == first:
                 # A single request is left to the caller, unchanged.
@@ -260,14 +268,45 @@ class Proxying:
             session.out += replies
         else:
             plan = pipeline(groups, replies) if writes else reads(groups, replies, self._planner.view().owners)
-            self._forward(session, *last, plan)
+            self._forward(session, *last, plan, slots=groups if writes else ())
         return at
+
+    def _take_together(self, session: Session, requests: Iterable[list[bytes]]) -> int:
+        """Run the start of a pipeline that must keep its order as one transaction, if that saves enough round trips.
+        Returns the number of its requests. Events of several shards would lose their order."""
+        ctx, served = self._ctx, self._ctx.sharding.served
+        if not ctx.sharding.spanning or self.transactions.relay.hears_events:
+            return 0
+        queue: list[Queued] = []
+        slots: list[int] = []
+        size = 0
+        for words in islice(requests, RUN_MAX):
+            command = ctx.commands.look_up(words)
+            size += sum(map(len, words))
+            if command is None or size > RUN_BYTES or (slot := self._only_slot(command, words)) < 0:
+                break
+            queue.append((command, words))
+            slots.append(slot)
+        if sum(not served[slot] for slot, _ in groupby(slots)) < _TOGETHER_FROM:
+            return 0
+
+        def instead(done: Done) -> None:
+            piped = [Piped(place, words, _repeatable(command)) for place, (command, words) in enumerate(queue)]
+            done = partial(self._spanning.after_effects, slots, done)
+            self.forwarder.carry(session, one_by_one(zip(slots, piped, strict=True)), done)
+
+        for (command, _), slot in zip(queue[1:], slots[1:], strict=True):
+            if not served[slot]:
+                self._count(command)
+        self._spanning.transact(session, *queue[0], queue, None, instead)
+        return len(queue)
 
     def finish_run(
         self, session: Session, requests: list[bytes | None], replies: list[bytes | None], *, in_doubt: bool
     ) -> None:
         """Go on with requests that the lane has forwarded. Those without a reply are sent again, with the reads of
-        their slots. ``in_doubt``: one of them is a write that may have been executed."""
+        their slots, and the replies wait for the effects. ``in_doubt``: one of them is a write that may have been
+        executed."""
         assert session.blocked is not None
         done = partial(self._done, session, session.blocked, False, b"")
         if in_doubt:
@@ -280,6 +319,8 @@ class Proxying:
                 command = self._ctx.commands.look_up(words)
                 piped = Piped(place, words, command is not None and _repeatable(command))
                 groups.setdefault(key_slot(words[1]), []).append(piped)
+        written = [slot for slot, group in groups.items() if not all(each.repeatable for each in group)]
+        done = partial(self._spanning.after_effects, written, done)
         groups = {slot: group for slot, group in groups.items() if any(replies[each.place] is None for each in group)}
         self.forwarder.carry(session, pipeline(groups, [reply or b"" for reply in replies]), done)
 
@@ -324,7 +365,8 @@ class Proxying:
             return NullArray
         if way is Way.TRANSACTION:
             return self._transact(session, command, words, queue)
-        plan = self._plan_of_exec(session, queue)
+        sent = [each for each in queue if each[0].reach is not Reach.MESSAGE or not ctx.sharding.spanning]
+        plan = self._plan_of_exec(session, sent)
         if isinstance(plan, ReplyError):
             return plan
         self._forward(session, command, words, plan, queue)
@@ -377,19 +419,40 @@ class Proxying:
     # ---- waiting for the reply
 
     def _forward(
-        self, session: Session, command: Command, words: list[bytes], plan: Plan, queue: Sequence[Queued] = ()
+        self,
+        session: Session,
+        command: Command,
+        words: list[bytes],
+        plan: Plan,
+        queue: Sequence[Queued] = (),
+        slots: Collection[int] | None = None,
     ) -> None:
-        done = self._block(session, command, words)
+        """``slots``: those that it may write to, unless they follow from the request."""
+        done, requests = self._block(session, command, words, queue), queue or [(command, words)]
+        if self._ctx.sharding.spanning and any(each.reach is Reach.MESSAGE for each, _ in queue):
+            done = partial(self._spanning.publish_after, session, queue, done)
+        if self.transactions.relay.active:
+            done = partial(self._spanning.after_effects, self._written(requests) if slots is None else slots, done)
+        if command.name == "xread":
+            assert session.blocked is not None
+            session.blocked.pinning = True
         if session.tracking is None:
             self.forwarder.carry(session, plan, done)
         else:
-            carry = partial(self.forwarder.carry, session, plan, done)
-            self._spanning.when_tracked(session, queue or [(command, words)], carry)
+            self._spanning.when_tracked(session, requests, partial(self.forwarder.carry, session, plan, done))
 
-    def _block(self, session: Session, command: Command, words: list[bytes]) -> Done:
-        """Block a client. Returns the function that gives it its reply, or with None disconnects it."""
+    @staticmethod
+    def _written(requests: Iterable[Queued]) -> set[int]:
+        return {slot for each, words in requests if not _repeatable(each) for slot in slots_of(each, words)}
+
+    def _block(self, session: Session, command: Command, words: list[bytes], queue: Sequence[Queued] = ()) -> Done:
+        """Block a client, for an EXEC with its ``queue``. Returns the function that gives it its reply, or with None
+        disconnects it."""
         ctx = self._ctx
         session.commands += 1
+        if ctx.observers.monitors.sessions:
+            for request in (*queue, (command, words)):
+                ctx.observers.monitors.show(session, *request, leaves=True)
         if command.keys or command.name == "exec":
             session.forwarded = True
         silent = session.reply_off or bool(session.reply_skip)

@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Final
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 
 from ...cluster.proxy import plans
 from ...cluster.proxy.division import join_array
 from ...declaration.flags import Flags
+from ...declaration.reach import Reach
 from ...errors import ReplyError
-from ...resp.encoder import OK_BYTES, encode, encode_error
+from ...resp.encoder import NULL_ARRAY2, OK_BYTES, encode, encode_error
 from ...resp.replies import NO_REPLY
+from ...resp.reply_cutter import elements
 from ...state.client_pause import POSTPONED
 from ...state.sharding.ways import Queued
 from .transactions.host import Waits
@@ -27,6 +29,8 @@ if TYPE_CHECKING:
     from ...state.session import Session
 
 Done = Callable[[bytes | None], None]
+Block: TypeAlias = "Callable[[Session, Command, Words, Sequence[Queued]], Done]"
+T = TypeVar("T")
 _NOT_BUSY: Final = encode_error("NOTBUSY No scripts in execution right now.")
 _MARK: Final = (b"_TXN", packer()(Mark()))
 
@@ -34,7 +38,7 @@ _MARK: Final = (b"_TXN", packer()(Mark()))
 class Spanning:
     """Starts transactions and relays for clients. ``block`` blocks a client, and returns what gives it its reply."""
 
-    def __init__(self, ctx: Context, machine: Machine, block: Callable[[Session, Command, Words], Done]) -> None:
+    def __init__(self, ctx: Context, machine: Machine, block: Block) -> None:
         self._ctx = ctx
         self._machine = machine
         self._block = block
@@ -50,13 +54,15 @@ class Spanning:
         watches: list[Watch] | None,
         instead: Callable[[Done], None],
     ) -> Any:
-        """Run one command, or with ``watches`` an EXEC, as a transaction. ``instead`` takes over if a shard runs a
-        release without them. Raises ReplyError."""
+        """Run one command or a pipeline, or with ``watches`` an EXEC, as a transaction. ``instead`` takes over if a
+        shard runs a release without them, or refuses a pipeline. Raises ReplyError."""
         request, layout = request_of(self._ctx, session, queue, watches)
-        done = self._block(session, command, words)
+        done = self._block(session, command, words, queue if watches is not None else ())
+        is_pipeline = watches is None and len(queue) > 1
 
         def finish(outcome: Outcome) -> None:
-            if outcome.kind == End.OUTDATED:
+            refused = outcome.kind == End.DONE and outcome.replies is None
+            if outcome.kind == End.OUTDATED or (is_pipeline and refused and not outcome.written):
                 instead(done)
                 return
             if watches is not None and not session.closed:
@@ -64,19 +70,29 @@ class Spanning:
             owners = self._machine.host.view.owners
             for slot in outcome.written:
                 session.written_to[owners[slot]] = slot
-            if outcome.kind != End.DONE or outcome.replies is None:
-                done(outcome.reply if outcome.kind == End.DONE else None)
-            elif len(outcome.replies) == len(layout):
-                done(outcome.replies[0] if watches is None else join_array(outcome.replies))
+            if outcome.replies is None:
+                done(outcome.reply if refused and not is_pipeline else None)
             else:
-                replies = self._complete(session, layout, outcome.replies)
-                done(replies[0] if watches is None else join_array(replies))
+                self.after_effects(outcome.written, answer, outcome.replies)
+
+        def answer(replies: list[bytes]) -> None:
+            if len(replies) != len(layout):
+                replies = self._complete(session, layout, replies)
+            done(b"".join(replies) if watches is None else join_array(replies))
 
         if request.commands or request.watches:
             self.when_tracked(session, queue, lambda: self._machine.begin(session, request, finish))
         else:
             self._machine.work(lambda: finish(Outcome(End.DONE, [])))
         return NO_REPLY
+
+    def publish_after(self, session: Session, queue: Sequence[Queued], done: Done, reply: bytes | None) -> None:
+        """Complete an EXEC that was forwarded without its messages, whose subscribers are here."""
+        if reply is None or not reply.startswith(b"*") or reply == NULL_ARRAY2:
+            done(reply)
+            return
+        layout: Layout = [each if each[0].reach is Reach.MESSAGE else None for each in queue]
+        self._machine.work(lambda: done(join_array(self._complete(session, layout, elements(reply)))))
 
     def _complete(self, session: Session, layout: Layout, answered: list[bytes]) -> list[bytes]:
         """Run the commands that concern this node or this connection. Returns all replies in order."""
@@ -89,6 +105,20 @@ class Spanning:
         return replies
 
     # ---- client-side caching and keyspace events
+
+    def after_effects(self, slots: Collection[int], then: Callable[[T], None], result: T) -> None:
+        """Pass on the result of a write to these slots once its invalidations and events have reached their clients.
+        They come by other connections than the reply."""
+        relay = self._machine.relay
+        if not (slots and relay.active):
+            then(result)
+            return
+
+        def wait() -> Waits[None]:
+            yield from relay.catch_up(slots)
+            then(result)
+
+        self._machine.start(wait())
 
     def when_tracked(self, session: Session, queue: Sequence[Queued], then: Callable[[], None]) -> None:
         """Have the owners track the keys that a blocked client is about to read, if it caches them."""
@@ -137,7 +167,7 @@ class Spanning:
         """SCRIPT KILL and FUNCTION KILL. None: the script is an ordinary one of this node."""
         if self._ctx.scripts.running is not None:
             return None
-        host, done = self._machine.host, self._block(session, command, words)
+        host, done = self._machine.host, self._block(session, command, words, ())
 
         def kill() -> Waits[None]:
             nodes = [node.id for node in host.view.nodes.values() if node.slots]

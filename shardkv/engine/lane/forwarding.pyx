@@ -58,6 +58,7 @@ cdef class Run:
     cdef int open  #: requests in flight
     cdef CommandEntry known  #: the command that the client is blocked on, preferably a write
     cdef list words
+    cdef bint writes  #: it has forwarded a request that may have effects
     cdef bint refused  #: a request was not executed
     cdef bint in_doubt  #: a write may or may not have been executed
 
@@ -115,7 +116,7 @@ cdef class Forwarding:
     """Collects the runs and bundles of one lane."""
 
     cdef Lane lane
-    cdef object sharding, view, owners
+    cdef object sharding, relay, view, owners
     cdef bint ordering  #: that of ``Sharding``
     cdef dict bundles  #: by node ID; not sent yet
     cdef dict repeatable  #: by command; see ``Proxying.repeatable``
@@ -129,7 +130,7 @@ cdef class Forwarding:
     def __init__(self, Lane lane):
         self.lane, self.sharding = lane, lane.engine.sharding
         self.bundles, self.repeatable, self.spare = {}, {}, []
-        self.blocked = lane.waiting._blocked
+        self.blocked, self.relay = lane.waiting._blocked, lane.engine.proxy.transactions.relay
 
     cdef bint take(self, Turn *turn, Request *request) except -1:
         """Begin a run with this request, and end the client's turn. False if nothing was done."""
@@ -150,7 +151,8 @@ cdef class Forwarding:
             return False
         cdef Turn rest = turn[0]
         rest.at, rest.cut_short = request.end, False
-        while rest.at < rest.end and not self.ordering and self.take_next(run, turn, &rest):
+        cdef bint ordered = self.ordering or field_get(session, ENDPOINT) == Py_True
+        while rest.at < rest.end and not ordered and self.take_next(run, turn, &rest):
             pass
         self.block(run, turn)
         if turn.spilled or (rest.at < rest.end and not (turn.keeps and rest.cut_short and rest.end - rest.at <= KEPT_MOST)):
@@ -230,7 +232,7 @@ cdef class Forwarding:
         self.used_by[slot] = run.number
         if not part.repeatable:
             self.written_by[slot] = run.number
-            bundle.repeatable = False
+            bundle.repeatable, run.writes = False, True
             run.session.written_to[owner] = slot
         if run.known is None or (known.writes and not run.known.writes):
             known, run.known, run.words = run.known, known, self.lane.words_of(request)
@@ -308,7 +310,7 @@ cdef class Forwarding:
         cdef Part part
         session = run.session
         cdef list replies = [part.reply for part in run.parts]
-        if run.refused:
+        if run.refused or (run.writes and self.relay.active):
             requests = [part.request for part in run.parts]
             lane.engine.proxy.finish_run(session, requests, replies, in_doubt=run.in_doubt)
             return 0

@@ -48,7 +48,7 @@ def flags_of(session: Session) -> str:
         "M" if session.is_primary else "",
         "P" if session.channels or session.patterns or session.shard_channels else "",
         "x" if session.queue is not None else "",
-        "b" if session.held else "",
+        "b" if session.shown_blocked else "",
         "t" if tracking is not None else "",
         "R" if tracking is not None and tracking.broken else "",
         "B" if tracking is not None and tracking.broadcast else "",

@@ -11,7 +11,7 @@ from ...observation.monitor_line import line
 from ..batch_time import BatchTime
 from ..call import Call
 from ..readiness import Objection, Readiness
-from ..session import Session
+from ..session import STEPS, Session
 from .push_messages import Messages
 
 
@@ -39,8 +39,9 @@ class Monitors:
             session.refresh()
             self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
 
-    def show(self, session: Session, command: Command, words: Sequence[bytes]) -> None:
-        """Send a request to the monitors, unless it is an administrative command."""
+    def show(self, session: Session, command: Command, words: Sequence[bytes], *, leaves: bool = False) -> None:
+        """Send a request to the monitors, unless it is an administrative command. Those of the endpoint port see one
+        that ``leaves`` this node as its client has sent it; the others see the parts of it that run here."""
         if command.flags & Flags.ADMIN or self._readiness.loading:
             return
         if self._call.in_script and not command.runs_script:
@@ -50,5 +51,9 @@ class Monitors:
         else:
             source = session.address
         shown = line(self._time.now / 1000, session.db.index, source, redacted(command.name, words))
+        is_part = not leaves and (
+            session.address == STEPS or (session.blocked is not None and session.blocked.elsewhere)
+        )
         for monitor in list(self.sessions.values()):
-            self._messages.push(monitor, shown)
+            if not (is_part if monitor.endpoint else leaves):
+                self._messages.push(monitor, shown)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from itertools import filterfalse
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from ...declaration.flags import Flags
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 
 #: On a RESP2 connection with subscriptions an invalidation looks like a message of this channel.
 INVALIDATE_CHANNEL: Final = b"__redis__:invalidate"
+_is_node: Final = attrgetter("shares_link")
 
 
 class Messages:
@@ -102,9 +104,13 @@ class Messages:
         channels = self.channels
         if sharded:
             return self._spread(channels.listeners(channel, Way.SHARD), (b"smessage", channel, payload))
-        count = self._spread(channels.listeners(channel, Way.EXACT), (b"message", channel, payload))
-        for pattern, subscribers in channels.matching(channel):
-            count += self._spread(subscribers, (b"pmessage", pattern, channel, payload))
+        # Other nodes listen here for events. A published message reaches them by the bus.
+        return self._publish(channel, payload, _is_node if channel.startswith(b"__") else None)
+
+    def _publish(self, channel: bytes, payload: bytes, skipped: Callable[[Session], bool] | None) -> int:
+        count = self._spread(self.channels.listeners(channel, Way.EXACT), (b"message", channel, payload), skipped)
+        for pattern, subscribers in self.channels.matching(channel):
+            count += self._spread(subscribers, (b"pmessage", pattern, channel, payload), skipped)
         return count
 
     def deliver(self, channel: bytes, payload: bytes, sharded: bool) -> None:
@@ -120,7 +126,11 @@ class Messages:
             for session in subscribers:
                 self._spread([session], (b"pmessage", pattern, channel, payload(session)))
 
-    def _spread(self, sessions: Sequence[Session], items: Sequence[bytes]) -> int:
+    def _spread(
+        self, sessions: Sequence[Session], items: Sequence[bytes], skipped: Callable[[Session], bool] | None = None
+    ) -> int:
+        if skipped is not None:
+            sessions = [*filterfalse(skipped, sessions)]
         forms: dict[bool, bytes] = {}
         for session in sessions:
             data = forms.get(session.resp3)
@@ -153,13 +163,7 @@ class Messages:
                 self._publish_event(*message)
 
     def _publish_event(self, channel: bytes, payload: bytes) -> None:
-        relayed, channels = self._relayed, self.channels
-        if relayed is None:
-            self.publish(channel, payload)
-            return
-        self._spread([*filterfalse(relayed, channels.listeners(channel, Way.EXACT))], (b"message", channel, payload))
-        for pattern, subscribers in channels.matching(channel):
-            self._spread([*filterfalse(relayed, subscribers)], (b"pmessage", pattern, channel, payload))
+        self._publish(channel, payload, self._relayed)
 
     # ---- caches
 

@@ -24,7 +24,7 @@ def clients(ctx: Context, facts: Facts) -> Fields:
             longest_input = session.query_pending
         if session.unsent_peak > longest_output:
             longest_output = session.unsent_peak
-        held += session.held
+        held += session.shown_blocked
         blocked = session.blocked
         if blocked is not None:
             timed += blocked.deadline is not None

@@ -14,6 +14,7 @@ from .host import RETRY_MS, Deposed, Host, Waits
 from .messages import (
     INPUT,
     KEYS_MAX,
+    UNLOGGED_STEPS,
     Answer,
     Ask,
     Busy,
@@ -48,6 +49,9 @@ _QUEUE_MS: Final = 2000
 _DEMAND_MS: Final = 50
 #: A transaction that has not written gives its locks back when a shard takes this long to answer.
 _ANSWER_MS: Final = 500
+#: It allows a millisecond more for so many keys.
+_KEYS_PER_MS: Final = 50
+_DEFERRED_MAX: Final = 1000
 
 DOWN: Final = encode_error("CLUSTERDOWN A shard of this transaction is not available; nothing was changed")
 LOCKED: Final = encode_error("TRYAGAIN The keys of this transaction stay locked by another; nothing was changed")
@@ -95,9 +99,10 @@ class Phase(Enum):
 
 
 class Transaction:
-    """One attempt. Its methods that wait may raise the exceptions above, and ``Deposed``."""
+    """One attempt. Its methods that wait may raise the exceptions above, and ``Deposed``. One that ``only_reads`` needs
+    no recovery, so its replies are not logged; it starts again if it turns out to write."""
 
-    def __init__(self, host: Host, request: Request, id: bytes, home: int) -> None:
+    def __init__(self, host: Host, request: Request, id: bytes, home: int, *, only_reads: bool = False) -> None:
         self.host = host
         self.request = request
         self.id = id
@@ -121,7 +126,14 @@ class Transaction:
         self.killed = False  #: by SCRIPT KILL
         self.script_since: int | None = None  #: when its running script began
         self.waits_for = -1  #: the slot whose owner it is waiting for
-        self._steps = self._inputs = 0
+        self.scripts = 0  #: how many it has started
+        self.wants_to_write = False
+        #: the keys that it has listed, by database, as long as it has written nothing else since
+        self.listed: set[tuple[int, bytes]] = set()
+        self._only_reads = only_reads
+        self._deferred: list[tuple[int, Step]] = []
+        self._steps, self._inputs = UNLOGGED_STEPS if only_reads else 0, 0
+        self._answer_ms = _ANSWER_MS + len(request.keys) // _KEYS_PER_MS
         self._unlogged = False  #: it has changed this node's ledger since it last waited for the log
         self._asked: dict[NodeId | None, None] = {}  #: the nodes that may hold or queue its locks
         self._ticket = 0
@@ -258,7 +270,7 @@ class Transaction:
         else:
             slots = self._accept(host.serve(None, wish(view.myself, 0)), groups[view.myself], detours)
             others = [node for node in groups if node != view.myself]
-            answers = yield from host.ask([(node, wish(node, 0)) for node in others], within=_ANSWER_MS)
+            answers = yield from host.ask([(node, wish(node, 0)) for node in others], within=self._answer_ms)
             self.check_term()
             for node, answer in zip(others, answers, strict=True):
                 slots |= self._accept(answer, groups[node], detours)
@@ -321,7 +333,7 @@ class Transaction:
         host = self.host
         self._ticket += 1
         self._granted = None
-        (answer,) = yield from host.ask([(node, wish)], within=0 if self.recorded else _ANSWER_MS)
+        (answer,) = yield from host.ask([(node, wish)], within=0 if self.recorded else self._answer_ms)
         self.check_term()
         if isinstance(answer, Queued):
             until, layout = host.alarm(milliseconds), host.layout
@@ -427,9 +439,31 @@ class Transaction:
     def run(self, steps: Sequence[tuple[int, Step]], *, writes: bool, last: bool = False) -> Waits[list[bytes]]:
         """Run steps at their anchors, each shard's in order. Returns their replies. If they are the ``last`` and
         nothing is written, the release goes with them."""
+        yield from self.flush()
+        if writes:
+            self.listed.clear()
+        return (yield from self._run(steps, writes=writes, last=last))
+
+    def defer(self, steps: Sequence[tuple[int, Step]]) -> Waits[None]:
+        """Writes whose replies are known. They travel together, before any later step."""
+        self._deferred += steps
+        if len(self._deferred) >= _DEFERRED_MAX:
+            yield from self.flush()
+
+    def flush(self) -> Waits[None]:
+        """Run the deferred steps."""
+        if self._deferred:
+            steps, self._deferred = self._deferred, []
+            yield from self._run(steps, writes=True, last=False)
+
+    def _run(self, steps: Sequence[tuple[int, Step]], *, writes: bool, last: bool) -> Waits[list[bytes]]:
         host = self.host
-        if writes and self.phase is Phase.READING:
-            self._become_writing()
+        if writes:
+            self.wants_to_write = True
+            if self._only_reads:
+                raise Restart(LOCKED, at_once=True)
+            if self.phase is Phase.READING:
+                self._become_writing()
         assert self.phase is Phase.WRITING or (self.phase is Phase.READING and not writes), "no write before the record"
         first, self._steps = self._steps, self._steps + len(steps)
         groups: dict[int, list[tuple[int, Step]]] = {}
@@ -465,6 +499,8 @@ class Transaction:
     def recall(self, value: bytes) -> Waits[bytes]:
         """Log an input of a plan, other than the reply of a step. A recovery gets the logged one instead of its own.
         Inputs are steps with negative numbers, so those of the others do not depend on them."""
+        if self._only_reads:
+            return value
         self._inputs += 1
         number, replies = -self._inputs, [value]
         yield from self._run_at_home({self.home: [(number, (INPUT, 0, False, [], value))]}, replies, number)

@@ -21,6 +21,7 @@ from .plans import (
     Call,
     Round,
     claim_interval,
+    has_effects,
     pin_last_ids,
     plan_of,
     round_of,
@@ -109,11 +110,12 @@ class Job:
         host, request = self._host, self.request
         detours, until = dict[bytes, "NodeId"](), host.ctx.time.now + self.patience
         in_order, wants_token, token_exists = self.expects_conflict, self._needs_token(), True
+        only_reads = self._only_reads()
         while self.cancelled is None:
             home = self._home()
             if home < 0:
                 return Outcome(End.LATER)
-            transaction = Transaction(host, self.request, host.token(), home)
+            transaction = Transaction(host, self.request, host.token(), home, only_reads=only_reads)
             # A slot that is moving is no home, and so cannot be fenced.
             token = token_exists and (wants_token or transaction.slot not in (-1, home))
             try:
@@ -129,6 +131,7 @@ class Job:
                 yield from host.ask([(silent, Mark())], within=max(1, (timeout_at or until) - host.ctx.time.now))
             self._counts.conflicts += 1
             wants_token |= transaction.roamed
+            only_reads &= not transaction.wants_to_write
             if timeout_at is not None and host.ctx.time.now >= timeout_at:
                 return Outcome(End.DONE, reply=self._nothing)
             if host.ctx.time.now >= until:
@@ -155,6 +158,14 @@ class Job:
             if request.is_exec and name[0] == "s" and uses_patterns(table[name], words):
                 return True
         return False
+
+    def _only_reads(self) -> bool:
+        """Whether a request that may write is expected not to."""
+        request, table = self.request, self._host.ctx.commands.names.table
+        return request.writes and all(
+            name in table and not has_effects(table[name]) if source is None else self._scripts.only_reads(name, source)
+            for name, _, _, source in request.commands
+        )
 
     def recover(self, id: bytes, record: Record) -> Waits[None]:
         """Complete the transaction of a record."""

@@ -18,6 +18,7 @@ from ....resp.replies import Encoded
 from ....state.call import restore_call, save_call
 from ....state.faults import log_fault
 from ....state.ports import Peers
+from ....state.scripting.confinement import may_publish
 from ....state.sharding.ledger import Stored, replicated
 from ....values.corruption import Malformed
 from .coordinator import DOWN, Transaction
@@ -85,6 +86,7 @@ class _Client:
     """The request of one of this node's clients."""
 
     request: Request
+    stays: bool  #: this node has to coordinate it, wherever its keys are
     task: Task | None = None
     job: Job | None = None  #: while this node coordinates it
     node: NodeId | None = None  #: while that node does
@@ -337,7 +339,9 @@ class Machine:
             self.work()
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
-        client = self._clients[session] = _Client(request, cancelled=False if session.closed else None)
+        client = self._clients[session] = _Client(
+            request, _publishes_here(session, request), cancelled=False if session.closed else None
+        )
         client.task = self.host.start(self._route(session, client, done))
 
     def _run_group(self, request: Request) -> Waits[Outcome]:
@@ -364,7 +368,7 @@ class Machine:
         outcome = Outcome(End.UNKNOWN)
         try:
             while True:
-                node, tried = self._coordinator(request), self._ctx.time.now
+                node, tried = self._coordinator(request, client.stays), self._ctx.time.now
                 if node == host.view.myself or client.cancelled is not None:
                     client.job = job = self._job(request)
                     if client.cancelled is not None:
@@ -389,9 +393,11 @@ class Machine:
             del self._clients[session]
             done(outcome)
 
-    def _coordinator(self, request: Request) -> NodeId | None:
+    def _coordinator(self, request: Request, stays: bool) -> NodeId | None:
         """This node if it owns one of the keys; otherwise the owner of the first."""
         view, served = self.host.view, self._ctx.sharding.served
+        if stays and view.me.slots:
+            return view.myself
         for key in request.keys:
             if served[key_slot(key)]:
                 return view.myself
@@ -549,6 +555,11 @@ class Machine:
         yield "cross_shard_oldest_lock_ms", max((now - hold.since for hold in locks.holds.values()), default=0)
         oldest = min((each for each in self._running.values() if each.recorded), key=_time_of, default=None)
         yield "cross_shard_awaited_slot", -1 if oldest is None else oldest.waits_for
+
+
+def _publishes_here(session: Session, request: Request) -> bool:
+    """A script's PUBLISH runs at its coordinator, and the subscribers of the endpoint port are on this node."""
+    return session.endpoint and any(source and may_publish(source.code) for *_, source in request.commands)
 
 
 def _time_of(transaction: Transaction) -> int:

@@ -22,8 +22,11 @@ Watch: TypeAlias = tuple[bytes, int, str, int]
 Interest: TypeAlias = tuple[int, bytes]
 
 #: The limits of one transaction: its keys, the bytes of its requests, and those of the values that one command copies.
-KEYS_MAX: Final = 100_000
+KEYS_MAX: Final = 1_000_000
 BYTES_MAX: Final = 64 * 1024 * 1024
+
+#: A shard does not log the replies of steps from this number on. Earlier releases do, which is harmless.
+UNLOGGED_STEPS: Final = 1 << 40
 
 #: A command's name or one of those below, its database, whether the reply is RESP3, its words, and further data.
 Step: TypeAlias = tuple[str, int, bool, Words, Any]

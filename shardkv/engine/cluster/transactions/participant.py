@@ -14,6 +14,7 @@ from .messages import (
     DONE,
     LATER,
     NO,
+    UNLOGGED_STEPS,
     Answer,
     Ask,
     Busy,
@@ -201,7 +202,8 @@ class Participant:
                 checksum, logged = crc32(b"\0".join(step[3])), hold.replies.get(number)
                 if logged is None:
                     replies.append(self._steps.run(step))
-                    self._ledger.step(hold, number, checksum, replies[-1])
+                    if number < UNLOGGED_STEPS:
+                        self._ledger.step(hold, number, checksum, replies[-1])
                 elif logged[0] == checksum:
                     replies.append(logged[1])
                 else:

@@ -14,7 +14,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from ....cluster.proxy.division import divide, first_error, join_array, join_counts, join_oks
-from ....cluster.proxy.waiting import stream_options
+from ....cluster.proxy.waiting import last_id, stream_options
 from ....commands.keys.sort import pattern_keys
 from ....declaration.flags import Flags, KeyUse
 from ....declaration.reach import Reach
@@ -323,8 +323,7 @@ def pin_last_ids(transaction: Transaction, call: Call) -> Waits[Words]:
         (transaction.places[keys[at]], call.other("xrevrange", keys[at], b"+", b"-", b"COUNT", b"1")) for at in latest
     ]
     for at, reply in zip(latest, (yield from transaction.run(probes, writes=False)), strict=True):
-        entries = [] if reply[0] == _ERROR else elements(reply)
-        words[first + at] = (text_of(elements(entries[0])[0]) or b"") if entries else b"0-0"
+        words[first + at] = last_id(reply)
     return words
 
 
@@ -347,7 +346,36 @@ def _count_all(transaction: Transaction, call: Call) -> Plan:
 
 def _list_all(transaction: Transaction, call: Call) -> Plan:
     replies = yield from _everywhere(transaction, call)
-    return first_error(replies) or join_array([key for reply in replies for key in elements(reply)])
+    if error := first_error(replies):
+        return error
+    found = zip(transaction.shards, map(elements, replies), strict=True)
+    return join_array([key for anchor, keys in found for key in _listed(transaction, call, anchor, keys)])
+
+
+def _listed(transaction: Transaction, call: Call, anchor: int, keys: list[bytes]) -> list[bytes]:
+    """Note encoded keys that a script has found on a locked shard. They need no locks of their own."""
+    for key in keys if transaction.script_since is not None else ():
+        name = text_of(key) or b""
+        transaction.places.setdefault(name, anchor)
+        transaction.listed.add((call.db, name))
+    return keys
+
+
+def delete_listed(transaction: Transaction, call: Call) -> Plan | None:
+    """The plan for a DEL of keys that KEYS or SCAN has just found, which need not wait for its reply; else None."""
+    if not transaction.listed:
+        return None
+    named = {(call.db, key) for key in call.keys}
+    is_known = call.command.name in ("del", "unlink") and named <= transaction.listed
+    transaction.listed -= named  # also a read removes a hash whose fields have all expired
+    return _delete(transaction, call, len(named)) if is_known else None
+
+
+def _delete(transaction: Transaction, call: Call, count: int) -> Plan:
+    simple = round_of(transaction, call)
+    assert simple is not None
+    yield from transaction.defer(simple.steps)
+    return b":%d\r\n" % count
 
 
 def _gather(transaction: Transaction, call: Call) -> Plan:
@@ -390,7 +418,7 @@ def _scan(transaction: Transaction, call: Call) -> Plan:
         if reply[0] == _ERROR:
             return reply
         following, keys = elements(reply)
-        found += elements(keys)
+        found += _listed(transaction, call, shards[number], elements(keys))
         if (cursor := text_of(following) or b"0") != b"0":
             cursor = b"%d" % (number << _SHARD_SHIFT | int(cursor))
             break

@@ -2,7 +2,7 @@
 
 The node is an ordinary subscriber and tracking client of the other primaries, on behalf of its own clients, and passes
 on what it hears. Nothing is sent for which nobody listens. If it may have missed an invalidation, after a failover or
-a migration, its clients drop their caches.
+a migration, its clients drop their caches. The reply to a write waits for what the write has caused (``catch_up``).
 """
 
 from __future__ import annotations
@@ -180,6 +180,19 @@ class Relay:
         self._kinds.add(_KEYS)
         answers = yield from self._host.ask([(node, Track(own)) for node, own in groups.items()], _EVENTS)
         return [key for own, answer in zip(groups.values(), answers, strict=True) if answer != DONE for key in own]
+
+    @property
+    def hears_events(self) -> bool:
+        """Whether a client listens to keyspace events or shard channels, whose order it can see."""
+        return not self._kinds.isdisjoint(_WAYS)
+
+    def catch_up(self, slots: Iterable[int]) -> Waits[None]:
+        """Wait until what the owners of these slots have sent so far is passed on."""
+        owners = {self._host.view.owners[slot] for slot in slots}
+        nodes = [node for node in self._others() if node in owners]
+        for on, kinds in _KINDS.items():
+            if self._kinds & kinds:  # an answer follows the earlier pushes of its connection
+                yield from self._host.ask([(node, Mark()) for node in nodes], on)
 
     def _kinds_for(self, node: NodeId, on: str) -> set[int]:
         """A replica needs only events from its primary: its own would differ, and none would say "expired"."""

@@ -24,7 +24,7 @@ from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter, Wish
 from .messages import Source, Words
-from .plans import Call, Plan, plan_of
+from .plans import Call, Plan, delete_listed, plan_of
 from .steps import Steps
 
 #: A script runs without the token after it has kept to its declared keys this often.
@@ -44,10 +44,17 @@ class Scripts:
         self._steps = steps
         self._pools = {functions: InterpreterPool(host, functions=functions) for functions in (False, True)}
         self._runs: OrderedDict[str, int] = OrderedDict()  #: how often each kept to its keys; -1 once it has not
+        self._writers: set[str] = set()  #: those of them that have written
 
     def needs_token(self, name: str) -> bool:
         """Whether a script may lock keys on demand, other than in the one slot of its declared keys."""
         return self._runs.get(name, 0) < _TRUSTED_AFTER
+
+    def only_reads(self, command: str, source: Source) -> bool:
+        """Whether a script cannot write, or never has. A function could tell that it is started twice."""
+        if command.endswith("_ro") or source.flags & ScriptFlags.NO_WRITES:
+            return True
+        return command != "fcall" and source.name in self._runs and source.name not in self._writers
 
     def plan(self, transaction: Transaction, call: Call, source: Source) -> Plan:
         """Run EVAL, FCALL or one of their variants."""
@@ -65,16 +72,18 @@ class Scripts:
         finally:
             transaction.script_since = None
             if interpreter is not None:
-                self._learn(source.name, transaction.roamed)
+                self._learn(source.name, transaction)
                 pool.put_back(interpreter)
                 while interpreter.lines:
                     host.ctx.world.log(*interpreter.lines.pop(0))
 
-    def _learn(self, name: str, roamed: bool) -> None:
+    def _learn(self, name: str, transaction: Transaction) -> None:
+        if transaction.wants_to_write:
+            self._writers.add(name)
         runs = self._runs.pop(name, 0)
-        self._runs[name] = -1 if roamed or runs < 0 else runs + 1
+        self._runs[name] = -1 if transaction.roamed or runs < 0 else runs + 1
         if len(self._runs) > _REMEMBERED_MAX:
-            self._runs.popitem(last=False)
+            self._writers.discard(self._runs.popitem(last=False)[0])
 
 
 class _Run:
@@ -111,14 +120,17 @@ class _Run:
 
     def run(self) -> Waits[Any]:
         """Run the script to its end. Returns what ``Sandbox.run`` does."""
-        call, interpreter = self._call, self._interpreter
-        seed = int.from_bytes(self._transaction.id) * 2654435761 % 2**31
+        call, interpreter, transaction = self._call, self._interpreter, self._transaction
+        seed = (int.from_bytes(transaction.id) + transaction.scripts * 1_000_003) * 2654435761 % 2**31
+        transaction.scripts += 1
         try:
             wish = interpreter.start(self._source, call.words, call.resp3, seed)
             while interpreter.suspended:
                 yield from self._take_turns()
                 wish = interpreter.resume((yield from self._fulfil(wish)))
-            return interpreter.take_result()
+            result = interpreter.take_result()
+            yield from transaction.flush()
+            return result
         finally:
             interpreter.stop()
 
@@ -163,7 +175,7 @@ class _Run:
             if starved and command.denies_oom and not running.wrote:
                 return OutOfMemory()
             running.wrote = True
-        return parse_reply((yield from plan_of(transaction, call)))
+        return parse_reply((yield from (delete_listed(transaction, call) or plan_of(transaction, call))))
 
     def _select(self, word: bytes) -> Any:
         try:

@@ -19,7 +19,7 @@ from ....persist.rdb.payload import dump, load, unsealed
 from ....resp.encoder import OK_BYTES, encode, encode_error
 from ....resp.replies import NO_REPLY
 from ....state.faults import log_fault
-from ....state.session import Session
+from ....state.session import STEPS, Session
 from ....state.sharding.sharding import Gathering
 from .messages import BYTES_MAX, EXPORT, GATHER, INPUT, INSTALL, MERGE, Step, Words
 
@@ -43,7 +43,7 @@ class Steps:
 
     def __init__(self, ctx: Context) -> None:
         self._ctx = ctx
-        self._session = Session(id=0, db=ctx.keys.databases.open(0), created=0, address="transaction")
+        self._session = Session(id=0, db=ctx.keys.databases.open(0), created=0, address=STEPS)
         self._users: dict[tuple[bytes, object], User] = {}
 
     def user_of(self, text: bytes | None) -> User | None:

@@ -1,0 +1,204 @@
+"""The endpoint port of three shards is one server, or says that it is not."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+from shardkv_testing.cluster import Cluster
+
+from tests.support.processes import wait_for
+from tests.support.wire import Client, request
+
+pytestmark = pytest.mark.wire
+
+#: Keys of the first, second and third shard. The second is the front.
+KEYS = B, C, A = b"b", b"c", b"a"
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    with Cluster(shards=3, replicas=0, endpoint=True, cluster_node_timeout=15_000, appendonly=True) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def connect(cluster):
+    with ExitStack() as stack:
+
+        def client(resp3=False):
+            return stack.enter_context(Client(cluster.nodes[1].host, cluster.nodes[1].endpoint_port, resp3))
+
+        client().must("FLUSHALL")
+        yield client
+
+
+def fields(text):
+    return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+
+
+def total(cluster, name):
+    return sum(int(fields(node.request("INFO"))[name]) for node in cluster.nodes)
+
+
+# ---- a reply comes after its effects
+
+
+@pytest.mark.parametrize("mode", [(), ("BCAST",)])
+def test_an_invalidation_is_sent_before_the_writer_has_its_reply(connect, mode):
+    cache, writer = connect(resp3=True), connect()
+    cache.must("CLIENT", "TRACKING", "ON", *mode)
+    writes = [
+        [("INCR", A)],
+        [("INCR", A), ("GET", A)],
+        [("MSET", A, 1, b"{b}x", 1)],
+        [("MULTI",), ("DEL", A), ("EXEC",)],
+    ]
+    for write in writes * 10:
+        cache.must("GET", A)
+        writer.pipeline(write)
+        cache.send("PING")
+        assert A in [key for push in iter(cache.read, "PONG") for key in push.items[1]]
+
+
+def test_messages_and_events_come_once_and_in_the_order_of_their_requests(connect):
+    listener, writer, channel = connect(), connect(), "__keyevent@0__:set"
+    writer.must("CONFIG", "SET", "notify-keyspace-events", "E$")
+    try:
+        listener.must("SUBSCRIBE", channel)
+        script = "redis.call('get', KEYS[1]) return redis.call('PUBLISH', ARGV[1], KEYS[1])"
+        for key in KEYS * 5:
+            assert writer("PUBLISH", channel, key) == writer("EVAL", script, 1, key, channel) == 1
+            queued = [("SET", key, 1), ("PUBLISH", channel, key), ("GET", key)]
+            assert writer.pipeline([("MULTI",), *queued, ("EXEC",)])[-1] == ["OK", 1, b"1"]
+        writer.pipeline([("SET", key, 1) for key in KEYS * 10])
+        listener.send("PING")
+        heard = [message[-1] for message in iter(listener.read, [b"pong", b""])]
+        assert heard == [key for key in KEYS * 5 for _ in range(4)] + [*KEYS * 10]
+    finally:
+        writer.must("CONFIG", "SET", "notify-keyspace-events", "")
+
+
+def test_a_reader_that_is_shown_as_blocked_gets_the_next_entry(connect):
+    writer = connect()
+    for turn in range(1, 10):
+        reader = connect(resp3=False)
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", "{a}other", A, "$", "$")
+        while b"blocked_clients:1" not in writer("INFO", "clients"):
+            pass
+        writer.must("XADD", A, f"{turn}-0", "n", 1)
+        assert reader.read() == [[A, [[b"%d-0" % turn, [b"n", b"1"]]]]]
+
+
+# ---- pipelines
+
+
+@pytest.mark.parametrize("length", [1, 10], ids=["one by one", "as a transaction"])
+def test_a_pipeline_does_not_overtake_a_request_that_waits(cluster, connect, length):
+    client, paused = connect(), cluster.nodes[2]
+    paused.request("CLIENT", "PAUSE", 60_000, "WRITE")
+    try:
+        client.send_bytes(request("GET", B) + b"".join(request("INCR", key) for key in (A, B, C) * length))
+        assert client.read() is None
+        wait_for(lambda: b"blocked_clients:1" in connect()("INFO", "clients"))
+        assert connect()("MGET", B, C) == [None, None]
+    finally:
+        paused.request("CLIENT", "UNPAUSE")
+    assert [client.read() for _ in range(3 * length)] == [n + 1 for n in range(length) for _ in KEYS]
+
+
+def test_each_request_of_a_long_pipeline_gets_its_own_reply(cluster, connect):
+    client, full = connect(), cluster.nodes[2]
+    requests = [each for key in KEYS * 6 for each in (("SET", key, "x"), ("INCR", key), ("STRLEN", key))]
+
+    def replies():
+        return [getattr(reply, "text", str(reply))[:3] for reply in client.pipeline(requests)]
+
+    before = total(cluster, "cross_shard_transactions")
+    while total(cluster, "cross_shard_transactions") == before:  # not while the front still listens to events
+        assert replies() == ["OK", "ERR", "1"] * 18
+    client.must("DEL", A)
+    full.request("CONFIG", "SET", "maxmemory", 1)
+    try:
+        assert replies() == (["OK", "ERR", "1"] * 2 + ["OOM", "OOM", "0"]) * 6
+    finally:
+        full.request("CONFIG", "SET", "maxmemory", 0)
+
+
+# ---- no request covers one shard in silence
+
+
+@pytest.mark.parametrize("resp3", [False, True])
+def test_info_has_the_keys_and_the_memory_of_all_shards_or_says_that_it_has_not(cluster, connect, resp3):
+    client = connect(resp3)
+    client.pipeline([("MSET", A, 1, B, 1, C, 1), ("EXPIRE", A, 1000), ("SELECT", 3), ("SET", B, 1)])
+    client.send("INFO")
+    shown = fields(client.read_raw().decode())
+    assert (shown["db0"][:16], shown["db3"][:16]) == ("keys=3,expires=1", "keys=1,expires=0")
+    assert int(shown["used_memory_startup"]) == total(cluster, "used_memory_startup")
+    assert (shown["redis_mode"], shown.get("shards_missing")) == ("standalone", None)
+    assert b"shards_missing:2" in connect().pipeline([("MULTI",), ("INFO", "keyspace"), ("EXEC",)])[-1][0]
+
+
+def test_snapshots_cover_all_shards_or_are_refused(cluster, connect):
+    client, before = connect(), total(cluster, "rdb_saves")
+    assert client("SAVE") == "OK"
+    assert total(cluster, "rdb_saves") == before + 3
+    assert client("LASTSAVE") == min(node.request("LASTSAVE") for node in cluster.nodes)
+    assert client("SYNC").text == "ERR 'sync' would cover only one of the shards; use shardkv-admin backup"
+    assert "own port" in client("MEMORY", "STATS").text
+    assert "inside MULTI" in client.pipeline([("MULTI",), ("BGSAVE",), ("DISCARD",)])[1].text
+
+
+def test_the_slow_log_is_that_of_all_shards(connect):
+    client = connect()
+    client.must("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    try:
+        client.pipeline([("SLOWLOG", "RESET"), *(("STRLEN", key) for key in KEYS)])
+    finally:
+        client.must("CONFIG", "SET", "slowlog-log-slower-than", 10_000)
+    entries = client("SLOWLOG", "GET", -1)
+    assert {entry[3][1] for entry in entries if entry[3][0] == b"STRLEN"} == set(KEYS)
+    assert (client("SLOWLOG", "LEN"), len(client("SLOWLOG", "GET", 2))) == (len(entries), 2)
+
+
+def test_monitor_shows_each_request_once_as_it_was_sent(connect):
+    monitor, client = connect(), connect()
+    monitor.must("MONITOR")
+    texts = ["SET a 1", "GET c", "MGET b c a", "MULTI", "INCR a", "PUBLISH x y", "INCR c", "EXEC", "DBSIZE", "ECHO end"]
+    client.pipeline([text.split() for text in texts])
+    assert [monitor.read().partition("] ")[2].replace('"', "") for _ in texts] == texts
+
+
+# ---- scripts
+
+
+def test_a_script_that_only_reads_logs_nothing_of_it_and_may_still_write(cluster, connect):
+    client = connect()
+    client.must("MSET", A, "x" * 100_000, B, "y" * 100_000)
+    code = "local n = #redis.call('get', KEYS[1]) + #redis.call('get', ARGV[1]) "
+    code += "return ARGV[2] and redis.call('incrby', ARGV[2], n) or n"
+    client.must("EVAL", code, 1, A, B)
+    before = total(cluster, "aof_current_size")
+    assert client("EVAL", code, 1, A, B) == client("EVAL_RO", code + " ", 1, A, B) == 200_000
+    assert total(cluster, "aof_current_size") - before < 10_000
+    assert client("EVAL", code, 1, A, B, C) == 200_000
+
+
+@pytest.mark.parametrize(
+    "listing", ["redis.call('keys', 'x*')", "redis.call('scan', 0, 'match', 'x*', 'count', 9999)[2]"]
+)
+def test_a_script_deletes_what_it_finds_without_a_round_trip_for_each_key(cluster, connect, listing):
+    client = connect()
+    client.must("MSET", A, 1, *(word for n in range(300) for word in (f"x{n}", 1)))
+    code = f"""local n, keys = 0, {listing}
+        for _, key in ipairs(keys) do n = n + redis.call('del', key, key) end
+        return {{n, redis.call('del', keys[1]), redis.call('dbsize')}}"""
+    before = total(cluster, "cross_shard_messages")
+    assert client("EVAL", code, 0) == [300, 0, 1]
+    assert total(cluster, "cross_shard_messages") - before < 50
+
+
+def test_the_scripts_of_an_exec_draw_different_numbers(connect):
+    queued = [("EVAL", "return math.random(2^30)", 1, key) for key in KEYS]
+    assert len(set(connect().pipeline([("MULTI",), *queued, ("EXEC",)])[-1])) == 3
