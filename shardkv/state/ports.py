@@ -241,6 +241,18 @@ class DataPlane(Protocol):
 class NestedCalls(FastPath, Protocol):
     """The lane's entry point for commands inside EXEC and scripts."""
 
+    #: unless None, it gets the words and the reply of each call that the lane answers
+    journal: list[tuple[list[bytes], bytes]] | None
+
+    def begin(self, run: Any, free: bool, reads_only: bool) -> None:
+        """Start a script. ``free``: the lane may answer its calls."""
+
+    def speak(self, free: bool) -> None:
+        """Change ``free``."""
+
+    def end(self) -> None:
+        """Answer no more calls of the script."""
+
     def execute(
         self,
         session: Session,

@@ -1,5 +1,5 @@
-"""Runs the test suites of public projects on redis-server, on a node, over the endpoint ports of one shard, through
-one node of three shards and in process, and compares the outcomes."""
+"""Runs the test suites of public projects on redis-server, on a node, over the endpoint ports of one shard and of
+three, through one node of three shards and in process, and compares the outcomes."""
 
 from __future__ import annotations
 

@@ -30,7 +30,7 @@ from .workspace import Workspace
 
 PORT: Final = 6379
 REFERENCE: Final = "redis-server"
-TARGETS: Final = (REFERENCE, "node", "endpoint", "cluster", "in-process")
+TARGETS: Final = (REFERENCE, "node", "endpoint", "shards", "cluster", "in-process")
 ISOLATE: Final = ("unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc")
 #: Seconds that pytest may take to exit after writing its report: it would wait for workers that a failed test left.
 EXIT_SECONDS: Final = 5
@@ -93,6 +93,9 @@ def _run_isolated(target: str, source: str, report: str, python: str, *words: st
             assert cluster.nodes[0].port == PORT
         elif target == "endpoint":
             spread(PORT, running.enter_context(Front()).endpoint_ports)
+        elif target == "shards":
+            cluster = Cluster(shards=3, replicas=0, endpoint=True, save="", cluster_node_timeout=15_000)
+            spread(PORT, [node.endpoint_port for node in running.enter_context(cluster).nodes])
         elif target != "in-process":
             kind = Node if target == "node" else list(redis_servers().values())[-1]
             running.enter_context(kind(port=PORT, save=""))

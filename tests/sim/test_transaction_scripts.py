@@ -102,7 +102,33 @@ def a_migration_learns_of_a_key_that_a_script_is_replacing(world: TransactionWor
     return world.ask(world.connect(source), f"CLUSTER GETKEYSINSLOT {A} 10") == [b"*1\r\n$1\r\na\r\n"]
 
 
+def start_to_stray(world: TransactionWorld) -> list[Any]:
+    """Run a script until it has written to another shard, which it has never done before. The result gets its reply."""
+    code = """local n = redis.call('incr', KEYS[1] .. 'n') + #redis.call('object', 'encoding', KEYS[1] .. 'n')
+        redis.call('set', KEYS[1] .. 'half', 1)
+        for i = 1, 3 do redis.call('rpush', ARGV[1], n) end
+        return redis.call('del', KEYS[1] .. 'half')"""
+    ask(world, *[("EVAL", code, 1, "{b}", "{b}list")] * 20)
+    replies = start(world, ("EVAL", code, 1, "{b}", "a"))
+    world.run(1000, lambda: size(world, A))
+    return replies
+
+
+def a_script_that_began_alone_is_finished_once(world: TransactionWorld) -> bool:
+    start_to_stray(world)
+    world.fail_over(0, kill=True)
+    world.run(3000)
+    return ask(world, ("MGET", "{b}n", "{b}half"), ("LRANGE", "a", 0, -1)) == [[b"21", None], [b"24"] * 3]
+
+
+def a_script_that_began_alone_is_not_seen_half_done(world: TransactionWorld) -> bool:
+    replies = start_to_stray(world)
+    return ask(world, ("GET", "{b}half")) == [None] and replies == [1]
+
+
 RULES = [
+    (a_script_that_began_alone_is_finished_once, mutations.the_journal_is_not_logged),
+    (a_script_that_began_alone_is_not_seen_half_done, mutations.keys_of_the_journal_are_not_locked),
     (scripts_of_one_slot_do_not_deadlock, mutations.scripts_do_not_fence_their_slot),
     (scripts_across_shards_do_not_deadlock_in_their_home_slot, mutations.keys_of_the_home_slot_need_no_token),
     (a_script_of_one_slot_is_logged_at_once, mutations.local_scripts_take_turns),
@@ -127,6 +153,15 @@ def test_a_scenario_holds_only_with_its_rule(
     with TransactionWorld(seed) as world:
         world.lag = lambda: 1
         assert scenario(world) != mutated
+
+
+@pytest.mark.parametrize(
+    "scenario", [a_script_that_began_alone_is_finished_once, a_script_that_began_alone_is_not_seen_half_done]
+)
+def test_the_lane_keeps_the_journal_too(seed: int, scenario: Callable[[TransactionWorld], bool]) -> None:
+    with TransactionWorld(seed, lanes=True) as world:
+        world.lag = lambda: 1
+        assert scenario(world)
 
 
 def test_a_successor_gets_tables_metatables_and_odd_values_of_a_library(seed: int) -> None:

@@ -113,6 +113,21 @@ def local_scripts_take_turns(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Transaction, "is_local", property(lambda _: False, lambda *_: None), raising=False)
 
 
+def the_journal_is_not_logged(patch: pytest.MonkeyPatch) -> None:
+    catch_up = Transaction.catch_up
+
+    def forgetful(transaction: Transaction, keys: list[bytes], steps: list, inputs: list[bytes]) -> None:
+        catch_up(transaction, keys, [], inputs)
+        transaction._steps = len(steps)
+
+    patch.setattr(Transaction, "catch_up", forgetful)
+
+
+def keys_of_the_journal_are_not_locked(patch: pytest.MonkeyPatch) -> None:
+    catch_up = Transaction.catch_up
+    patch.setattr(Transaction, "catch_up", lambda transaction, keys, *logged: catch_up(transaction, [], *logged))
+
+
 def inputs_are_not_logged(patch: pytest.MonkeyPatch) -> None:
     def recall(transaction: Transaction, value: bytes) -> Generator[None, None, bytes]:
         yield from ()

@@ -9,6 +9,7 @@ from shardkv_testing.cluster import Cluster
 
 from tests.support.processes import wait_for
 from tests.support.wire import Client, request
+from tests.support.wire_replies import Push
 
 pytestmark = pytest.mark.wire
 
@@ -202,3 +203,36 @@ def test_a_script_deletes_what_it_finds_without_a_round_trip_for_each_key(cluste
 def test_the_scripts_of_an_exec_draw_different_numbers(connect):
     queued = [("EVAL", "return math.random(2^30)", 1, key) for key in KEYS]
     assert len(set(connect().pipeline([("MULTI",), *queued, ("EXEC",)])[-1])) == 3
+
+
+@pytest.mark.parametrize("tag", ["{c}", "{a}"], ids=["at the front", "elsewhere"])
+def test_a_script_of_one_tag_keeps_its_databases_rights_and_freedom_when_it_takes_no_locks(connect, tag):
+    client, limited = connect(), connect()
+    code = """local call = redis.call
+        local n = call('incr', KEYS[1] .. 'n')
+        call('select', 2) call('rpush', KEYS[1] .. 'list', n)
+        redis.setresp(3) call('hset', KEYS[1] .. 'hash', 'n', n)
+        return {call('hgetall', KEYS[1] .. 'hash').map.n, call('incr', ARGV[1])}"""
+    for n in range(1, 21):
+        assert client("EVAL", code, 1, tag, tag + "x") == [b"%d" % n, n]
+    client.must("ACL", "SETUSER", "limited", "on", "nopass", "+@all", "~*", "-rpush")
+    limited.must("AUTH", "limited", "any")
+    assert "rpush" in limited("EVAL", code, 1, tag, tag + "x").text
+    assert client("EVAL", code, 1, tag, B) == [b"22", 1]
+    assert client.pipeline([("DBSIZE",), ("SELECT", 2), ("LLEN", tag + "list"), ("GET", B)]) == [1, "OK", 21, b"1"]
+
+
+def test_a_script_that_takes_no_locks_wakes_invalidates_and_runs_out_of_memory(cluster, connect):
+    client, waiter, cache, front = connect(), connect(), connect(resp3=True), cluster.nodes[1]
+    script = ("EVAL", "local call = redis.call return call('rpush', KEYS[1] .. ARGV[1], ARGV[2])", 1, "{c}")
+    client.pipeline([(*script, "list", 1)] * 20)
+    cache.pipeline([("CLIENT", "TRACKING", "ON"), ("LLEN", "{c}jobs")])
+    waiter.send("BLPOP", "{c}jobs", 0)
+    wait_for(lambda: total(cluster, "blocked_clients") == 1)
+    client.must(*script, "jobs", "job")
+    assert (waiter.read(), cache.read()) == ([b"{c}jobs", b"job"], Push((b"invalidate", [b"{c}jobs"])))
+    front.request("CONFIG", "SET", "maxmemory", int(fields(front.request("INFO"))["used_memory"]) + 2**20)
+    try:
+        assert any(getattr(client(*script, n, "x" * 2**18), "text", "").startswith("OOM") for n in range(400))
+    finally:
+        front.request("CONFIG", "SET", "maxmemory", 0)

@@ -121,7 +121,7 @@ class Clients(Table, title="clients"):
     cluster_proxy_ordered_pipelines = Option(
         Flag(),
         False,
-        "Whether the requests of a proxied pipeline take effect in order, at a round trip for each change of slot.",
+        "Whether the requests of a proxied pipeline take effect in order, as they always do on the endpoint port.",
         scope=EQUAL,
     )
     cluster_proxy_sentinel_names = Option(

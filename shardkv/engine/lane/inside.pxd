@@ -31,6 +31,7 @@ cdef class LaneNestedCalls:
     cdef double seconds
     cdef size_t work
     cdef int only_slot  #: keys of other slots go through the script's checks
+    cdef public list journal  #: unless None, it gets the words and the reply of each call that a path answers
     cdef bytes library  #: the file of the interpreter
 
     cdef bint enter(self) except -1

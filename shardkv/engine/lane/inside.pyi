@@ -6,6 +6,7 @@ from ...state.session import Session
 from .core import Lane
 
 class LaneNestedCalls:
+    journal: list[tuple[list[bytes], bytes]] | None
     def __init__(self, lane: Lane) -> None: ...
     def execute(
         self,

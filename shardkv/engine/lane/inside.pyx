@@ -125,6 +125,8 @@ cdef class LaneNestedCalls:
                     self.propagate_words(words, count)
                 self.call.reply = lane.out + before
                 self.call.size = lane.size - before
+                if self.journal is not None:
+                    self.journal.append(([words[i].text[: words[i].size] for i in range(count)], lane.out[before : lane.size]))
         finally:
             lane.propagated = propagated
             lane.propagation_size = 0

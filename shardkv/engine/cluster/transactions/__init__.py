@@ -28,7 +28,8 @@ it until it reaches further.
 
 Requests that arrive together may share one transaction (``groups``).
 
-A transaction that stays on one node and never waits leaves no trace in the ledger (``state/sharding/ledger.py``).
+A transaction that stays on one node and never waits leaves no trace in the ledger (``state/sharding/ledger.py``). A
+script that is expected to do so does not even take locks, unless it turns out to need them (``scripts``).
 
 Nothing here does I/O. ``machine`` takes requests, ``messages`` and the time, and sends through ``host.Peers``.
 """

@@ -10,6 +10,7 @@ from ....cluster.nodes import unpack_bitmap
 from ....keyspace.slot_tags import tag_of_slot
 from ....keyspace.slots import key_slot
 from ....resp.encoder import encode_error
+from ....state.sharding.locks import Hold
 from .host import RETRY_MS, Deposed, Host, Waits
 from .messages import (
     INPUT,
@@ -35,7 +36,9 @@ from .messages import (
     Step,
     Unsupported,
     Watch,
+    Words,
     Wound,
+    checksum_of,
 )
 from .record import VERSION, Record
 
@@ -92,6 +95,7 @@ class Phase(Enum):
     """How far a transaction is. Only the methods ``Transaction._become_...`` change it."""
 
     LOCKING = auto()  #: it asks for its declared keys
+    ALONE = auto()  #: it runs without locks or record, and nothing else runs on its node until it has them
     READING = auto()  #: it has them and runs, but may still fail or start again
     WRITING = auto()  #: it has a record, and has to be completed
     COMPLETED = auto()  #: the end follows its record
@@ -127,6 +131,7 @@ class Transaction:
         self.script_since: int | None = None  #: when its running script began
         self.waits_for = -1  #: the slot whose owner it is waiting for
         self.scripts = 0  #: how many it has started
+        self.varies_seeds = True  #: each of them draws other random numbers; in earlier releases they do not
         self.wants_to_write = False
         #: the keys that it has listed, by database, as long as it has written nothing else since
         self.listed: set[tuple[int, bytes]] = set()
@@ -148,10 +153,41 @@ class Transaction:
         """Whether it has or had a record, and so may have written."""
         return self.phase is Phase.WRITING or self.phase is Phase.COMPLETED
 
+    @property
+    def may_hold_locks(self) -> bool:
+        """Whether it has asked for any."""
+        return bool(self._asked or self.grants)
+
     def _become_reading(self) -> None:
         assert self.phase is Phase.LOCKING
         assert self.home in self.grants, "its home must not move"
         self.phase, self.now = Phase.READING, self.host.ctx.time.now
+
+    def become_alone(self) -> None:
+        """In place of ``acquire``, on a node without locks. It must not wait before ``catch_up``."""
+        assert self.phase is Phase.LOCKING
+        assert not self.host.locks.holds
+        self.phase, self.now = Phase.ALONE, self.host.ctx.time.now
+
+    def catch_up(self, keys: Iterable[bytes], steps: Sequence[tuple[Words, bytes]], inputs: Sequence[bytes]) -> None:
+        """Lock the keys that it has used while it was alone, and log its steps and inputs as if it had not been. Its
+        effects are still pending, so they are propagated together with these entries."""
+        assert self.phase is Phase.ALONE
+        host, home = self.host, self.home
+        self.places = dict.fromkeys((*self.request.keys, *keys), home)
+        hold = Hold(self.id, home, home, host.ctx.rng.getrandbits(62), self.now, logged=True)
+        host.ledger.hold(hold, [*self.places], False)
+        self.roamed = any(key_slot(key) != self.slot for key in self.places)
+        if not self.roamed:
+            host.locks.fence(self.id)
+        self.phase, self.grants[home] = Phase.READING, hold.grant
+        if self.written:
+            self._become_writing()
+        for number, (words, reply) in enumerate(steps):
+            host.ledger.step(hold, number, checksum_of(words), reply)
+        for number, value in enumerate(inputs, 1):
+            host.ledger.step(hold, -number, checksum_of([]), value)
+        self._steps, self._inputs, self._only_reads = len(steps), len(inputs), False
 
     def _become_writing(self) -> None:
         """Log the record."""
@@ -171,6 +207,7 @@ class Transaction:
             absent=self.absent,
             reserved=self.reserved,
             version=VERSION,
+            varies_seeds=True,
         )
         self.host.ledger.record(self.id, record.stored())
         self.phase, self._unlogged = Phase.WRITING, True
@@ -179,14 +216,14 @@ class Transaction:
         assert self.phase is Phase.LOCKING
         self.grants, self.places, self.shards, self.now = record.grants, record.places, record.shards, record.now
         self.refusal, self.starved = record.refusal, record.starved
-        self.absent, self.reserved = record.absent, record.reserved
+        self.absent, self.reserved, self.varies_seeds = record.absent, record.reserved, record.varies_seeds
         self.phase, self._unlogged = Phase.WRITING, True
         self.is_local = False
         if self.slot == self.home and all(key == TOKEN or key_slot(key) == self.slot for key in self.places):
             self.host.locks.fence(self.id)
 
     def _become_ended(self) -> None:
-        assert self.phase in (Phase.LOCKING, Phase.READING, Phase.WRITING)
+        assert self.phase in (Phase.LOCKING, Phase.ALONE, Phase.READING, Phase.WRITING)
         if self.phase is Phase.WRITING:
             self.host.ledger.end(self.id)
             self.phase = Phase.COMPLETED
@@ -206,7 +243,7 @@ class Transaction:
         while self.phase is Phase.WRITING and not host.writable:
             yield from self._sleep()
         self._become_ended()
-        if host.term == self.term:
+        if host.term == self.term and self.may_hold_locks:
             host.serve(None, Release(self.id))
 
     def release(self) -> Waits[None]:

@@ -29,9 +29,16 @@ class InterpreterPool:
         self._grows_at = 0
         self.size = 0
 
+    @property
+    def has_idle(self) -> bool:
+        """Whether ``take`` would not wait."""
+        return bool(self._idle) and not self._queue
+
     def take(self) -> Waits[Interpreter]:
         """An interpreter, in order of arrival. Raises ReplyError."""
         host, queue, task = self._host, self._queue, self._host.task
+        if self.has_idle:
+            return self._idle.pop()
         queue.append(task)
         try:
             while queue[0] is not task:

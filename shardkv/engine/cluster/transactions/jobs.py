@@ -193,7 +193,7 @@ class Job:
         finally:
             if self._running.get(transaction.id) is transaction:
                 del self._running[transaction.id]
-            if not transaction.recorded or host.term == transaction.term:
+            if transaction.may_hold_locks and (not transaction.recorded or host.term == transaction.term):
                 host.start(transaction.release())
         self._counts.transactions += 1
         if transaction.lost:
@@ -206,7 +206,9 @@ class Job:
     ) -> Waits[Outcome]:
         blocks = self.request.timeout is not None and not transaction.recorded
         try:
-            if not transaction.recorded:
+            if not (transaction.recorded or in_order) and self._scripts.may_run_alone(transaction):
+                transaction.become_alone()
+            elif not transaction.recorded:
                 waiter = self.token if blocks else b""
                 yield from transaction.acquire(keys, detours, waiter, self.patience, in_order=in_order)
                 self._admit(transaction)

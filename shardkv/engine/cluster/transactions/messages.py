@@ -12,6 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import IntEnum
 from typing import Any, Final, NamedTuple, TypeAlias
+from zlib import crc32
 
 from ....keyspace.slots import SLOT_COUNT
 
@@ -91,6 +92,11 @@ class Grant(NamedTuple):
     absent: list[bytes]  #: for a blocking command: the keys that do not exist
     reserved: list[bytes]  #: and those that are reserved for a client that has waited longer
     slots: bytes  #: with a lock on the whole shard: its slots
+
+
+def checksum_of(words: Words) -> int:
+    """By this a shard tells that a repeated step is the one that it has logged."""
+    return crc32(b"\0".join(words))
 
 
 def check_slot(slot: int, least: int = 0) -> None:

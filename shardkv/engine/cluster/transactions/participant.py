@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from functools import partial
 from typing import TYPE_CHECKING, Final
-from zlib import crc32
 
 from ....cluster.nodes import pack_bitmap
 from ....keyspace.slots import key_slot
@@ -31,6 +30,7 @@ from .messages import (
     Release,
     Run,
     Unsupported,
+    checksum_of,
 )
 from .steps import Steps
 
@@ -199,7 +199,7 @@ class Participant:
         self._steps.begin(message.now, message.user)
         try:
             for number, step in message.steps:
-                checksum, logged = crc32(b"\0".join(step[3])), hold.replies.get(number)
+                checksum, logged = checksum_of(step[3]), hold.replies.get(number)
                 if logged is None:
                     replies.append(self._steps.run(step))
                     if number < UNLOGGED_STEPS:

@@ -39,6 +39,7 @@ class Record:
     absent: dict[bytes, None]
     reserved: dict[bytes, None]
     version: int = 1
+    varies_seeds: bool = False
 
     def stored(self) -> Stored:
         """For the ledger."""

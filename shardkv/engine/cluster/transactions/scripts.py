@@ -3,6 +3,10 @@
 Whether a script keeps to one node is known only at its end, and an ordinary script cannot be suspended when it reaches
 for another shard. So it runs here, but as it would in Redis: while all its keys are on this node nothing else runs, and
 its effects are logged at once. Only after ``busy-reply-threshold``, or with keys elsewhere, does it take turns.
+
+A script that has always kept to one slot begins *alone*: its calls run at once, in the lane where possible, and are
+only noted in a journal. If it has to wait after all, the journal becomes the locks and the logged steps that it would
+have had by then (``Transaction.catch_up``).
 """
 
 from __future__ import annotations
@@ -11,6 +15,7 @@ from collections import OrderedDict
 from typing import Any, Final
 
 from ....errors import OutOfMemory, ReplyError
+from ....keyspace.slots import key_slot
 from ....resp.encoder import encode, encode_error
 from ....resp.numbers import parse_int
 from ....resp.replies import OK
@@ -19,12 +24,12 @@ from ....scripting.shebang import ScriptFlags
 from ....state.scripting.running import Running
 from ....state.session import Session
 from ....state.sharding.ways import is_excluded
-from .coordinator import Failed, Transaction
+from .coordinator import Failed, Phase, Transaction
 from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter, Wish
 from .messages import Source, Words
-from .plans import Call, Plan, delete_listed, plan_of
+from .plans import Call, Plan, delete_listed, is_one_step, plan_of
 from .steps import Steps
 
 #: A script runs without the token after it has kept to its declared keys this often.
@@ -56,6 +61,16 @@ class Scripts:
             return True
         return command != "fcall" and source.name in self._runs and source.name not in self._writers
 
+    def may_run_alone(self, transaction: Transaction) -> bool:
+        """Whether a transaction is one script that needs no token, on a node where nothing could make it wait."""
+        host, request = self._host, transaction.request
+        if transaction.slot != transaction.home or request.is_exec or len(request.commands) != 1:
+            return False
+        is_free = (
+            host.writable and host.ctx.readiness.calm and not (host.locks.holds or host.locks.queue or host.locks.keys)
+        )
+        return is_free and self._pools[request.commands[0][0].startswith("fcall")].has_idle
+
     def plan(self, transaction: Transaction, call: Call, source: Source) -> Plan:
         """Run EVAL, FCALL or one of their variants."""
         host, pool, interpreter = self._host, self._pools[call.command.name.startswith("fcall")], None
@@ -65,7 +80,7 @@ class Scripts:
             transaction.check_term()
             transaction.script_since = host.ctx.time.now
             interpreter.keeps_state = transaction.slot >= 0 and self._runs.get(source.name, 0) >= 0
-            result = yield from _Run(transaction, call, source, session, interpreter).run()
+            result = yield from _Run(transaction, call, source, session, interpreter, self._steps).run()
             return result[1] if type(result) is tuple else encode(result, call.resp3)
         except ReplyError as error:
             return encode_error(error.text)
@@ -90,8 +105,17 @@ class _Run:
     """One call of a script."""
 
     def __init__(
-        self, transaction: Transaction, call: Call, source: Source, session: Session, interpreter: Interpreter
+        self,
+        transaction: Transaction,
+        call: Call,
+        source: Source,
+        session: Session,
+        interpreter: Interpreter,
+        steps: Steps,
     ) -> None:
+        self._steps = steps
+        self._journal: list[tuple[Words, bytes]] | None = None  #: while it is alone: its calls and their replies
+        self._inputs: list[bytes] = []
         self._transaction = transaction
         self._ctx = ctx = transaction.host.ctx
         self._call = call
@@ -122,8 +146,10 @@ class _Run:
         """Run the script to its end. Returns what ``Sandbox.run`` does."""
         call, interpreter, transaction = self._call, self._interpreter, self._transaction
         seed = (int.from_bytes(transaction.id) + transaction.scripts * 1_000_003) * 2654435761 % 2**31
-        transaction.scripts += 1
+        transaction.scripts += transaction.varies_seeds
         try:
+            if transaction.phase is Phase.ALONE:
+                self._begin_alone()
             wish = interpreter.start(self._source, call.words, call.resp3, seed)
             while interpreter.suspended:
                 yield from self._take_turns()
@@ -132,9 +158,40 @@ class _Run:
             yield from transaction.flush()
             return result
         finally:
+            self._end_alone()
             interpreter.stop()
 
+    def _begin_alone(self) -> None:
+        self._journal = []
+        self._steps.begin(self._transaction.now, self._transaction.request.user)
+        self._steps.select(self._db)
+        self._interpreter.open_lane(self._running, self._journal)
+
+    def _end_alone(self) -> None:
+        if self._journal is not None:
+            self._journal = None
+            self._interpreter.close_lane()
+            self._steps.end()
+            if self._running.wrote:
+                self._note_write()
+
+    def _note_write(self) -> None:
+        self._transaction.written[self._transaction.home] = None
+        self._transaction.wants_to_write = True
+
+    def _catch_up(self) -> None:
+        """Call before anything that may wait."""
+        journal, look_up = self._journal, self._ctx.commands.look_up
+        if journal is not None:
+            self._end_alone()
+            calls = [(command, words) for words, _ in journal if (command := look_up(words)) is not None]
+            keys = [words[at] for command, words in calls for at in command.key_positions(words)]
+            self._transaction.catch_up(keys, journal, self._inputs)
+
     def _fulfil(self, wish: Wish) -> Waits[Any]:
+        if isinstance(wish, bytes) and self._journal is not None:
+            self._inputs.append(wish)
+            return wish
         if isinstance(wish, bytes):
             return (yield from self._transaction.recall(wish))
         return (yield from self._command(wish)) if wish else None
@@ -143,6 +200,7 @@ class _Run:
         transaction, stopwatch = self._transaction, self._ctx.time.stopwatch
         if stopwatch() > self._slice_ends:
             if stopwatch() >= self._busy_at or not transaction.is_local:
+                self._catch_up()
                 yield from transaction.host.sleep(0)
                 transaction.check_term()
             self._slice_ends = stopwatch() + _SLICE_SECONDS
@@ -164,6 +222,10 @@ class _Run:
         keys = call.keys
         if keys and is_excluded(command, words):
             return _CROSS_SLOT
+        if self._journal is not None:
+            if is_one_step(call) and all(self._ctx.sharding.served[key_slot(key)] for key in keys):
+                return self._call_alone(call, self._journal)
+            self._catch_up()
         for key in keys:
             if key not in transaction.places:
                 yield from transaction.demand(keys)
@@ -177,9 +239,18 @@ class _Run:
             running.wrote = True
         return parse_reply((yield from (delete_listed(transaction, call) or plan_of(transaction, call))))
 
+    def _call_alone(self, call: Call, journal: list[tuple[Words, bytes]]) -> Any:
+        self._running.wrote |= call.command.is_write
+        if call.writes:
+            self._note_write()
+        journal.append((call.words, self._steps.run(call.step())))
+        return parse_reply(journal[-1][1])
+
     def _select(self, word: bytes) -> Any:
         try:
             self._db = self._ctx.keys.databases.open(parse_int(word)).index
         except ReplyError as error:
             return error.as_reply()
+        if self._journal is not None:
+            self._steps.select(self._db)
         return OK

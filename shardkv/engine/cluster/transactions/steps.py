@@ -69,6 +69,11 @@ class Steps:
             ctx.now = now
             ctx.time.set_horizon(now)
 
+    def select(self, index: int) -> None:
+        """Prepare for the lane, which takes the database and the permissions from the session."""
+        self._ctx.db = self._session.db = self._ctx.keys.databases.open(index)
+        self._session.refresh()
+
     def end(self) -> None:
         """Undo ``begin``."""
         ctx = self._ctx
