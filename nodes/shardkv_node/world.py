@@ -328,7 +328,7 @@ class NodeWorld:
         """See World."""
         if self.cluster is None:
             raise ReplyError("ERR This instance has cluster support disabled")
-        self.replication.client.unreachable = self.cluster.part_from(nodes)
+        self.replication.client.part_from(self.cluster.part_from(nodes))
         self.replication.client.resume_stream()
 
     def delay_clients(self, seconds: float) -> None:

@@ -13,6 +13,19 @@ from .world import World
 class BatchTime:
     """Times are Unix milliseconds. ``stopwatch`` returns monotonic seconds, for durations."""
 
+    __slots__ = (
+        "_call",
+        "_readiness",
+        "_world",
+        "databases",
+        "horizon",
+        "lease",
+        "now",
+        "on_lease_over",
+        "stopwatch",
+        "waited",
+    )
+
     def __init__(self, world: World, call: Call, readiness: Readiness, stopwatch: Callable[[], float]) -> None:
         self._world = world
         self._call = call

@@ -229,6 +229,11 @@ class DataPlane(Protocol):
     def feed(self, session: Session, data: bytes, owner: object = None) -> bytes:
         """Run the requests in these bytes. Returns the rest, which is for ``Engine.run``."""
 
+    def follow_primary(
+        self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
+    ) -> tuple[int, int]:
+        """``apply_stream`` for a primary's stream, which is passed on."""
+
     def apply_stream(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
     ) -> tuple[int, int]:

@@ -54,6 +54,7 @@ XINFO STREAM stream | XTRIM stream MAXLEN ~ 2
 
 BLPOP missing list 1 | BRPOP list 0.5 | BZPOPMIN zset 1 | BLMOVE list new LEFT RIGHT 1 | BRPOPLPUSH list new 1
 SUBSCRIBE channel | UNSUBSCRIBE channel | WATCH text
+SELECT 0 | PEXPIREAT text 99999999999999
 PUBLISH channel a | MULTI | TIME | DBSIZE | CLIENT ID | CLIENT INFO | COMMAND COUNT | CONFIG GET maxmemory | WAIT 0 0
 EVAL return(1) 0 | EVAL_RO return(1) 0 | EVALSHA <sha> 0 | EVALSHA_RO <sha> 0 | FCALL one 0 | FCALL_RO one 0
 

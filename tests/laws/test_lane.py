@@ -88,6 +88,7 @@ REQUEST = st.one_of(
     request(named(b"EXISTS", b"TOUCH", b"TYPE", b"TTL", b"PTTL", b"DEL", b"UNLINK", b"PERSIST"), ANY),
     request(named(b"EXISTS", b"TOUCH", b"DEL", b"UNLINK"), ANY, ANY),
     request(named(b"EXPIRE", b"PEXPIRE"), ANY, NUMBER),
+    request(b"PEXPIREAT", ANY, NUMBER | named(b"99999999999999")),
     request(named(b"EXPIRE", b"PEXPIRE"), ANY, NUMBER, named(b"NX", b"XX", b"GT", b"LT", b"no")),
     request(named(b"ECHO", b"echo"), TEXT),
     request(named(b"STRLEN", b"GETEX", b"DECR", b"GETDEL"), NAME),

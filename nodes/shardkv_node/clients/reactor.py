@@ -74,8 +74,8 @@ class Reactor:
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._others: OtherTasks | None = None
-        self._rounds = connections.rounds = self._compiled_rounds()
-        self._serve = self._serve_round if self._rounds is None else self._rounds.serve
+        self.rounds = connections.rounds = self._compiled_rounds()
+        self._serve = self._serve_round if self.rounds is None else self.rounds.serve
         if engine.config.io_threads > 1:
             self._start_threads(engine.config.io_threads - 1, log)  # the option counts the main thread
 
@@ -89,18 +89,18 @@ class Reactor:
         return Rounds(lane, self._engine, self._poller.fileno(), self, self._connections, self._sender)
 
     def _start_threads(self, count: int, log: Callable[[str, str], None]) -> None:
-        if self._rounds is None:
+        if self.rounds is None:
             log("warning", "io-threads has no effect: I/O threads need Linux and the compiled data plane")
             return
         try:
-            self._rounds.start_threads(count)
+            self.rounds.start_threads(count)
         except OSError as error:
             log("warning", f"Cannot start I/O threads, continuing without them: {error.strerror}")
 
     @property
     def threads_active(self) -> bool:
         """Whether an I/O thread serves any client."""
-        return self._rounds is not None and self._rounds.threaded > 0
+        return self.rounds is not None and self.rounds.threaded > 0
 
     @property
     def clients(self) -> int:
@@ -110,14 +110,14 @@ class Reactor:
     def hold_replies(self, commit: Callable[[], None] | None) -> None:
         """Call ``commit``, which writes the AOF, before each round's replies are sent. None: there is no AOF."""
         self._sender.commit = commit
-        if self._rounds is not None:
-            self._rounds.commits = commit is not None
+        if self.rounds is not None:
+            self.rounds.commits = commit is not None
 
     def close_all(self) -> None:
         """Send what the sockets accept, and close them. Listeners close first, so that no client reconnects."""
         self.reception.close()
-        if self._rounds is not None:
-            self._rounds.stop_threads()
+        if self.rounds is not None:
+            self.rounds.stop_threads()
         self.end_round()
         for connection in list(self._connections.by_fd.values()):
             with suppress(OSError):
@@ -131,7 +131,7 @@ class Reactor:
         """Serve clients until cancelled."""
         engine = self._engine
         stats = engine.statistics.stats
-        self._others = None if self._rounds is None else OtherTasks.find(self._poller)
+        self._others = None if self.rounds is None else OtherTasks.find(self._poller)
         busy, commands = False, stats.commands
         while True:
             if await self._watch_other_tasks(busy or stats.commands != commands) or busy or self._postponed:
@@ -159,7 +159,7 @@ class Reactor:
 
     async def _watch_other_tasks(self, active: bool) -> bool:
         """Let the compiled rounds do all waiting while clients are active. Returns whether they do."""
-        others, rounds = self._others, self._rounds
+        others, rounds = self._others, self.rounds
         if others is None or rounds is None:
             return False
         if active != others.watched:
@@ -291,8 +291,8 @@ class Reactor:
 
     def _set_wait(self, seconds: float) -> None:
         self._wait = seconds
-        if self._rounds is not None:
-            self._rounds.wait = seconds
+        if self.rounds is not None:
+            self.rounds.wait = seconds
 
     # ---- busy scripts
 
@@ -303,7 +303,7 @@ class Reactor:
         if self._engine.lane is not None:
             self._engine.lane.give_way()
         ready = dict(self._poller.poll(0))
-        for recalled in () if self._rounds is None else self._rounds.recall_all():
+        for recalled in () if self.rounds is None else self.rounds.recall_all():
             if bits := recalled.buffered_events():
                 ready[recalled.session.fd] = bits | ready.get(recalled.session.fd, 0)
         for fd, bits in ready.items():
@@ -350,7 +350,7 @@ class Reactor:
 
     def send_at_once(self, sessions: list[Session]) -> None:
         """``wake`` for output that depends on no write of this round, so that it need not wait for its end."""
-        for session in sessions if self._rounds is None else self._rounds.send_at_once(sessions):
+        for session in sessions if self.rounds is None else self.rounds.send_at_once(sessions):
             self._woken[session] = None
 
     def note_forwarded(self, session: Session) -> None:

@@ -60,6 +60,9 @@ cdef Py_ssize_t READS = field_offset(Stats, b"reads")
 cdef Py_ssize_t WRITES = field_offset(Stats, b"writes")
 cdef Py_ssize_t THREADED_READS = field_offset(Stats, b"threaded_reads")
 cdef Py_ssize_t THREADED_WRITES = field_offset(Stats, b"threaded_writes")
+cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in")
+cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out")
+cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply")
 cdef object EMPTY = b""
 
 
@@ -93,6 +96,9 @@ cdef class Rounds(ClientTable):
     cdef public double wait  #: how long a round waits for a request, in seconds
     cdef public bint commits  #: there is an AOF, which is written before replies are sent
     cdef public bint holds  #: replies may have to wait for a quorum
+    # ---- the link to a primary
+    cdef int primary_fd
+    cdef object link, upstream, disagree, failed
     # ---- the batch: clients whose input is read and has not run yet
     cdef Turn[ROUND] turns
     cdef int[ROUND] fds
@@ -119,7 +125,7 @@ cdef class Rounds(ClientTable):
         self.engine = engine
         self.stats = engine.statistics.stats
         self.epoll = epoll
-        self.tasks_fd = -1
+        self.tasks_fd = self.primary_fd = -1
         self.answered = connections.answered
         self.woken = connections.woken
         self.postponed = connections.postponed
@@ -195,7 +201,7 @@ cdef class Rounds(ClientTable):
         cdef bint from_threads = False
         cdef long long now = clock_ms(CLOCK_REALTIME)
         if now != self.lane.begun:
-            self.engine.time.begin(now)
+            self.lane.begin_batch(now)
         self.crowded = ready > 1
         for i in range(ready):
             fd = events[i].data.fd
@@ -213,7 +219,8 @@ cdef class Rounds(ClientTable):
                     continue
                 self.clients[fd].streak = 0
             self.run_batch()
-            self.handle(fd, events[i].events)
+            if fd != self.primary_fd or events[i].events != EPOLLIN or not self.read_primary():
+                self.handle(fd, events[i].events)
         self.run_batch()
         if from_threads:
             self.serve_threaded()
@@ -227,6 +234,8 @@ cdef class Rounds(ClientTable):
 
     cdef inline int end_round(self) except -1:
         """Let the reactor write to the AOF and the replicas, and send the replies that wait in sessions."""
+        if PyList_GET_SIZE(<PyObject *>self.stream) and not (self.commits or self.holds):
+            self.send_stream()
         cdef bint has_writes = PyList_GET_SIZE(<PyObject *>self.stream) or (self.commits and self.lane.busy)
         if not has_writes and (self.answered or self.woken):
             self.send_sessions()
@@ -234,6 +243,32 @@ cdef class Rounds(ClientTable):
             self.lane.busy = False
             self.lane.called_python = True
             self.reactor.end_round()
+        return 0
+
+    cdef int send_stream(self) except -1:
+        """Send the round's writes to the replicas, if none of them has earlier output."""
+        cdef PyObject *session
+        cdef Py_ssize_t sent
+        cdef int fd
+        cdef list replicas = self.lane.propagation.streaming_sessions()
+        if replicas is None or self.engine.sharding.locks.changed:
+            return 0
+        for replica in replicas:
+            session, fd = <PyObject *>replica, field_int(<PyObject *>replica, FD)
+            if not 0 <= fd < self.capacity or self.clients[fd].session != session or self.clients[fd].place != MAIN:
+                return 0
+            if PyList_GET_SIZE(field_get(session, OUT)) or field_get(session, CLOSES) == Py_True:
+                return 0
+        cdef bytes data = self.lane.propagation.gather()
+        field_add(<PyObject *>self.stats, STREAM_OUT, len(data) * len(replicas))
+        for replica in replicas:
+            session = <PyObject *>replica
+            sent = self.write(field_int(session, FD), data, len(data))
+            field_set(session, LAST_SEEN, self.lane.engine_now)
+            if sent < len(data):
+                (<list>field_get(session, OUT)).append(data[sent:] if sent else data)
+                self.sender.send(<object>self.clients[field_int(session, FD)].connection)
+                self.lane.called_python = True
         return 0
 
     cdef int send_sessions(self) except -1:
@@ -295,6 +330,37 @@ cdef class Rounds(ClientTable):
             out.append(data[sent:])
         self.answered.append(<object>self.clients[fd].connection)
         return 0
+
+    # ---- the link to a primary
+
+    def follow(self, int fd, link=None, upstream=None, disagree=None, failed=None):
+        """Apply the stream that arrives at this descriptor; -1 ends that. ``failed(error)`` gets exceptions. The
+        descriptor's reader is called after that, and whenever ``upstream.half`` has something for Python."""
+        self.primary_fd, self.link, self.upstream, self.disagree, self.failed = fd, link, upstream, disagree, failed
+
+    cdef bint read_primary(self) except -1:
+        """``ReplicaClient._take_in`` on a replica without objections. False if that has to go on."""
+        upstream, link = self.upstream, self.link
+        if self.lane.readable_slots is None or upstream.raw_size or upstream.paused or upstream.session.queue is not None:
+            return False
+        cdef ssize_t got = recv(self.primary_fd, self.input, 4 * RECEIVE, MSG_DONTWAIT)
+        if got <= 0:
+            return False
+        self.received += got
+        field_add(<PyObject *>self.stats, STREAM_IN, got)
+        upstream.received += got
+        link.last_io = link.streamed = clock_seconds(CLOCK_MONOTONIC)
+        cdef bytes data = upstream.half + self.input[:got]
+        cdef Py_ssize_t done
+        upstream.half = EMPTY
+        try:
+            done = self.lane.follow_primary(upstream.session, data, 0, self.disagree)[0]
+        except Exception as error:
+            self.failed(error)
+            return False
+        if done < len(data):
+            upstream.half = data[done:]
+        return done == len(data)
 
     # ---- input
 

@@ -6,6 +6,7 @@ import socket
 import traceback
 from collections import deque
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import Final
 
 import trio
@@ -63,11 +64,12 @@ class ReplicaClient:
         self._todo: deque[Effect] = deque()
         self._unlogged: list[bytes] = []  #: acknowledgements that wait for the AOF
         self.loaded: list[Callable[[], None]] = []  #: called when all data have been replaced
-        self.unreachable: frozenset[tuple[str, int]] = frozenset()  #: set by DEBUG PARTITION
+        self._unreachable: frozenset[tuple[str, int]] = frozenset()  #: set by DEBUG PARTITION
         self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary's address is confirmed
 
     def follow(self) -> None:
         """Handle a replaced or removed link."""
+        self._stop_following()
         self._changed.set()
         self._scope.cancel()
 
@@ -79,10 +81,15 @@ class ReplicaClient:
             except OSError:
                 pass  # already disconnected
 
+    def part_from(self, addresses: frozenset[tuple[str, int]]) -> None:
+        """Simulate a partition from these addresses (DEBUG PARTITION)."""
+        self._unreachable = addresses
+        self._stop_following()
+
     @property
     def _partitioned(self) -> bool:
         """Whether a simulated partition separates this node from its primary."""
-        return self._replication.address in self.unreachable
+        return self._replication.address in self._unreachable
 
     def resume_stream(self) -> None:
         """Process the buffered stream again, even without new data."""
@@ -178,26 +185,38 @@ class ReplicaClient:
         than applying it."""
         fd = sock.fileno()
         self._reactor.add_reader(fd, lambda: self._take_in(link, sock))
+        rounds, upstream = self._reactor.rounds, self._replication.feed_in
+        if rounds is not None and upstream is not None and isinstance(sock, socket.socket):
+            disagree = PrimaryFeed(self._engine, upstream).handle_failure
+            rounds.follow(fd, link, upstream, disagree, partial(self._give_up, link))
         try:
             await trio.sleep_forever()
         finally:
+            self._stop_following()
             self._reactor.remove_reader(fd)
 
+    def _stop_following(self) -> None:
+        """Take the stream back from the compiled rounds."""
+        if self._reactor.rounds is not None:
+            self._reactor.rounds.follow(-1)
+
     def _take_in(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
-        """Read and apply a chunk of the stream."""
-        data = self._read(sock)
-        if data is None:
-            return
-        self._ended = not data
-        if data:
+        """Read and apply a chunk of the stream, after what the compiled rounds have left of the previous one."""
+        if not self._todo:
+            data = self._read(sock)
+            self._ended = data == b""
             self._engine.time.begin(clock.unix_ms())
-            self._engine.statistics.stats.replication_bytes_in += len(data)
-            link.heard(clock.stopwatch())
-            self._apply(link, data)
-            feed = self._replication.feed_in
-            if not (self._todo or feed is None or feed.paused or sock is not self._sock or self._partitioned):
-                self._answer()
-                return
+            if data:
+                self._engine.statistics.stats.replication_bytes_in += len(data)
+                link.heard(clock.stopwatch())
+            self._apply(link, data or b"")
+        feed = self._replication.feed_in
+        if not (
+            self._ended or self._todo or feed is None or feed.paused or sock is not self._sock or self._partitioned
+        ):
+            self._answer()
+            return
+        self._stop_following()
         self._reactor.remove_reader(sock.fileno())
         self._reactor.yield_soon()
         self._wait.cancel()
@@ -317,11 +336,16 @@ class ReplicaClient:
             return
         try:
             PrimaryFeed(self._engine, feed).feed(data)
-        except Diverged as lost:
-            self._fail(link, str(lost))
-        except StreamFault as fault:
-            self._fail(link, f"Protocol error from master: {fault}")
         except Exception as error:
+            self._give_up(link, error)
+
+    def _give_up(self, link: ReplicaLink, error: Exception) -> None:
+        """Applying the stream has raised."""
+        if isinstance(error, Diverged):
+            self._fail(link, str(error))
+        elif isinstance(error, StreamFault):
+            self._fail(link, f"Protocol error from master: {error}")
+        else:
             # An internal error. It is unknown how much was applied, so request a full sync.
             text = "".join(traceback.format_exception(error)).rstrip()
             self._log("warning", f"=== BUG: a command from the primary raised an exception; please report this\n{text}")

@@ -16,7 +16,9 @@ from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp, memcpy
 
+from ...keyspace.database import Database
 from ...keyspace.key_usage import Modification
+from ...keyspace.slots import SLOT_COUNT
 from .borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError,
     PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
@@ -29,6 +31,8 @@ from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
 from ...acl.user import User
+from ...commands import TABLE
+from ...state.batch_time import BatchTime
 from ...state.context import Context
 from ...state.upgrades import outdated_replica
 from ...state.session import Session
@@ -50,6 +54,7 @@ from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
 from ...state.statistics.stats import Stats
 from ..gate_checks import SUBSCRIBER_COMMANDS
 from .events import EVENTS
+from .replication import LaneReplication
 
 cdef extern from *:
     """
@@ -126,6 +131,8 @@ include "core_parts/plain_commands.pxi"
 include "core_parts/permissions.pxi"
 include "core_parts/messages.pxi"
 include "core_parts/observers.pxi"
+include "core_parts/following.pxi"
+include "core_parts/batch_time.pxi"
 
 
 cdef bint is_imported(Lane lane, CommandEntry known, Request *request) except -1:
@@ -168,7 +175,7 @@ cdef class Lane(Keyspace):
         self.sinks = engine.replication.propagation.sinks
         self.messages = engine.observers.messages
         self.waiting = engine.observers.waiting
-        self.propagation = engine.replication.propagation
+        self.propagation = LaneReplication(engine.replication)
         self.watches = engine.observers.watches
         self.observed = engine.observers.observed.counts
         self.locked = engine.sharding.locks.keys
@@ -242,6 +249,10 @@ cdef class Lane(Keyspace):
         self.stale = True
 
     # ---- a round
+
+    def begin_batch(self, now):
+        """``BatchTime.begin``."""
+        begin_batch(self, now, False)
 
     cdef int run(self, Turn *turns, int count) except -1:
         """Run the clients' input in order. The replies of each turn that is neither ``spilled`` nor ``over`` are in
@@ -413,7 +424,9 @@ cdef class Lane(Keyspace):
         session = self.session = turn.session
         self.route_for(session)
         slots = None
-        if not self.applying_stream:
+        if self.applying_stream:
+            self.reads_only = False
+        else:
             if field_get(session, SESSION.on_lane) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):
                 return False
             self.reads_only = not self.calm or field_get(session, SESSION.readonly) == Py_True
@@ -429,7 +442,9 @@ cdef class Lane(Keyspace):
         if not self.open(field_get(session, SESSION.db)):
             self.stale = True
             return False
-        if slots is not None:
+        if self.applying_stream:
+            self.served = ALL_SERVED
+        elif slots is not None:
             self.served = PyByteArray_AS_STRING(<PyObject *>slots)
         return True
 
@@ -463,21 +478,7 @@ cdef class Lane(Keyspace):
         return call_plain(self, turn, request)
 
     cdef int follow(self, Turn *turn, Request *request) except -1:
-        """Apply a request of a primary. The reply is discarded, but an error is reported."""
-        cdef CommandEntry known = <CommandEntry>request.known
-        cdef size_t before = self.size
-        if known.writes and self.take(request):
-            self.size = before
-            return self.record_call(turn, request, before)
-        if not known.writes or not known.keyed or known.scripted or not known.fewest <= request.count <= known.most:
-            self.refused = request.end
-            return fall_back(self, turn, request.start)
-        words = words_of(self, request)
-        invoke(self, turn, known, words)
-        if self.failure is not None:
-            error, self.failure = self.failure, None
-            self.disagree(words, error)
-        return 0
+        return follow(self, turn, request)
 
     cdef int take(self, Request *request) except -1:
         """Try a request's path, without counting the call."""
@@ -589,7 +590,8 @@ cdef class Lane(Keyspace):
 
     def apply_stream(self, session, bytes data, Py_ssize_t begin, disagree):
         """Apply a primary's writes from offset ``begin``. Returns the offset reached, and the end of the next request,
-        which is for Python: 0 if it is incomplete, -1 if it is long or unusual. Errors go to ``disagree(words, error)``."""
+        which is for Python: 0 if it or its transaction is incomplete, -1 if it is long or unusual. Errors go to
+        ``disagree(words, error)``."""
         cdef const char *text = PyBytes_AS_STRING(<PyObject *>data)
         cdef Turn turn
         turn.session = <PyObject *>session
@@ -610,7 +612,21 @@ cdef class Lane(Keyspace):
             self.stale = True
             if self.replaying:
                 self.hits = self.misses = 0
-            self.disagree = self.failure = None
+            self.disagree = self.failure = self.ended = None
         if self.refused != NULL:
             return self.left - text, self.refused - text
         return self.left - text, 0 if self.partial or self.left == turn.end else -1
+
+    def follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
+        """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on."""
+        time = self.engine.time
+        begin_batch(self, time.now, True)
+        try:
+            reached = self.apply_stream(session, data, begin, disagree)
+        finally:
+            begin_batch(self, time.now, False)
+        del (<list>field_get(<PyObject *>session, SESSION.out))[:]
+        cdef Py_ssize_t done = reached[0]
+        if done > begin:
+            self.propagation.pass_on(data if done - begin == len(data) else data[begin:done])
+        return reached

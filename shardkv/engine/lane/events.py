@@ -12,7 +12,7 @@ from typing import Final, Literal
 _COMMANDS: Final = {
     "append": "append",
     "del": "del unlink delex",
-    "expire": "expire pexpire",
+    "expire": "expire pexpire pexpireat",
     "hdel": "hdel",
     "hincrby": "hincrby",
     "hincrbyfloat": "hincrbyfloat",

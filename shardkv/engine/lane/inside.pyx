@@ -15,7 +15,7 @@ from .borrowed cimport (
 from .core cimport CommandEntry, Lane
 from .lua cimport *
 from .output cimport DONE, FALLBACK, digits
-from .requests cimport Request, Turn, Word
+from .requests cimport Request, Turn, Word, cut
 from ...keyspace.hash_slots cimport slot_of
 
 from hiredis import Reader
@@ -35,6 +35,11 @@ cdef double PLAIN = 1e18
 cdef double EXACT = EXACT_SECONDS
 
 cdef Py_ssize_t ASKED = field_offset(Session, b"commands")
+
+
+cdef list as_list(Word *words, int count):
+    cdef int i
+    return [PyBytes_FromStringAndSize(words[i].text, words[i].size) for i in range(count)]
 
 
 cdef class LaneNestedCalls:
@@ -136,16 +141,21 @@ cdef class LaneNestedCalls:
     cdef int propagate_words(self, Word *words, int count) except -1:
         """Queue a write for propagation with the enclosing script or transaction."""
         cdef Lane lane = self.lane
-        cdef int i
+        cdef Word[MOST] rewritten
+        cdef Request effect
+        cdef Turn turn
         if not lane.propagation_size:
-            lane.propagation.add(
-                <object>lane.db, [PyBytes_FromStringAndSize(words[i].text, words[i].size) for i in range(count)]
-            )
+            lane.propagation.add(<object>lane.db, as_list(words, count))
             return 0
-        reader = Reader()
-        reader.feed(PyBytes_FromStringAndSize(lane.propagation_buffer, lane.propagation_size))
-        while effect := reader.gets():
-            lane.propagation.add(<object>lane.db, effect)
+        turn.at, turn.end = lane.propagation_buffer, lane.propagation_buffer + lane.propagation_size
+        effect.word = rewritten
+        while turn.at < turn.end and cut(&turn, &effect, MOST):
+            lane.propagation.add(<object>lane.db, as_list(rewritten, effect.count))
+        if turn.at < turn.end:
+            reader = Reader()
+            reader.feed(turn.at[: turn.end - turn.at])
+            while longer := reader.gets():
+                lane.propagation.add(<object>lane.db, longer)
         return 0
 
     cdef int record_call(self) except -1:

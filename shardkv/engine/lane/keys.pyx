@@ -151,6 +151,21 @@ cdef int pexpire(Lane lane, Request *request) except -1:
     return expire_in(lane, request, 1)
 
 
+cdef int pexpireat(Lane lane, Request *request) except -1:
+    """What every other way to set an expiry is propagated as."""
+    cdef long long at
+    cdef Word[3] rewritten
+    if request.count != 3 or not integer(&request.word[2], &at) or not lane.now < at <= LATEST:
+        return FALLBACK
+    if request.value == NULL:
+        return add_reply_integer(lane, 0)
+    lane.expire_at(request, at)
+    lane.add_dirty(1)
+    rewritten[0], rewritten[1], rewritten[2] = word(b"PEXPIREAT", 9), request.word[1], request.word[2]
+    lane.propagate_words(rewritten, 3)
+    return add_reply_integer(lane, 1)
+
+
 cdef int persist(Lane lane, Request *request) except -1:
     if not request.timed:
         return add_reply_integer(lane, 0)
@@ -274,6 +289,7 @@ def install(Lane lane):
     lane.add_entry_path("unlink", delete)
     lane.add_entry_path("expire", expire)
     lane.add_entry_path("pexpire", pexpire)
+    lane.add_entry_path("pexpireat", pexpireat)
     lane.add_entry_path("persist", persist)
     lane.add_entry_path("restore-asking", restore_asking)
     lane.restore = partial(ordinary_value, lane.engine.config)

@@ -1,10 +1,10 @@
-"""Paths for PUBLISH, if no other node needs the message, and for subscriptions to one channel."""
+"""Paths for PUBLISH outside a cluster, and for subscriptions to one channel."""
 
 from cpython.object cimport PyObject
 
 from ...state.replication.propagation import Propagation
 from ...state.session import NAME_BYTES, Session
-from .borrowed cimport Py_None, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_offset, field_set
+from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
 from .core cimport Lane
 from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer
 from .requests cimport Request
@@ -19,8 +19,13 @@ cdef long NAME = NAME_BYTES
 
 
 cdef int publish(Lane lane, Request *request) except -1:
-    if lane.clustered or PyList_GET_SIZE(field_get(<PyObject *>lane.propagation, LISTENERS)):
+    if lane.clustered:
         return FALLBACK
+    propagation = lane.propagation.plain
+    if <list>field_get(<PyObject *>propagation, LISTENERS):
+        if not lane.propagation.takes_messages():
+            return FALLBACK
+        lane.propagate_words(request.word, 3)
     return add_reply_integer(lane, lane.publish(request.word[1].text[: request.word[1].size], request.word[2]))
 
 

@@ -19,7 +19,6 @@ from ...scripting.cache import Script
 from ...scripting.functions import Function
 from ...scripting.shebang import ScriptFlags
 from ...state.call import Call
-from ...state.replication.propagation import EVERYBODY
 from ...state.scripting.running import Running, RunningFunction
 from ...state.session import Session
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, field_get, field_offset, field_set
@@ -54,7 +53,7 @@ cdef struct Launch:
 
 cdef int NO_WRITES = ScriptFlags.NO_WRITES, NO_CLUSTER = ScriptFlags.NO_CLUSTER, COMPATIBLE = ScriptFlags.COMPATIBLE
 cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS
-cdef object NOT_SIMPLE = object(), ALL_SINKS = EVERYBODY
+cdef object NOT_SIMPLE = object()
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
 cdef Py_ssize_t INDEX = field_offset(Database, b"index")
@@ -217,7 +216,7 @@ cdef class Launcher:
             self.inside.end()
             if not self.lane.calm:
                 self.scripts.overtime.end()
-            self.lane.propagation.audience = ALL_SINKS
+            self.lane.propagation.restore_audience()
             if field(field(ctx, DB), INDEX) is not selected:
                 ctx.db = session.db = ctx.database(selected)
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply

@@ -23,6 +23,19 @@ cdef int dbsize(Lane lane, Request *request) except -1:
     return FALLBACK if lane.routing else add_reply_integer(lane, (<object>lane.db).shown)
 
 
+cdef int select(Lane lane, Request *request) except -1:
+    """Of a database that has been used before."""
+    cdef long long index
+    cdef list databases = <list>lane.engine.keys.databases
+    if not integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
+        return FALLBACK
+    if lane.context.in_script or (index and lane.engine.sharding.cluster is not None):
+        return FALLBACK
+    (<object>lane.session).db = lane.context.db = databases[index]
+    lane.stale = True
+    return add_reply(lane, b"+OK\r\n", 5)
+
+
 cdef int client_id(Lane lane, Request *request) except -1:
     return add_reply_integer(lane, (<object>lane.session).id)
 
@@ -88,6 +101,8 @@ def install(Lane lane):
     """Register the paths."""
     lane.add_path("time", time)
     lane.add_path("dbsize", dbsize)
+    lane.add_path("select", select)
+    lane.entry_of_command(lane.engine.commands.names.table["select"]).nests = True
     lane.add_path("client|id", client_id)
     lane.add_path("client|info", client_info)
     lane.add_path("command|count", command_count)

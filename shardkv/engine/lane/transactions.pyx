@@ -6,6 +6,7 @@ from cpython.object cimport PyObject
 from ...state.session import NAME_BYTES, Session
 from ...resp.replies import Encoded
 from ...commands import TABLE
+from ...errors import ReplyError
 from ...keyspace.database import Database
 from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, field_get, field_int, field_offset, field_set
 from .core cimport CommandEntry, Lane
@@ -119,6 +120,8 @@ cdef class Executor:
         cdef PyObject *session = <PyObject *>client
         if queue is None:
             return self.plain(ctx, words)
+        if self.lane.applying_stream:
+            return self.apply(client, queue)
         if <dict>field_get(session, WATCHING):
             if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
                 return self.plain(ctx, words)
@@ -132,6 +135,13 @@ cdef class Executor:
         if len(joined) >= self.lane.large_reply:
             return list(map(ENCODED, replies))  # COMMANDLOG measures each reply
         return ENCODED(b"*%d\r\n%b" % (len(replies), joined))
+
+    cdef object apply(self, client, list queue):
+        """A primary's transaction. Only errors matter: they show that the data have diverged."""
+        cdef list replies = self.inside.execute(client, queue, self.transactions.run_queued)
+        self.lane.failure = [
+            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace")) for reply in replies if (<bytes>reply).startswith(b"-")
+        ]
 
     cdef bint may_have_expired(self, PyObject *session) except -1:
         """Whether a watched key may have an expiry time."""

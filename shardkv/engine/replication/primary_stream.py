@@ -14,7 +14,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
-from ...keyspace.slots import SLOT_COUNT
 from ...replication.stream import GETACK
 from ...resp.parser import RequestParser
 from ...resp.sizes import request_size
@@ -23,8 +22,7 @@ from ...state.replication.upstream import Upstream
 if TYPE_CHECKING:
     from ..engine import Engine
 
-_ALL_SERVED: Final = bytearray(b"\x01" * SLOT_COUNT)
-#: The longest incomplete request that is kept for the lane. It is copied each time more of it arrives.
+#: The longest incomplete request or transaction that is kept for the lane. It is copied each time more of it arrives.
 _HALF_MOST: Final = 1 << 16
 _MULTI: Final = b"MULTI"
 _EXEC: Final = b"*1\r\n$4\r\nEXEC\r\n"
@@ -75,7 +73,8 @@ class PrimaryFeed:
                 continue
             if not self._at_boundary:
                 break
-            done, end = self._apply_fast(data, at)
+            self._check_disk()
+            done, end = self._engine.lane.follow_primary(self.session, data, at, self.handle_failure)
             if data.startswith(GETACK, done):
                 at = done + len(GETACK)
                 replication = self._engine.replication
@@ -99,19 +98,6 @@ class PrimaryFeed:
         engine = self._engine
         quiet = engine.readiness.pausing.until is None and not engine.observers.monitors.sessions
         return quiet and not self._upstream.raw_size and self.session.queue is None
-
-    def _apply_fast(self, data: bytes, begin: int) -> tuple[int, int]:
-        """Have the compiled data plane apply what it can: see ``Lane.apply_stream``."""
-        engine = self._engine
-        assert engine.lane is not None
-        served = self._suspend_checks()
-        try:
-            done, end = engine.lane.apply_stream(self.session, data, begin, self._handle_failure)
-        finally:
-            self._restore_checks(served)
-        if done > begin:
-            engine.replication.pass_on(data[begin:done])
-        return done, end
 
     def _take(self, data: bytes) -> None:
         self._upstream.raw.append(data)
@@ -139,32 +125,22 @@ class PrimaryFeed:
 
     def _apply(self, requests: list[list[bytes]], size: int) -> None:
         """Run requests that were encoded in ``size`` bytes, and pass those bytes on."""
-        replication = self._engine.replication
-        served = self._suspend_checks()
+        replication, time = self._engine.replication, self._engine.time
+        self._check_disk()
+        time.begin(time.now, applying_stream=True)
         try:
             self._run(requests, replication.history.offset + size)
         finally:
-            self._restore_checks(served)
+            time.begin(time.now)
         data = b"".join(self._upstream.raw)
         self._upstream.raw = [data[size:]]
         self._upstream.raw_size -= size
         replication.pass_on(data[:size])
 
-    def _suspend_checks(self) -> bytearray:
-        """Disable expiration and slot checks. Returns the served slots for ``_restore_checks`` to restore."""
+    def _check_disk(self) -> None:
         engine = self._engine
         if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
             engine.world.panic("Replica was unable to write command to disk.")
-        engine.time.begin(engine.time.now, applying_stream=True)
-        for database in engine.keys.databases.opened:
-            database.served = _ALL_SERVED
-        return engine.sharding.served
-
-    def _restore_checks(self, served: bytearray) -> None:
-        engine = self._engine
-        for database in engine.keys.databases.opened:
-            database.served = served
-        engine.time.begin(engine.time.now)
 
     def _run(self, requests: list[list[bytes]], end: int) -> None:
         engine = self._engine
@@ -172,19 +148,18 @@ class PrimaryFeed:
         for at, words in enumerate(requests):
             answer = engine.answer(session, words)
             if isinstance(answer, ReplyError):
-                self._handle_failure(words, answer)
+                self.handle_failure(words, answer)
             elif type(answer) is list and len(words) == 1:  # EXEC's
                 for reply in answer:
                     if isinstance(reply, ReplyError):
-                        self._handle_failure(words, reply)
+                        self.handle_failure(words, reply)
             if self._upstream.ack_wanted:
                 self._upstream.ack_wanted = False
                 engine.replication.acknowledge(end - sum(map(request_size, requests[at:])))
-            session.db.served = _ALL_SERVED  # SELECT may have opened a new database
         session.commands += len(requests)
         session.last_seen = engine.time.now
 
-    def _handle_failure(self, words: list[bytes], error: ReplyError) -> None:
+    def handle_failure(self, words: list[bytes], error: ReplyError) -> None:
         """A command failed here. Raises Diverged if it is not understood."""
         replication = self._engine.replication
         replication.disagreed(words, error)

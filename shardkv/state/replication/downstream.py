@@ -59,6 +59,7 @@ class Downstream:
         self.transport: Transport = NoTransport()
         self.quorum_acks = QuorumAcks()
         self._asked = False  #: GETACK was sent after the last write
+        self._sink = propagation.stream_sink = self.feed
 
     def new_id(self) -> str:
         """A random replication ID."""
@@ -102,7 +103,7 @@ class Downstream:
         """Register as a sink if this is a primary with a backlog, and unregister otherwise."""
         wanted = not self._readiness.is_replica and self.history.backlog is not None
         if wanted and self.feed not in self._propagation.sinks:
-            self._propagation.sinks.append(self.feed)
+            self._propagation.sinks.append(self._sink)
             self._propagation.listeners.append(self.feed)
             self._propagation.in_one_go[self.feed] = self._feed_run
             self._propagation.encoded[self.feed] = self._feed_encoded

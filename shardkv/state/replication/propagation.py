@@ -34,13 +34,24 @@ _EXEC: Final = [b"EXEC"]
 class Propagation:
     """Collects the effects of the running request. ``sinks`` is empty without an AOF or a backlog."""
 
-    __slots__ = ("_databases", "_history", "audience", "encoded", "in_one_go", "listeners", "pending", "sinks")
+    __slots__ = (
+        "_databases",
+        "_history",
+        "audience",
+        "encoded",
+        "in_one_go",
+        "listeners",
+        "pending",
+        "sinks",
+        "stream_sink",
+    )
 
     def __init__(self, history: History, databases: Databases) -> None:
         self._history = history
         self._databases = databases
         self.sinks: list[Sink] = []
         self.listeners: list[Sink] = []  #: the sinks that also get PUBLISH
+        self.stream_sink: Sink | None = None  #: the one that feeds the replication stream
         #: optional batch functions of sinks, for many commands in one database
         self.in_one_go: dict[Sink, Callable[[Database, list[list[bytes]]], None]] = {}
         #: the same for commands that are encoded already

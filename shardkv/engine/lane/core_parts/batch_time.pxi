@@ -1,0 +1,24 @@
+# Sets the time of a batch of requests; part of core.pyx.
+
+cdef Py_ssize_t DB_NOW = field_offset(Database, b"now"), DB_CLOCK = field_offset(Database, b"clock")
+cdef Py_ssize_t CALL_NOW = field_offset(Context, b"now")
+cdef Py_ssize_t TIME_NOW = field_offset(BatchTime, b"now"), HORIZON = field_offset(BatchTime, b"horizon")
+cdef Py_ssize_t DATABASES = field_offset(BatchTime, b"databases"), LEASE = field_offset(BatchTime, b"lease")
+
+
+cdef int begin_batch(Lane lane, object now, bint applying_stream) except -1:
+    """``BatchTime.begin``."""
+    time, horizon, seconds = lane.engine.time, ZERO if applying_stream else now, <object>(<long long>now // 1000)
+    field_set(<PyObject *>time, TIME_NOW, now)
+    field_set(<PyObject *>time, HORIZON, horizon)
+    lane.begun = horizon
+    field_set(<PyObject *>lane.context, CALL_NOW, now)
+    field_set(<PyObject *>lane.context, CONTEXT.client, None)
+    for database in <list>field_get(<PyObject *>time, DATABASES):
+        field_set(<PyObject *>database, DB_NOW, horizon)
+        if field_int(<PyObject *>database, DB_CLOCK) != <long long>seconds:
+            field_set(<PyObject *>database, DB_CLOCK, seconds)
+    if <long long>now >= field_int(<PyObject *>time, LEASE):
+        lane.called_python = True
+        time.on_lease_over()
+    return 0

@@ -1,0 +1,70 @@
+# Applies the stream of a primary, or an AOF; part of core.pyx.
+
+cdef enum:
+    FITTING_WORDS = WORDS >> 1  #: a request of this size always finds room in a window
+
+cdef enum Shape:
+    WHOLE, INCOMPLETE, UNUSUAL
+
+cdef bytes ALL_SERVED = b"\x01" * SLOT_COUNT
+cdef object MULTI = TABLE["multi"], EXEC = TABLE["exec"], SELECT = TABLE["select"], PUBLISH = TABLE["publish"]
+
+
+cdef inline bint can_follow(Lane lane, Request *request) noexcept:
+    """Whether a request needs nothing of what ``PrimaryFeed`` or ``Replay`` does around a command."""
+    cdef CommandEntry known = <CommandEntry>request.known
+    if not known.fewest <= request.count <= known.most:
+        return False
+    if known.writes:
+        return known.keyed and not known.scripted
+    return not lane.replaying and (known.command is SELECT or known.command is PUBLISH)
+
+
+cdef Shape transaction_at(Lane lane, const char *start, const char *end) noexcept:
+    """Look ahead from the end of a MULTI. Only a transaction that the lane can finish is begun."""
+    cdef Word[FITTING_WORDS] words
+    cdef Request request
+    cdef Turn turn
+    turn.at, turn.end = start, end
+    request.word = words
+    while turn.at < end:
+        if turn.at[0] != c"*":
+            return UNUSUAL
+        if not lane.cut(&turn, &request, FITTING_WORDS):
+            return INCOMPLETE if turn.cut_short else UNUSUAL
+        if (<CommandEntry>request.known).command is EXEC and request.count == 1:
+            return WHOLE
+        if not can_follow(lane, &request) or not (<CommandEntry>request.known).queueable:
+            return UNUSUAL
+    return INCOMPLETE
+
+
+cdef int follow(Lane lane, Turn *turn, Request *request) except -1:
+    """Apply a request. The reply is discarded, but an error is reported. A transaction collects in ``lane.ended``."""
+    cdef CommandEntry known = <CommandEntry>request.known
+    cdef size_t before = lane.size
+    cdef Shape shape = UNUSUAL
+    if lane.ended is not None:
+        if known.command is not EXEC:
+            (<list>lane.ended).append((known.command, words_of(lane, request)))
+            return 0
+    elif not can_follow(lane, request):
+        if known.command is MULTI and request.count == 1 and not lane.replaying:
+            shape = transaction_at(lane, request.end, turn.end)
+        if shape == WHOLE:
+            lane.record_call(turn, request, before)
+            lane.ended, lane.stale = [], False  # nothing closes the lane until EXEC
+            return 0
+        lane.partial = shape == INCOMPLETE
+        lane.refused = NULL if lane.partial else request.end
+        return fall_back(lane, turn, request.start)
+    elif lane.take(request):
+        lane.size = before
+        return lane.record_call(turn, request, before)
+    words = words_of(lane, request)
+    invoke(lane, turn, known, words)
+    failure, lane.failure, lane.ended = lane.failure, None, None
+    if failure is not None:
+        for error in failure if type(failure) is list else [failure]:
+            lane.disagree(words, error)
+    return 0
