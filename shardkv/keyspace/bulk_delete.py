@@ -1,4 +1,4 @@
-"""Deletes the keys that eviction has chosen."""
+"""Deletes many keys at once, for eviction and expiry."""
 
 from __future__ import annotations
 
@@ -10,17 +10,20 @@ from .size_estimate import ENTRY, EXPIRY
 
 if TYPE_CHECKING:
     from .database import Database
-    from .memory_accounting import MemoryAccounting
     from .table import KeyTable
 
 
-def evict_keys(database: Database, accounting: MemoryAccounting, keys: Iterable[bytes]) -> Sequence[bytes]:
-    """Delete keys and return those that existed. The accounting must be complete."""
+def delete_keys(database: Database, keys: Iterable[bytes]) -> Sequence[bytes]:
+    """Delete keys and return those that existed."""
+    accounting = database.accounting
+    if accounting is not None and not accounting.complete:
+        return [key for key in keys if database.discard(key)]
     deleted, others, emptied, size, expiring = delete_embedded(database.values, list(keys))
     database.size -= len(deleted)
     database.expiring -= expiring
     database.emptied(emptied)
-    accounting.used -= ENTRY * len(deleted) + size + EXPIRY * expiring
+    if accounting is not None:
+        accounting.used -= ENTRY * len(deleted) + size + EXPIRY * expiring
     return deleted + [key for key in others if database.discard(key)]
 
 

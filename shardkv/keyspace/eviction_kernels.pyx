@@ -1,7 +1,9 @@
-"""The per-key loops of eviction: at the memory limit, writes are only as fast as keys are evicted."""
+"""The per-key loops of eviction and expiry. At the memory limit, writes are only as fast as keys are evicted."""
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from libc.stdint cimport uint32_t, uint64_t
+from cpython.list cimport PyList_CheckExact, PyList_GET_ITEM
+from cpython.object cimport PyObject
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.string cimport memchr
 
 from .hash_slots cimport slot_of
@@ -10,10 +12,25 @@ from .table.compact cimport (
     scan_bucket,
 )
 
+cdef extern from *:
+    void prefetch "__builtin_prefetch"(const void *) noexcept
+
 cdef enum:
     SLOT_BITS = 14
     SLOTS = 1 << SLOT_BITS
     WINDOW = 32  #: buckets whose entries are fetched into the cache together
+    AHEAD = 8  #: slots between the one that is examined and the one whose table is prefetched
+    SLOTS_PER_CHECK = 2048
+
+
+cdef inline Py_ssize_t embedded_bytes(Entry *entry) noexcept:
+    return key_size_of(entry) + entry.value_size
+
+
+cdef inline void prefetch_table(tables, Py_ssize_t slot) noexcept:
+    if PyList_CheckExact(tables) and slot < SLOTS:
+        prefetch(<char *>PyList_GET_ITEM(tables, slot) + sizeof(PyObject))
+        prefetch(<char *>PyList_GET_ITEM(tables, slot) + sizeof(PyObject) + 56)
 
 
 def gather(tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
@@ -31,6 +48,7 @@ def gather(tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
             if not flags[slot]:
                 found = <char *>memchr(flags + slot, 1, SLOTS - slot)
                 slot, inner = found - flags if found != NULL else occupied.index(1), 0
+            prefetch_table(tables, slot + AHEAD)
             window[fetched] = scan_bucket(<KeyTable?>tables[slot], &inner)
             prefetch_bucket(window[fetched], 0)
             count -= window[fetched].count
@@ -71,10 +89,55 @@ def delete_embedded(tables, list keys):
         if entry.kind == AS_OBJECT:
             others.append(name)
             continue
-        size += key.size + entry.value_size
+        size += embedded_bytes(entry)
         expiring += entry.expires
         delete_entry(table, key)
         deleted.append(name)
         if not table.count:
             emptied.append(slot)
     return deleted, others, emptied, size, expiring
+
+
+def weigh_embedded(KeyTable table):
+    """See ``memory_accounting``."""
+    cdef list others = []
+    cdef Py_ssize_t size = 0
+    cdef uint32_t index, place
+    cdef Entry *entry
+    for index in range(table.bucket_count):
+        prefetch_bucket(&table.buckets[index], 0)
+        for place in range(table.buckets[index].capacity):
+            entry = entry_of(table.buckets[index].cells[place])
+            if entry != NULL and entry.kind == AS_OBJECT:
+                others.append(PyBytes_FromStringAndSize(key_of(entry), key_size_of(entry)))
+            elif entry != NULL:
+                size += embedded_bytes(entry)
+    return size, others
+
+
+def find_due(tables, bytearray volatile, Py_ssize_t slot, Py_ssize_t end, int64_t now, Py_ssize_t enough):
+    """See ``expiry``."""
+    cdef list keys = [], due = []
+    cdef char *flags = volatile
+    cdef char *found
+    cdef Py_ssize_t walked = 0, visited = 0
+    cdef KeyTable table, alive = None
+    while slot < end and len(keys) < enough and visited < SLOTS_PER_CHECK:
+        found = <char *>memchr(flags + slot, 1, end - slot)
+        if found == NULL:
+            slot = end
+            break
+        slot = found - flags
+        prefetch_table(tables, slot + AHEAD)
+        table = tables[slot]
+        walked += table.expiring
+        if not table.expiring:
+            flags[slot] = 0
+        elif table.bucket_count > 1 or table.only.soonest < now:
+            due = table.due(now)
+            keys += due
+        if table.expiring:
+            alive = table
+        visited += 1
+        slot += 1
+    return slot, keys, walked, len(due) >= enough, alive

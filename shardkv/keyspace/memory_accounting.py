@@ -13,13 +13,17 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from math import inf
 from sys import getsizeof
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from ..errors import FAULTS
+from ..extensions import is_compiled
 from ..values.memory_account import Account
 from .size_estimate import ENTRY, EXPIRY, STRINGS, collection_weight, string_weight
 from .slot_tables import SlotTables
 from .slots import SLOT_COUNT
+
+if TYPE_CHECKING:
+    from .table import KeyTable
 
 #: Collections up to this length are measured exactly; larger ones from a sample of this size.
 EXACT: Final = 256
@@ -94,10 +98,9 @@ class MemoryAccounting:
         table = database.values[slot]
         if database.usage is not None:
             database.usage.fill(slot, database.access[slot])
-        total = ENTRY * len(table) + EXPIRY * table.expiring
-        for key, value in table.items():
-            total += len(key) + (string_weight(value) if type(value) is bytes else self._open(database, key, value))
-        return total
+        total, others = weigh_embedded(table)
+        total += sum(len(key) + self._open(database, key, table.view(key)) for key in others)
+        return total + ENTRY * len(table) + EXPIRY * table.expiring
 
     def has_counted(self, database: SlotTables, slot: int) -> bool:
         """Whether a slot is part of ``used``."""
@@ -216,3 +219,13 @@ def _measure(value: Any) -> tuple[int, int, bool]:
         if not value.weighed_each_write:
             raise
         return getsizeof(value), 1, True  # a module's fault must not end the background count; MEMORY USAGE reports it
+
+
+def weigh_embedded(table: KeyTable) -> tuple[int, list[bytes]]:
+    """The bytes of the keys whose values are embedded, with those values, and the other keys. A plain table has only
+    others."""
+    return 0, list(table)
+
+
+if not TYPE_CHECKING and is_compiled(".eviction_kernels", __package__):
+    from .eviction_kernels import weigh_embedded as weigh_embedded

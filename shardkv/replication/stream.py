@@ -50,26 +50,8 @@ class Stream:
         self.pieces.append(data)
         return len(data)
 
-    def feed_run(self, database: Database, requests: list[list[bytes]]) -> int:
-        """Like ``feed``, for several independent commands in one database."""
-        try:
-            data = b"".join(
-                [
-                    b"*3\r\n%b%b%b%b%b%b\r\n"
-                    % (_FIRST[len(first)], first, _NEXT[len(second)], second, _NEXT[len(third)], third)
-                    for first, second, third in requests
-                ]
-            )
-        except (ValueError, IndexError):
-            return sum([self.feed(database, words) for words in requests])
-        if database.index != self.database:
-            self.database = database.index
-            data = select(database.index) + data
-        self.pieces.append(data)
-        return len(data)
-
     def feed_encoded(self, database: Database, data: bytes) -> int:
-        """The same for several that are encoded already."""
+        """Like ``feed``, for several encoded commands in one database."""
         if database.index != self.database:
             self.database = database.index
             data = select(database.index) + data

@@ -7,7 +7,7 @@ from random import Random
 import pytest
 
 from shardkv.config import Config
-from shardkv.keyspace.bulk_delete import evict_keys
+from shardkv.keyspace.bulk_delete import delete_keys
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.eviction import Eviction, Policy, eviction
 from shardkv.keyspace.key_usage import Frequency, Recency, Usage
@@ -187,7 +187,7 @@ def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
         if number % 5 == 0:
             database.put(key, number if number % 2 else bytearray(b"buffer"))
     keys = list(database)
-    gone = evict_keys(database, accounting, [b"nobody", *keys[:1500], keys[0]])
+    gone = delete_keys(database, [b"nobody", *keys[:1500], keys[0]])
     assert sorted(gone) == sorted(keys[:1500])
     database.check()
     assert set(database) == set(keys[1500:])
@@ -195,7 +195,7 @@ def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
     accounting.recount()
     accounting.count(lambda: False)
     assert accounting.used == used
-    evict_keys(database, accounting, keys[1500:])
+    delete_keys(database, keys[1500:])
     assert database.size == database.expiring == accounting.used == 0
     database.check()
 
@@ -205,7 +205,7 @@ def test_a_large_evicted_value_is_freed_in_the_background() -> None:
     accounting = database.accounting
     assert accounting is not None
     database.put(b"large", bytes(9 << 20))
-    assert evict_keys(database, accounting, [b"large"]) == [b"large"]
+    assert delete_keys(database, [b"large"]) == [b"large"]
     assert database.freeing.pending == 1
     assert accounting.used == 0
 

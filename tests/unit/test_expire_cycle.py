@@ -7,6 +7,7 @@ from collections.abc import Callable
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from shardkv.keyspace.bulk_delete import delete_keys
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.expiry import SLOTS_PER_CHECK, ExpireCycle
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
@@ -24,9 +25,9 @@ def filled(times: dict[bytes, int | None]) -> Database:
     return database
 
 
-def remove(database: Database, name: bytes) -> None:
-    """Remove a key as the engine does, without side effects."""
-    assert database.remove(name) is not None
+def remove(database: Database, names: list[bytes]) -> None:
+    """Remove keys as the engine does, without side effects."""
+    assert sorted(delete_keys(database, names)) == sorted(names)
 
 
 def budget(looks: int) -> Callable[[], bool]:
@@ -78,9 +79,9 @@ def test_a_slot_with_very_many_expiry_times_is_looked_at_in_portions() -> None:
     cycle = ExpireCycle(database)
     deleted: list[bytes] = []
 
-    def note(held: Database, name: bytes) -> None:
-        deleted.append(name)
-        remove(held, name)
+    def note(held: Database, names: list[bytes]) -> None:
+        deleted.extend(names)
+        remove(held, names)
 
     cycle.cursor = key_slot(b"tag")
     cycle.step(NOW, note, budget(0))

@@ -171,7 +171,6 @@ class AppendOnly:
             self._sink = self._take_stamped
         else:
             self._sink = recorder.take
-            engine.replication.propagation.in_one_go[self._sink] = recorder.take_all
             engine.replication.propagation.encoded[self._sink] = recorder.take_encoded
         engine.replication.propagation.sinks.append(self._sink)
         if self.reactor is not None:
@@ -184,7 +183,6 @@ class AppendOnly:
     def _stop_recording(self) -> None:
         if self._sink is not None:
             self._engine.replication.propagation.sinks.remove(self._sink)
-            self._engine.replication.propagation.in_one_go.pop(self._sink, None)
             self._engine.replication.propagation.encoded.pop(self._sink, None)
             self._sink = None
         if self.reactor is not None:

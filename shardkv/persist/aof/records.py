@@ -85,13 +85,6 @@ class Recorder:
             self._commands.append([b"SELECT", b"%d" % database.index])
         self._commands.append(words)
 
-    def take_all(self, database: Database, commands: list[list[bytes]]) -> None:
-        """The same for several."""
-        if database.index != self._selected:
-            self._selected = database.index
-            self._commands.append([b"SELECT", b"%d" % database.index])
-        self._commands += commands
-
     def take_encoded(self, database: Database, data: bytes) -> None:
         """The same for several that are encoded already."""
         if database.index != self._selected:

@@ -7,11 +7,11 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
-from ...keyspace.bulk_delete import evict_keys
+from ...keyspace.bulk_delete import delete_keys
 from ...keyspace.eviction import Policy, eviction
 from ..batch_time import BatchTime
 from ..observers.observers import Observers
-from ..replication.propagation import Propagation, deletion
+from ..replication.propagation import Propagation
 from ..sharding.locks import Locks
 from ..statistics.statistics import Statistics
 from .databases import Databases
@@ -89,30 +89,28 @@ class Evicting:
         ):
             if self._locks.holds:
                 chosen = [key for key in chosen if not self._locks.covers(key)]
-            gone = self._evict_keys(database, accounting, chosen)
+            gone = self._evict_keys(database, chosen)
             if gone:
                 self._report(database, gone)
                 found += len(gone)
         return found
 
-    def _evict_keys(self, database: Database, accounting: MemoryAccounting, keys: Sequence[bytes]) -> Sequence[bytes]:
+    def _evict_keys(self, database: Database, keys: Sequence[bytes]) -> Sequence[bytes]:
         """Delete keys. Returns those that existed."""
         observer = self._statistics.instruments
         if not observer.watches_latency:
-            return evict_keys(database, accounting, keys)
+            return delete_keys(database, keys)
         gone: list[bytes] = []
         for key in keys:
             started = self._time.stopwatch()
-            gone += evict_keys(database, accounting, (key,))
+            gone += delete_keys(database, (key,))
             observer.held_up("eviction-del", self._time.stopwatch() - started)
         return gone
 
     def _report(self, database: Database, keys: Sequence[bytes]) -> None:
         self._statistics.stats.evicted += len(keys)
         self._observers.removed(database, keys, "evicted", watched=self._observers.watches.touched)
-        if self._propagation.sinks:
-            verb = deletion(lazily=self._config.lazyfree_lazy_eviction)
-            self._propagation.send_run(database, [[verb, key] for key in keys])
+        self._propagation.send_deletions(database, keys, lazily=self._config.lazyfree_lazy_eviction)
 
 
 def _time_limit(tenacity: int) -> float:

@@ -10,6 +10,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from ...config import Config
+from ...keyspace.bulk_delete import delete_keys
 from ...keyspace.expiry import ExpireCycle
 from ...values.hashes import HashValue
 from ..batch_time import BatchTime
@@ -114,6 +115,15 @@ class Expiring:
         if self._propagation.sinks:
             self._propagation.add(database, [deletion(lazily=self._config.lazyfree_lazy_expire), key])
 
+    def _expire_many(self, database: Database, keys: list[bytes]) -> None:
+        """``expire`` outside a request."""
+        if self._locks.holds:
+            keys = [key for key in keys if not self._locks.covers(key)]
+        gone = delete_keys(database, keys)
+        self._statistics.stats.expired += len(gone)
+        self._observers.removed(database, gone, "expired", watched=self._observers.watches.expired)
+        self._propagation.send_deletions(database, gone, lazily=self._config.lazyfree_lazy_expire)
+
     def remember(self, database: Database, key: bytes) -> None:
         """Record an expiry set by a client of a writable replica, which the primary will not enforce."""
         self.remembered[database.index, key] = None
@@ -199,7 +209,7 @@ class Expiring:
         more = False
         for cycle in list(self.cycles.values()):
             stale, walked = cycle.stale, cycle.walked
-            whole = cycle.step(now, self.expire, lambda: stopwatch() >= until)
+            whole = cycle.step(now, self._expire_many, lambda: stopwatch() >= until)
             looked = cycle.walked - walked
             if looked:
                 share = 100.0 * (cycle.stale - stale) / looked

@@ -69,10 +69,6 @@ class Downstream:
         """Append a command to the stream. It is sent by the next ``flush``."""
         self.history.offset += self.history.stream.feed(database, words)
 
-    def _feed_run(self, database: Database, requests: list[list[bytes]]) -> None:
-        """Append several commands for one database."""
-        self.history.offset += self.history.stream.feed_run(database, requests)
-
     def _feed_encoded(self, database: Database, data: bytes) -> None:
         """Append encoded commands for one database."""
         self.history.offset += self.history.stream.feed_encoded(database, data)
@@ -105,13 +101,11 @@ class Downstream:
         if wanted and self.feed not in self._propagation.sinks:
             self._propagation.sinks.append(self._sink)
             self._propagation.listeners.append(self.feed)
-            self._propagation.in_one_go[self.feed] = self._feed_run
             self._propagation.encoded[self.feed] = self._feed_encoded
         elif not wanted and self.feed in self._propagation.sinks:
             self.flush()
             self._propagation.sinks.remove(self.feed)
             self._propagation.listeners.remove(self.feed)
-            del self._propagation.in_one_go[self.feed]
             del self._propagation.encoded[self.feed]
 
     def introduce(self, session: Session) -> Replica:

@@ -10,13 +10,14 @@ also get commands that change no data, such as PUBLISH: replicas do, the AOF doe
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from hiredis import Reader
 
 from ...keyspace.database import Database
 from ...replication.history import History
+from ...resp.request_bytes import pack_request
 from ..call import Call
 
 if TYPE_CHECKING:
@@ -39,7 +40,6 @@ class Propagation:
         "_history",
         "audience",
         "encoded",
-        "in_one_go",
         "listeners",
         "pending",
         "sinks",
@@ -52,26 +52,20 @@ class Propagation:
         self.sinks: list[Sink] = []
         self.listeners: list[Sink] = []  #: the sinks that also get PUBLISH
         self.stream_sink: Sink | None = None  #: the one that feeds the replication stream
-        #: optional batch functions of sinks, for many commands in one database
-        self.in_one_go: dict[Sink, Callable[[Database, list[list[bytes]]], None]] = {}
-        #: the same for commands that are encoded already
+        #: optional functions of sinks, for many encoded commands in one database
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
         self.audience = EVERYBODY  #: the current targets; see redis.set_repl
         #: database number, command and targets
         self.pending: list[tuple[int, list[bytes], int]] = []
 
-    def send_run(self, database: Database, requests: list[list[bytes]]) -> None:
-        """Feed independent commands to the log and the replicas at once."""
-        for sink in self.sinks:
-            take_all = self.in_one_go.get(sink)
-            if take_all is not None:
-                take_all(database, requests)
-            else:
-                for words in requests:
-                    sink(database, words)
+    def send_deletions(self, database: Database, keys: Sequence[bytes], *, lazily: bool) -> None:
+        """Propagate the deletion of expired or evicted keys at once."""
+        if self.sinks and keys:
+            verb = deletion(lazily=lazily)
+            self.send_encoded(database, b"".join([pack_request((verb, key)) for key in keys]))
 
     def send_encoded(self, database: Database, data: bytes) -> None:
-        """``send_run`` for commands that are already encoded in RESP."""
+        """Feed independent commands, encoded in RESP, to the log and the replicas at once."""
         requests: list[list[bytes]] = []
         for sink in self.sinks:
             take = self.encoded.get(sink)
