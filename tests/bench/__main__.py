@@ -26,6 +26,7 @@ from . import (
     large_values,
     logged,
     memory,
+    mixed_load,
     modules,
     production,
     replicated,
@@ -34,6 +35,7 @@ from . import (
     scripts,
     search,
     search_scale,
+    small_keys,
     snapshots,
     stalls,
     sweep,
@@ -50,6 +52,25 @@ from .workloads import QUICK, WORKLOADS
 # Requests per run by pipeline depth: about a second for redis-server.
 THOROUGH = {1: 100_000, 16: 800_000}
 BRIEF = {1: 30_000, 16: 240_000}
+
+
+def _mixed_load(chosen: argparse.Namespace) -> list[str]:
+    rows = mixed_load.compare(0.2 if chosen.quick else 1.0, _progress, chosen.cases)
+    print(f"\n{mixed_load.as_table(rows)}")
+    return mixed_load.missed(rows)
+
+
+def _small_keys(chosen: argparse.Namespace) -> list[str]:
+    rows = small_keys.compare(0.2 if chosen.quick else 1.0, _progress, chosen.cases)
+    print(f"\n{small_keys.as_table(rows)}")
+    return small_keys.missed(rows)
+
+
+def _with_replicas(chosen: argparse.Namespace) -> list[str]:
+    rounds, scale = chosen.rounds or (1 if chosen.quick else 3), 0.3 if chosen.quick or chosen.short else 1.0
+    found = applications.compare_replicated(rounds, scale, _progress, chosen.cases)
+    print(f"\n{applications.replicated_table(found)}")
+    return applications.missed_replicated(found)
 
 
 def _production(chosen: argparse.Namespace) -> list[str]:
@@ -240,6 +261,9 @@ def _watching(chosen: argparse.Namespace) -> list[str]:
 
 #: The tables other than throughput. Each function measures, prints and returns the missed targets.
 TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] = {
+    "mixed-load": ("a million small keys: CPU, memory and latency, also while saving and evicting", _mixed_load),
+    "small-keys": ("CPU and memory of 14 kinds of small collections in use", _small_keys),
+    "with-replicas": ("CPU per job of the applications on a primary and two replicas", _with_replicas),
     "production": ("CPU beside Redis 8.8 with ACL rules, TLS, caching, events and scripts", _production),
     "applications": ("CPU per job of BullMQ, Celery, RQ and others; their rate on three shards", _applications),
     "endpoint": ("the same jobs on one shard with endpoint ports; relaying beside HAProxy", _endpoint),

@@ -1,4 +1,4 @@
-"""What unchanged applications cost a node per job beside Redis 8.8, and their rate through one node of three shards.
+"""What unchanged applications cost per job beside Redis 8.8, alone and with replicas, and their rate on three shards.
 
 Each program in ``jobs`` runs ``JOBS`` jobs on ``PORT``, checks their results, and prints the seconds that it took.
 """
@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -18,6 +19,7 @@ from shardkv_testing.cluster import Cluster
 
 from tests.support.oracle import Redis88
 from tests.support.processes import Node, Server
+from tests.support.replication import link_to
 from tests.support.wire import Client
 
 from .measure import RUN_LIMIT, SETTINGS, Sample, cpu_seconds, in_turns, median
@@ -25,9 +27,13 @@ from .measure import RUN_LIMIT, SETTINGS, Sample, cpu_seconds, in_turns, median
 #: A node's CPU time per job, as a multiple of Redis's; the jobs a second of three shards, as a share of one node's.
 CPU_MAX: Final = 1.25
 RATE_MIN: Final = 0.5
+#: The CPU time of a primary and its replicas together, as a multiple of that of as many Redis servers.
+REPLICATED_MAX: Final = 1.5
+REPLICAS: Final = 2
 #: The program of each application, and its number of jobs.
 APPLICATIONS: Final = {
     "SET and GET": ("set_and_get.py", 3000),
+    "a connection for each page": ("connection_per_page.py", 3000),
     "BullMQ": ("with_bullmq.py", 2000),
     "Celery": ("with_celery.py", 1000),
     "Django's cache": ("with_django.py", 2000),
@@ -64,6 +70,31 @@ def compare(rounds: int, scale: float, progress: Callable[[str], None], cases: s
     return rows
 
 
+def compare_replicated(
+    rounds: int, scale: float, progress: Callable[[str], None], cases: str = ""
+) -> dict[str, tuple[Sample, Sample]]:
+    """By application, a node and Redis, each with replicas whose CPU time is included."""
+    with ExitStack() as stack:
+        replicas: dict[Server, list[Server]] = {}
+        for kind in (Node, Redis88):
+            primary = stack.enter_context(kind(**SETTINGS, repl_diskless_sync_delay=0))
+            replicas[primary] = [stack.enter_context(kind(**SETTINGS)) for _ in range(REPLICAS)]
+            for replica in replicas[primary]:
+                with replica.client() as client:
+                    link_to(primary, client)
+        node, redis = replicas
+        found = {}
+        for name, program, jobs in chosen(cases, scale, progress):
+
+            def measure(server: Server, program: str = program, jobs: int = jobs) -> Sample:
+                return run_jobs(server, program, jobs, replicas[server])
+
+            for server in replicas:
+                measure(server, jobs=20)
+            found[name] = in_turns(node, redis, rounds, measure, 0)
+        return found
+
+
 def chosen(cases: str, scale: float, progress: Callable[[str], None]) -> Iterator[tuple[str, str, int]]:
     """The name, program and number of jobs of each installed application whose name contains ``cases``."""
     for name, (program, jobs) in APPLICATIONS.items():
@@ -74,19 +105,20 @@ def chosen(cases: str, scale: float, progress: Callable[[str], None]) -> Iterato
             yield name, program, round(jobs * scale)
 
 
-def run_jobs(server: Server, program: str, jobs: int) -> Sample:
+def run_jobs(server: Server, program: str, jobs: int, replicas: Sequence[Server] = ()) -> Sample:
     """One run of a program on an emptied server."""
     with Client(server.host, server.port) as client:
         client.must("FLUSHALL")
     command = ["ruby" if program.endswith(".rb") else sys.executable, program]
     environment = os.environ | {"PORT": str(server.port), "JOBS": str(jobs), "C_FORCE_ROOT": "1"}
-    folder, before = Path(__file__).with_name("jobs"), cpu_seconds(server)
+    folder, before = Path(__file__).with_name("jobs"), sum(map(cpu_seconds, [server, *replicas]))
     done = subprocess.run(
         command, cwd=folder, env=environment, capture_output=True, text=True, timeout=RUN_LIMIT, check=False
     )
     if done.returncode:
         raise RuntimeError(f"{program} ended with {done.returncode}: {done.stderr}")
-    return Sample(jobs / float(done.stdout.split()[-1]), (cpu_seconds(server) - before) / jobs * 1e6)
+    used = sum(map(cpu_seconds, [server, *replicas])) - before
+    return Sample(jobs / float(done.stdout.split()[-1]), used / jobs * 1e6)
 
 
 def missed(rows: Sequence[Row]) -> list[str]:
@@ -102,11 +134,30 @@ def missed(rows: Sequence[Row]) -> list[str]:
 
 def as_table(rows: Sequence[Row]) -> str:
     """All figures, a line for each application."""
-    head = f"{'':<16}{'µs a job':>9}{'Redis 8.8':>11}{'ratio':>7}{'jobs/s':>9}{'of Redis':>10}{'three shards':>14}"
+    head = f"{'':<28}{'µs a job':>9}{'Redis 8.8':>11}{'ratio':>7}{'jobs/s':>9}{'of Redis':>10}{'three shards':>14}"
     lines = [
-        f"{row.application:<16}{row.ours.cpu_us:>9.0f}{row.theirs.cpu_us:>11.0f}"
+        f"{row.application:<28}{row.ours.cpu_us:>9.0f}{row.theirs.cpu_us:>11.0f}"
         f"{row.ours.cpu_us / row.theirs.cpu_us:>7.2f}{row.ours.rps:>9.0f}{row.ours.rps / row.theirs.rps:>10.2f}"
         f"{row.sharded.rps / row.ours.rps:>14.2f}"
         for row in rows
+    ]
+    return "\n".join([head, "-" * len(head), *lines])
+
+
+def missed_replicated(found: dict[str, tuple[Sample, Sample]]) -> list[str]:
+    """One sentence for each missed target."""
+    return [
+        f"{name} with replicas: {cpu:.2f} times Redis 8.8's CPU per job, promised {REPLICATED_MAX}"
+        for name, (ours, theirs) in found.items()
+        if (cpu := ours.cpu_us / theirs.cpu_us) > REPLICATED_MAX
+    ]
+
+
+def replicated_table(found: dict[str, tuple[Sample, Sample]]) -> str:
+    """A line for each application."""
+    head = f"{f'with {REPLICAS} replicas':<28}{'µs a job':>9}{'Redis 8.8':>11}{'ratio':>7}"
+    lines = [
+        f"{name:<28}{ours.cpu_us:>9.0f}{theirs.cpu_us:>11.0f}{ours.cpu_us / theirs.cpu_us:>7.2f}"
+        for name, (ours, theirs) in found.items()
     ]
     return "\n".join([head, "-" * len(head), *lines])

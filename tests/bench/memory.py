@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import socket
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack
@@ -12,19 +11,18 @@ from pathlib import Path
 from random import Random
 from typing import Final
 
-import hiredis
-
+from shardkv.resp.request_bytes import pack_request
 from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
 
 from .measure import SETTINGS
+from .pipelines import Pipelines
 
 Words = tuple[bytes, ...]
 
 CHUNK: Final = 500  # requests in one pipeline
-#: Seconds to wait for a node to pack idle collections. Redis is not affected.
-REST_SECONDS: Final = 5.0
-REST_LIMIT: Final = 60.0
+#: Seconds in which a server may give back what it needed while it was filled.
+REST_SECONDS: Final = 2.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,35 +50,6 @@ class Growth:
     def ratio(self) -> float:
         """Our memory over Redis's."""
         return self.ours / self.theirs
-
-
-def _hashes(keys: int) -> Iterator[Words]:
-    for number in range(keys):
-        pairs = (word for field in range(5) for word in (b"field:%d" % field, b"value:%06d" % (number + field)))
-        yield b"HSET", b"hash:%d" % number, *pairs
-
-
-def _hashes_by_field(keys: int) -> Iterator[Words]:
-    for number in range(keys):
-        for field in range(5):
-            yield b"HSET", b"hash:%d" % number, b"field:%d" % field, b"value:%06d" % (number + field)
-
-
-def _zsets_by_member(keys: int) -> Iterator[Words]:
-    for number in range(keys):
-        for place in range(100):
-            yield b"ZADD", b"zset:%d" % number, b"%d" % (place * 7 % 1000), b"member:%d" % (number + place)
-
-
-def _zsets(keys: int) -> Iterator[Words]:
-    for number in range(keys):
-        pairs = (word for place in range(100) for word in (b"%d" % (place * 7 % 1000), b"member:%d" % (number + place)))
-        yield b"ZADD", b"zset:%d" % number, *pairs
-
-
-def _collections(command: bytes, keys: int) -> Iterator[Words]:
-    for number in range(keys):
-        yield command, b"%b:%d" % (command, number), *(b"element:%d" % (number + place) for place in range(100))
 
 
 def _one_hash(fields: int) -> Iterator[Words]:
@@ -119,17 +88,10 @@ def _churn(keys: int) -> Iterator[Words]:
 
 
 def data(scale: float = 1.0) -> list[Data]:
-    """The data sets: 100,000 small hashes, 10,000 collections of each other type, single ones of 400,000 elements, one
-    and five million strings."""
-    small, many = int(100_000 * scale), int(10_000 * scale)
+    """The data sets: single collections of 400,000 elements, and strings. ``small_keys`` has small collections."""
+    small = int(100_000 * scale)
     strings = int(1_000_000 * scale)
     return [
-        Data("hashes of 5", 1.0, 5 * small, lambda: _hashes(small)),
-        Data("hashes by field", 1.0, 5 * small, lambda: _hashes_by_field(small)),
-        Data("zsets by member", 1.05, 100 * many, lambda: _zsets_by_member(many)),
-        Data("zsets of 100", 1.0, 100 * many, lambda: _zsets(many)),
-        Data("lists of 100", 1.0, 100 * many, lambda: _collections(b"RPUSH", many)),
-        Data("sets of 100", 1.0, 100 * many, lambda: _collections(b"SADD", many)),
         Data("one large hash", 1.2, 4 * small, lambda: _one_hash(4 * small)),
         Data("one large set", 1.2, 4 * small, lambda: _one_set(4 * small)),
         Data("one large zset", 1.2, 4 * small, lambda: _one_zset(4 * small)),
@@ -153,7 +115,8 @@ def compare(
         with ExitStack() as stack:
             servers = [stack.enter_context(kind(**SETTINGS)) for kind in kinds]
             before = [_fill(server, one) for server in servers]
-            after = _settled(servers)
+            time.sleep(REST_SECONDS)
+            after = tuple(resident(server.pid) for server in servers)
         ours, theirs, *others = ((end - start) / one.elements for start, end in zip(before, after, strict=True))
         rows.append(Growth(one.name, one.most, ours, theirs, tuple(others), after))
     return rows
@@ -188,17 +151,6 @@ def _fill(server: Server, one: Data) -> int:
     return before
 
 
-def _settled(servers: Sequence[Server]) -> tuple[int, ...]:
-    """The resident memory, once it has stopped changing: idle collections are packed in the background."""
-    waited, last = REST_SECONDS, None
-    time.sleep(REST_SECONDS)
-    while (now := tuple(resident(server.pid) for server in servers)) != last and waited < REST_LIMIT:
-        last = now
-        time.sleep(1.0)
-        waited += 1.0
-    return now
-
-
 def resident(pid: int) -> int:
     """The resident memory of a process in bytes."""
     pages = Path(f"/proc/{pid}/statm").read_text().split()[1]
@@ -208,17 +160,6 @@ def resident(pid: int) -> int:
 def send(server: Server, requests: Iterable[Words]) -> None:
     """Send requests in pipelines and read all replies. Raises RuntimeError for an error among them."""
     left = iter(requests)
-    reader = hiredis.Reader()
-    with socket.create_connection((server.host, server.port)) as sock:
+    with Pipelines(server) as client:
         while chunk := list(islice(left, CHUNK)):
-            sock.sendall(b"".join(hiredis.pack_command(words) for words in chunk))  # type: ignore[arg-type]  # stub: a tuple of one
-            waiting = len(chunk)
-            while waiting:
-                data = sock.recv(1 << 16)
-                if not data:
-                    raise RuntimeError("the server has closed the connection")
-                reader.feed(data)
-                while (reply := reader.gets()) is not False:
-                    if isinstance(reply, hiredis.HiredisError):
-                        raise RuntimeError(str(reply))
-                    waiting -= 1
+            client.run(b"".join(map(pack_request, chunk)), len(chunk))

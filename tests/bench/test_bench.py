@@ -13,7 +13,9 @@ from tests.bench import (
     eviction,
     logged,
     memory,
+    mixed_load,
     scripts,
+    small_keys,
     snapshots,
     stalls,
     sweep,
@@ -89,6 +91,18 @@ def test_a_type_that_takes_too_much_memory_is_a_missed_promise() -> None:
     kept, broken = memory.Growth("lists", 2.5, 25.0, 10.0), memory.Growth("hashes", 2.5, 26.0, 10.0)
     [complaint] = memory.missed([kept, broken])
     assert complaint == "memory: hashes take 2.60 times Redis's, promised 2.5 at most"
+
+
+def test_a_mixed_load_is_held_to_redis_but_a_short_wait_is_always_good() -> None:
+    theirs = mixed_load.Figures(cpu_us=4.0, p99_ms=0.5, slowest_ms=3.0, memory_mb=100.0)
+    assert mixed_load.missed([mixed_load.Row("steady", mixed_load.Figures(5.0, 2.0, 50.0, 125.0), theirs)]) == []
+    [complaint] = mixed_load.missed([mixed_load.Row("steady", mixed_load.Figures(5.0, 2.1, 3.0, 90.0), theirs)])
+    assert complaint == "mixed load, steady: p99 in ms is 2.1, promised 2.0 at most"
+
+
+def test_a_shape_that_costs_too_much_is_a_missed_promise() -> None:
+    [complaint] = small_keys.missed([small_keys.Row("sets of 8", (1.25, 1.0, 130.0), (1.0, 1.0, 100.0))])
+    assert complaint == "sets of 8: memory is 1.30 times Redis 8.8's, promised 1.25"
 
 
 def test_a_log_that_costs_too_much_is_a_missed_promise() -> None:

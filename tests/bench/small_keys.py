@@ -1,0 +1,158 @@
+"""CPU time and memory when requests are spread over many collections, as with one for each user, beside Redis 8.8.
+
+Both servers are filled with a million elements, and then get reads and writes of random keys in pipelines of 16.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from random import Random
+from typing import Final
+
+from tests.support.oracle import Redis88
+from tests.support.processes import Node, Server
+
+from .measure import SETTINGS, cpu_seconds
+from .memory import resident
+from .pipelines import Pipelines, encoded
+
+#: CPU time and memory, as a multiple of Redis's.
+MOST: Final = 1.25
+ELEMENTS: Final = 1_000_000
+REQUESTS: Final = 64_000
+DEPTH: Final = 16
+#: Pipelines that one server gets before it is the other's turn.
+_TURN: Final = 500
+#: Work that requests leave to the background is charged to them for this many seconds.
+_AFTERMATH: Final = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class Shape:
+    """A kind of key. The requests are lines, in which ``@`` stands for the key."""
+
+    name: str
+    elements: int
+    making: Sequence[str]
+    read: str
+    write: str
+
+
+@dataclass(frozen=True, slots=True)
+class Row:
+    """Microseconds of CPU for a read and for a write, and bytes a key afterwards."""
+
+    shape: str
+    ours: Sequence[float]
+    theirs: Sequence[float]
+
+
+def _each(pattern: str, count: int) -> str:
+    return " ".join(pattern.format(number) for number in range(count))
+
+
+def _hash(size: int, *more: str) -> Shape:
+    name = f"hashes of {size}" + ", a field expires" * bool(more)
+    making = [f"HSET @ {_each('member:{0} value-of-member:{0}', size)}", *more]
+    return Shape(name, size, making, f"HGET @ member:{size // 2}", f"HSET @ member:{size // 2} another-value")
+
+
+def _set(size: int) -> Shape:
+    return Shape(f"sets of {size}", size, [f"SADD @ {_each('member:{}', size)}"], "SISMEMBER @ member:3", "SADD @ new")
+
+
+def _list(size: int) -> Shape:
+    making = [f"RPUSH @ {_each('member:{}', size)}"]
+    return Shape(f"lists of {size}", size, making, f"LRANGE @ 0 {min(size // 2, 10) - 1}", "LSET @ 2 another")
+
+
+def _sorted_set(size: int) -> Shape:
+    making = [f"ZADD @ {_each('{0}.5 member:{0}', size)}"]
+    return Shape(f"sorted sets of {size}", size, making, f"ZRANGE @ 0 {min(size // 2, 10) - 1}", "ZINCRBY @ 2 member:3")
+
+
+SHAPES: Final = (
+    _hash(8),
+    _hash(8, "HEXPIRE @ 9999 FIELDS 1 member:1"),
+    _hash(100),
+    _hash(800),
+    _set(8),
+    Shape("sets of 100 integers", 100, [f"SADD @ {_each('100{:03}', 100)}"], "SISMEMBER @ 100050", "SADD @ 7"),
+    _set(800),
+    _list(8),
+    _list(100),
+    *map(_sorted_set, (8, 100, 800)),
+    Shape(
+        "streams of 8",
+        16,
+        [f"XADD @ * event member:{number}" for number in range(8)],
+        "XREVRANGE @ + - COUNT 2",
+        "XADD @ MAXLEN 8 * event x",
+    ),
+    Shape("HyperLogLogs of 20", 20, [f"PFADD @ {_each('member:{}', 20)}"], "PFCOUNT @", "PFADD @ another"),
+)
+
+
+def compare(scale: float, progress: Callable[[str], None], cases: str = "") -> list[Row]:
+    """Measure the shapes whose names contain ``cases``, each on new servers."""
+    rows = []
+    for shape in SHAPES:
+        if cases in shape.name:
+            progress(shape.name)
+            with Node(**SETTINGS) as node, Redis88(**SETTINGS) as redis:
+                rows.append(Row(shape.name, *_measure((node, redis), shape, scale)))
+    return rows
+
+
+def _for_key(line: str, number: int) -> bytes:
+    return encoded(line.replace("@", f"user:{number}"))
+
+
+def _measure(servers: Sequence[Server], shape: Shape, scale: float) -> list[list[float]]:
+    keys, rng = int(ELEMENTS * scale) // shape.elements, Random(1)
+    figures: list[list[float]] = [[] for _ in servers]
+    with Pipelines(servers[0]) as ours, Pipelines(servers[1]) as theirs:
+        empty, step = [resident(server.pid) for server in servers], 2000 // shape.elements
+        for first in range(0, keys, step):
+            requests = [_for_key(line, key) for key in range(first, min(first + step, keys)) for line in shape.making]
+            for client in (ours, theirs):
+                client.run(b"".join(requests), len(requests))
+        time.sleep(_AFTERMATH)
+        for line in (shape.read, shape.write):
+            pipelines = [
+                b"".join(_for_key(line, rng.randrange(keys)) for _ in range(DEPTH)) for _ in range(REQUESTS // DEPTH)
+            ]
+            before = [cpu_seconds(server) for server in servers]
+            for first in range(0, len(pipelines), _TURN):
+                for client in (ours, theirs):
+                    for data in pipelines[first : first + _TURN]:
+                        client.run(data, DEPTH)
+            time.sleep(_AFTERMATH)
+            for found, server, began in zip(figures, servers, before, strict=True):
+                found.append((cpu_seconds(server) - began) / REQUESTS * 1e6)
+        for found, server, size in zip(figures, servers, empty, strict=True):
+            found.append((resident(server.pid) - size) / keys)
+    return figures
+
+
+def missed(rows: Sequence[Row]) -> list[str]:
+    """One sentence for each missed target."""
+    return [
+        f"{row.shape}: {what} {ours / theirs:.2f} times Redis 8.8's, promised {MOST}"
+        for row in rows
+        for what, ours, theirs in zip(
+            ("a read's CPU is", "a write's CPU is", "memory is"), row.ours, row.theirs, strict=True
+        )
+        if ours > MOST * theirs
+    ]
+
+
+def as_table(rows: Sequence[Row]) -> str:
+    """The table of docs/performance.md."""
+    lines = ["| times Redis's | a read | a write | memory | bytes a key |", "|---|---:|---:|---:|---:|"]
+    for row in rows:
+        ratios = " | ".join(f"{ours / theirs:.2f}" for ours, theirs in zip(row.ours, row.theirs, strict=True))
+        lines.append(f"| {row.shape} | {ratios} | {row.ours[-1]:,.0f} |")
+    return "\n".join(lines)
