@@ -184,12 +184,10 @@ class Engine:
     @property
     def deadline(self) -> float | None:
         """When ``tick`` is next needed (Unix milliseconds), or None."""
-        times = [
-            at
-            for at in (self.readiness.pausing.until, self.observers.waiting.deadline, self.keys.memory.deadline)
-            if at is not None
-        ]
-        times += self.sharding.migrating_keys.pauses.values()
+        times: list[float] = [*self.sharding.migrating_keys.pauses.values()]
+        for due in (self.readiness.pausing.until, self.observers.waiting.deadline, self.keys.memory.deadline):
+            if due is not None:
+                times.append(due)
         if self.proxy is not None and (at := self.proxy.transactions.deadline) is not None:
             times.append(at)
         return min(times) if times else None

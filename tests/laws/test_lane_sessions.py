@@ -99,3 +99,18 @@ def test_a_path_enters_the_slow_log_if_its_threshold_is_low() -> None:
     kv.engine.time.stopwatch = map((0.0002).__mul__, count(1000)).__next__
     kv("GET", "a")
     assert ["GET", "a"] in [entry[3] for entry in kv("SLOWLOG", "GET")]
+
+
+@pytest.mark.parametrize(
+    "first", ["AUTH secret", "AUTH wrong", "AUTH", "AUTH a b c", "HELLO 3", "HELLO 3 AUTH default secret", "GET a"]
+)
+def test_a_new_client_logs_in_alike_on_the_lane(first: str) -> None:
+    seen = []
+    for kind in (LaneClient, EngineClient):
+        operator = kind()
+        operator("CONFIG", "SET", "requirepass", "secret")
+        new = operator.other()
+        new.lane = operator.lane
+        replies = new.pipeline(*requests(f"{first};INCR a;AUTH secret;INCR a"))
+        seen.append((replies, operator("INFO", "errorstats"), len(operator.engine.clients.access.log)))
+    assert seen[0] == seen[1]

@@ -96,6 +96,9 @@ def test_a_password_is_asked_of_new_connections(start_node: Start) -> None:
             assert new("AUTH", "guess") == Refusal("WRONGPASS invalid username-password pair or user is disabled.")
             assert new("AUTH", "sesame") == "OK"
             assert new("PING") == "PONG"
+        with node.client() as new:
+            assert new("AUTH", "sesame") == "OK"
+            assert new("SET", "large", bytes(2 << 20)) == "OK"
         assert old("PING") == "PONG"
 
 

@@ -76,6 +76,7 @@ class Acceptor:
         self._clients = clients
         self._probe = secrets.token_bytes(16)
         self._listeners: dict[int, socket.socket] = {}
+        self._families: dict[int, socket.AddressFamily] = {}
         self._secured: dict[int, Welcome] = {}  #: listeners whose clients speak TLS
         self._diverted: dict[int, Door] = {}  #: listeners whose clients are not admitted here
         self._resting_until = 0.0
@@ -86,6 +87,7 @@ class Acceptor:
         of ``admit``."""
         for sock in socks:
             self._listeners[sock.fileno()] = sock
+            self._families[sock.fileno()] = sock.family
             if secure is not None:
                 self._secured[sock.fileno()] = secure
             if door is not None:
@@ -96,7 +98,7 @@ class Acceptor:
         """Stop accepting from these sockets and close them."""
         for sock in socks:
             fd = sock.fileno()
-            del self._listeners[fd]
+            del self._listeners[fd], self._families[fd]
             self._secured.pop(fd, None)
             self._diverted.pop(fd, None)
             self._poller.unregister(fd)
@@ -121,9 +123,12 @@ class Acceptor:
         config = self._config
         secure, door = self._secured.get(fd), self._diverted.get(fd)
         most = config.max_new_connections_per_cycle if secure is None else config.max_new_tls_connections_per_cycle
+        family = self._families[fd]
         for _ in range(most):
             try:
-                sock, peer = listener.accept()
+                # ``accept`` spends more on converting two enums than the system call takes.
+                accepted, peer = listener._accept()  # type: ignore[attr-defined]  # not in the stubs
+                sock = socket.socket(family, socket.SOCK_STREAM, 0, accepted)
             except BlockingIOError:
                 return
             except OSError as error:
@@ -157,7 +162,7 @@ class Acceptor:
         links = 0 if cluster is None else len(cluster.links())
         if self._clients() + links >= self._config.maxclients:
             refusal = TOO_MANY if cluster is None else _TOO_MANY_WITH_LINKS
-        elif sock.family != socket.AF_UNIX and self.denies(peer):
+        elif isinstance(peer, tuple) and self.denies(peer):
             refusal = _DENIED
         elif arrival is not None and arrival.relay and self.denies(arrival.relay_address):
             refusal = _DENIED  # without a password, any host could join the cluster and name a local client
@@ -200,7 +205,7 @@ class Acceptor:
             parser.authenticated = session.authenticated
 
     def _open(self, sock: socket.socket, peer: object) -> Session:
-        if sock.family == socket.AF_UNIX:
+        if not isinstance(peer, tuple):
             path = str(sock.getsockname())
             return self._engine.clients.open(
                 fd=sock.fileno(), address=f"{path}:0", local_address=f"{path}:0", unix_socket=True

@@ -51,12 +51,12 @@ class Connections:
         fd = connection.sock.fileno()
         self.by_fd[fd] = connection
         self.by_session[connection.session.id] = connection
-        self._poller.register(fd, READ)
         if connection.session.secure:  # level-triggered: one read returns one TLS record
+            self._poller.register(fd, READ)
             connection.follow = self._poller.modify
         else:
+            self._poller.register(fd, self._poller.followed)
             connection.follow = self._poller.follow
-            connection.follow(fd, READ)
         if self.rounds is not None:
             self.rounds.add(fd, connection)
 

@@ -17,9 +17,10 @@ from .poller import READ, Poller
 class OtherTasks(trio.abc.Instrument):
     """Watches the scheduler between ``begin`` and ``end``."""
 
-    def __init__(self, poller: Poller, fd: int, next_deadline: Callable[[], float]) -> None:
+    def __init__(self, poller: Poller, fd: int, next_deadline: Callable[[], float], now: Callable[[], float]) -> None:
         self._poller = poller
         self._next_deadline = next_deadline
+        self._now = now
         self.fd = fd  #: of trio's epoll: readable when a task has I/O
         self.runnable: set[Task] = set()
         self.watched = False
@@ -29,7 +30,9 @@ class OtherTasks(trio.abc.Instrument):
         """None if this version of trio keeps its descriptor and deadlines elsewhere: neither is public."""
         try:
             runner = trio._core._run.GLOBAL_RUN_CONTEXT.runner
-            return cls(poller, runner.io_manager._epoll.fileno(), runner.deadlines.next_deadline)
+            return cls(
+                poller, runner.io_manager._epoll.fileno(), runner.deadlines.next_deadline, runner.clock.current_time
+            )
         except AttributeError:
             return None
 
@@ -50,7 +53,7 @@ class OtherTasks(trio.abc.Instrument):
 
     def seconds_to_deadline(self) -> float:
         """Until the next task is due."""
-        return self._next_deadline() - trio.current_time()
+        return self._next_deadline() - self._now()
 
     def task_scheduled(self, task: Task) -> None:
         """See Instrument."""

@@ -22,6 +22,8 @@ ROUND_MAX = 32
 class Poller(Protocol):
     """Register descriptors with READ and WRITE bits."""
 
+    followed: int  #: the interest to register for what ``follow`` makes of READ
+
     def fileno(self) -> int:
         """The descriptor that is readable while anything is ready."""
 
@@ -49,13 +51,13 @@ class Poller(Protocol):
 class EpollPoller:
     """epoll, whose event bits equal READ and WRITE."""
 
-    __slots__ = ("_epoll", "_once", "modify", "register", "unregister")
+    __slots__ = ("_epoll", "followed", "modify", "register", "unregister")
 
     def __init__(self) -> None:
         self._epoll = _select.epoll()
         # With level triggering, a client that was just served would stay ahead of clients whose requests arrived
         # before its next one.
-        self._once = READ | _select.EPOLLET | _select.EPOLLRDHUP
+        self.followed = READ | _select.EPOLLET | _select.EPOLLRDHUP
         self.register = self._epoll.register
         self.modify = self._epoll.modify
         self.unregister = self._epoll.unregister
@@ -66,7 +68,7 @@ class EpollPoller:
 
     def follow(self, fd: int, interest: int) -> None:
         """See Poller."""
-        self._epoll.modify(fd, self._once if interest == READ else interest)
+        self._epoll.modify(fd, self.followed if interest == READ else interest)
 
     def poll(self, seconds: float) -> list[tuple[int, int]]:
         """See Poller."""
@@ -80,6 +82,8 @@ class EpollPoller:
 
 class KqueuePoller:
     """kqueue: reading and writing are two filters."""
+
+    followed = READ
 
     def __init__(self) -> None:
         self._queue = _select.kqueue()

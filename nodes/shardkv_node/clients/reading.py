@@ -134,6 +134,7 @@ class Reader:
         session, parser = connection.session, connection.parser
         if session.unlimited:
             parser.max_bulk = sys.maxsize
+        parser.authenticated |= session.authenticated  # it may have logged in on the lane
         requests = parser.feed(data)
         if len(requests) > BATCH:
             if session.held:

@@ -342,7 +342,9 @@ cdef class Lane(Keyspace):
                     mark = self.size
                     try:
                         entered = self.enter(turn)
-                        if not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
+                        if not entered and logs_in(self, turn.session, request):
+                            invoke(self, turn, <CommandEntry>request.known, words_of(self, request))
+                        elif not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
                             fall_back(self, turn, request.start)
                         elif request.known != NULL:
                             if entered:
@@ -403,7 +405,7 @@ cdef class Lane(Keyspace):
         """Whether the lane can run any of this session's requests now."""
         if field_get(<PyObject *>session, SESSION.on_lane) == Py_True:
             return self.calm or self.readable_slots is not None
-        return self.queueing(<PyObject *>session)
+        return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
 
     cdef int route_for(self, PyObject *session) except -1:
         """Turn routing off for a client of the endpoint port if all slots are here, and on for any other. Locks and

@@ -61,3 +61,30 @@ cdef inline bint matches_any(Word *key, tuple patterns) except -1:
         elif pattern(key.text[: key.size]):
             return True
     return False
+
+
+# ---- logging in
+
+cdef enum:
+    LOGIN_WORDS = 10  #: with LOGIN_BYTES, within the parser's limits for a client that has not logged in
+    LOGIN_BYTES = 1024
+
+cdef object AUTH = TABLE["auth"], HELLO = TABLE["hello"]
+
+
+cdef bint is_new(Lane lane, PyObject *session) noexcept:
+    """Whether a client has to log in, and has sent nothing yet. No gate stops its AUTH or HELLO on a calm node."""
+    if not lane.calm or lane.timed or field_int(session, SESSION.commands):
+        return False
+    client = <object>session
+    return not (client.authenticated or client.close_after_reply or client.closed) and client.last_command == "NULL"
+
+
+cdef bint logs_in(Lane lane, PyObject *session, Request *request) noexcept:
+    """Whether this is the AUTH or HELLO of a new client."""
+    if request.known == NULL or request.count > LOGIN_WORDS or request.end - request.start > LOGIN_BYTES:
+        return False
+    cdef CommandEntry known = <CommandEntry>request.known
+    if known.command is not AUTH and known.command is not HELLO:
+        return False
+    return known.fewest <= request.count <= known.most and is_new(lane, session)

@@ -1,0 +1,67 @@
+"""The lane writes the same replication stream as the plain code, and applies one as that does."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.engine.replication.primary_stream import PrimaryFeed
+from shardkv.resp.request_bytes import pack_request
+from tests.support.engine_client import EngineClient, LaneClient
+
+WRITES = (
+    "SET a 1 EX 9;MULTI;INCR a;SELECT 2;RPUSH l x y;PEXPIRE l 500;LINSERT l BEFORE y z;PUBLISH c m;EXEC;PUBLISH c m;"
+    "MULTI;SADD s m;EXEC;SELECT 0;EVAL redis.call('incr','a')redis.call('hset','h','f',1) 0;"
+    "EVAL redis.set_repl(redis.REPL_AOF)redis.call('set','n',1) 0;DEL n;"
+    "MULTI;GET a;EXEC;MULTI;DEL h;FLUSHDB;SET b 1;EXEC"
+)
+
+
+def requests(text: str) -> list[list[bytes]]:
+    return [request.encode().split() for request in text.split(";")]
+
+
+def stream_of(primary: EngineClient) -> tuple[bytes, int]:
+    replication = primary.engine.replication
+    replication.history.keep(1 << 20)
+    replication.downstream.listen()
+    primary.pipeline(*requests(WRITES))
+    return replication.history.stream.take(), primary.session.written
+
+
+def replica(kind: type[EngineClient]) -> tuple[EngineClient, PrimaryFeed]:
+    client = kind()
+    client.engine.replication.replicate_from("primary", 1)
+    assert client.engine.replication.feed_in is not None
+    return client, PrimaryFeed(client.engine, client.engine.replication.feed_in)
+
+
+def state_of(client: EngineClient) -> object:
+    databases = {each.index: {key: each.expiry(key) for key in each} for each in client.engine.keys.databases.opened}
+    stats = client.engine.statistics.stats
+    return databases, client.engine.replication.history.offset, stats.commands, stats.unexpected_errors
+
+
+def test_the_stream_is_the_same() -> None:
+    assert stream_of(LaneClient()) == stream_of(EngineClient())
+
+
+@pytest.mark.parametrize("size", [1, 7, 60, 1 << 20])
+def test_a_transaction_is_applied_whole_however_the_stream_is_cut(size: int) -> None:
+    failing = b"".join(pack_request(tuple(words)) for words in requests("MULTI;SADD b m;SET c 1;HSET b f v;EXEC"))
+    stream = stream_of(EngineClient())[0] + failing
+    (lane, lane_feed), (plain, plain_feed) = replica(LaneClient), replica(EngineClient)
+    for at in range(0, len(stream), size):
+        lane_feed.feed(stream[at : at + size])
+        plain_feed.feed(stream[at : at + size])
+        assert state_of(lane) == state_of(plain), stream[: at + size]
+    assert lane.engine.replication.history.offset == len(stream)
+    assert lane.engine.statistics.stats.unexpected_errors == 2
+
+
+def test_a_replica_logs_a_transaction_as_one() -> None:
+    logs = []
+    for client, feed in (replica(LaneClient), replica(EngineClient)):
+        logs.append(client.propagated())
+        feed.feed(stream_of(EngineClient())[0])
+    assert logs[0] == logs[1]
+    assert [b"EXEC"] in logs[0]
