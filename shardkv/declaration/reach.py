@@ -9,6 +9,8 @@ from typing import Final
 class Reach(Enum):
     """The ``reach`` of a declaration. A subcommand has that of its container; otherwise see ``default_reach``."""
 
+    __hash__ = object.__hash__  # Enum's is a Python function, and routing looks members up for each request
+
     # ---- with keys
     KEYS = auto()  #: its keys together
     EACH_KEY = auto()  #: each key by itself, so it can be split: DEL, MGET

@@ -35,6 +35,7 @@ from . import (
     scripts,
     search,
     search_scale,
+    shards,
     small_keys,
     snapshots,
     stalls,
@@ -186,8 +187,14 @@ def _eviction(chosen: argparse.Namespace) -> list[str]:
     return eviction.missed(hits, full, costs_of_it)
 
 
+def _shards(chosen: argparse.Namespace) -> list[str]:
+    ratios = shards.measure(100 if chosen.quick else 500, _progress)
+    print(f"\n{shards.as_table(ratios)}")
+    return shards.missed(ratios)
+
+
 def _transactions(chosen: argparse.Namespace) -> list[str]:
-    rows = [transactions.measure(shards, 5000 if chosen.quick else 20_000, _progress) for shards in (3, 6, 12)]
+    rows = [transactions.measure(count, 5000 if chosen.quick else 20_000, _progress) for count in (3, 6, 12)]
     print(f"\n{transactions.as_table(rows)}")
     return transactions.missed(rows)
 
@@ -290,6 +297,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "fixtures": ("how long tests wait for a client, a node and a cluster; CPU beside fakeredis", _fixtures),
     "watching": ("what the dashboard and a scrape of the metrics cost a node", _watching),
     "transactions": ("an EXEC over two shards beside a forwarded request", _transactions),
+    "shards": ("the endpoint port of three shards: pipelines in order, and BullMQ with a hash tag", _shards),
     "cluster": ("two nodes beside one redis-server, and how fast slots move", _clustered),
 }
 

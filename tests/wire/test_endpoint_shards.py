@@ -80,11 +80,12 @@ def test_messages_and_events_come_once_and_in_the_order_of_their_requests(connec
         writer.must("CONFIG", "SET", "notify-keyspace-events", "")
 
 
-def test_a_reader_that_is_shown_as_blocked_gets_the_next_entry(connect):
+@pytest.mark.parametrize("other", ["{a}other", B])
+def test_a_reader_that_is_shown_as_blocked_gets_the_next_entry(connect, other):
     writer = connect()
     for turn in range(1, 10):
-        reader = connect(resp3=False)
-        reader.send("XREAD", "BLOCK", 0, "STREAMS", "{a}other", A, "$", "$")
+        reader = connect()
+        reader.send("XREAD", "BLOCK", 0, "STREAMS", other, A, "$", "$")
         while b"blocked_clients:1" not in writer("INFO", "clients"):
             pass
         writer.must("XADD", A, f"{turn}-0", "n", 1)
@@ -139,6 +140,16 @@ def test_info_has_the_keys_and_the_memory_of_all_shards_or_says_that_it_has_not(
     assert int(shown["used_memory_startup"]) == total(cluster, "used_memory_startup")
     assert (shown["redis_mode"], shown.get("shards_missing")) == ("standalone", None)
     assert b"shards_missing:2" in connect().pipeline([("MULTI",), ("INFO", "keyspace"), ("EXEC",)])[-1][0]
+
+
+@pytest.mark.extended
+def test_info_does_not_wait_for_a_shard_that_is_down():
+    with Cluster(shards=3, replicas=0, endpoint=True, cluster_node_timeout=60_000) as cluster:
+        with Client(cluster.nodes[1].host, cluster.nodes[1].endpoint_port) as client:
+            client.must("MSET", A, 1, B, 1, C, 1)
+            cluster.kill(cluster.nodes[2])
+            shown = fields(client("INFO", "keyspace").decode())
+        assert (shown["db0"][:7], shown["shards_missing"]) == ("keys=2,", "1")
 
 
 def test_snapshots_cover_all_shards_or_are_refused(cluster, connect):

@@ -75,10 +75,11 @@ def test_a_migration_by_keys_waits_for_a_key_that_a_script_has_deleted_and_will_
         assert (runner.reply(), lister.reply(), counter.reply()) == (1, [b"b"], 1)
 
 
-def test_a_backup_has_no_half_of_a_transaction(tmp_path: Path) -> None:
+@pytest.mark.parametrize("switch", ["single_endpoint", pytest.param("endpoint", marks=pytest.mark.extended)])
+def test_a_backup_has_no_half_of_a_transaction(tmp_path: Path, switch: str) -> None:
     with (
-        Cluster(shards=3, replicas=0, single_endpoint=True, cluster_node_timeout=15_000) as cluster,
-        Client(cluster.nodes[0].host, cluster.nodes[0].port) as client,
+        Cluster(shards=3, replicas=0, cluster_node_timeout=15_000, **{switch: True}) as cluster,
+        Client(cluster.nodes[0].host, cluster.nodes[0].endpoint_port or cluster.nodes[0].port) as client,
     ):
         place, saved = f"{cluster.nodes[1].host}:{cluster.nodes[1].port}", threading.Event()
 

@@ -30,7 +30,7 @@ from .change_options import changing_options, confirmed, look
 from .members import finish
 from .moves import slots_of
 from .one_moment import save_at_one_moment
-from .single_endpoint import endpoint_options, is_single_endpoint
+from .single_endpoint import has_transactions
 from .survey import NodeReport, Survey
 from .view import SLOTS, parse_info
 
@@ -195,7 +195,7 @@ async def fetch(address: Address, draft: Draft, access: Access, *, quiet: bool) 
         progress.update("Snapshots saved", len(saved), len(heads))
 
     async with connect(address, access) as client:
-        spans = is_single_endpoint(await endpoint_options(client))
+        spans = await has_transactions(client)
     with Progress(quiet=quiet) as progress:
         for rounds_left in reversed(range(ROUNDS + 1)):
             seen = await look(address, access, sound=False)

@@ -53,6 +53,11 @@ def is_single_endpoint(options: Mapping[str, str]) -> bool:
     return options.get("cluster-proxy") == options.get("cluster-proxy-cross-slot") == "yes"
 
 
+async def has_transactions(client: Client) -> bool:
+    """Whether a node's cluster runs transactions across shards, on any port."""
+    return is_single_endpoint(await endpoint_options(client)) or await _port_of(client) != b"0"
+
+
 async def match_options(new: Client, member: Client, told: Mapping[Address, Configuration]) -> list[str]:
     """Give a node that joins the options that should be equal and on which all members agree. Returns remarks. Raises
     Failure."""

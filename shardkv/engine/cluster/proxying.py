@@ -31,12 +31,12 @@ from ...state.session import Blocked, Session
 from ...state.sharding.ways import Queued, Way, is_excluded, is_forwarded_as_is, slots_of, uses_patterns, way_of
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
 from .proxy_planner import Planner
+from .scans import OWN_KEYS, UNDECIDED
 from .sentinel import Announcer
 from .spanning import Done, Spanning
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import Watch
-from .transactions.scans import OWN_KEYS, UNDECIDED
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
@@ -192,7 +192,7 @@ class Proxying:
 
         if marks == UNDECIDED:
             self.transactions.start(decide())
-        elif not cursor and not session.forwarded and views().me.slots:
+        elif not (cursor or session.forwarded or session.endpoint) and views().me.slots:
             self.transactions.start(begin())
         else:
             go_on(cursor - OWN_KEYS if marks == OWN_KEYS else cursor, marks == OWN_KEYS)
@@ -433,9 +433,6 @@ class Proxying:
             done = partial(self._spanning.publish_after, session, queue, done)
         if self.transactions.relay.active:
             done = partial(self._spanning.after_effects, self._written(requests) if slots is None else slots, done)
-        if command.name == "xread":
-            assert session.blocked is not None
-            session.blocked.pinning = True
         if session.tracking is None:
             self.forwarder.carry(session, plan, done)
         else:
@@ -457,6 +454,7 @@ class Proxying:
             session.forwarded = True
         silent = session.reply_off or bool(session.reply_skip)
         blocked = Blocked((), None, _wait_on, None, session.db, command, words, ctx.now, elsewhere=True)
+        blocked.pinning = command.name == "xread"
         ctx.observers.waiting.add(session, blocked)
         # Its client waits for the EXEC anyway, so one system call sends all replies.
         holds = command.name == "exec" and len(session.out) == 1 and _ALL_QUEUED.fullmatch(session.out[0])

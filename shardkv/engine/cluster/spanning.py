@@ -15,10 +15,10 @@ from ...resp.replies import NO_REPLY
 from ...resp.reply_cutter import elements
 from ...state.client_pause import POSTPONED
 from ...state.sharding.ways import Queued
+from .relay import interests_of
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import LATER, YES, End, Kill, Mark, Outcome, Watch, Words
-from .transactions.relay import interests_of
 from .transactions.requests import Layout, keys_of, request_of
 from .transactions.wire import packer
 

@@ -55,9 +55,9 @@ class Routes:
 
     def stays(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request may run here at once."""
-        if self.refusal(session, command, words) is not None:
+        if self._sharding.proxying and self.way(session, command, words, served=True) is not Way.HERE:
             return False
-        return not self._sharding.proxying or self.way(session, command, words, served=True) is Way.HERE
+        return self.refusal(session, command, words) is None
 
     def refusal(self, session: Session, command: Command, words: list[bytes], admitted: int | None = None) -> Any:
         """What Redis Cluster makes of a request's keys: None if they are served here; otherwise a redirection, or

@@ -7,7 +7,7 @@ import time
 from bullmq import Queue, Worker
 
 JOBS = int(os.environ["JOBS"])
-OPTIONS = {"connection": f"redis://127.0.0.1:{os.environ['PORT']}"}
+OPTIONS = {"connection": f"redis://127.0.0.1:{os.environ['PORT']}", "prefix": os.environ.get("PREFIX", "bull")}
 
 
 async def main():

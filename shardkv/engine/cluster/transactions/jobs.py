@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -63,6 +63,7 @@ class Job:
         self.patience = host.patience  #: for how many milliseconds it tries to get its locks
         self.expects_conflict = False  #: so its first attempt already waits in the queues
         self.task: Task | None = None
+        self.waiting: Callable[[], None] = lambda: None  #: called when a blocking command has found nothing
         self.woken = False  #: a key that it waits for has changed
         self.cancelled: bytes | None = None  #: the reply for a client that has left or was unblocked
         self._waits_at: dict[NodeId | None, None] = {}
@@ -94,6 +95,7 @@ class Job:
                 outcome = yield from self._attempts(until)
                 if outcome.replies is None or outcome.replies[0] not in NULLS:
                     return outcome
+                self.waiting()
                 again = host.alarm(interval) if interval else inf
                 while True:
                     if self.cancelled is not None or (until is not None and host.ctx.time.now >= until):

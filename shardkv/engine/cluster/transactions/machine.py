@@ -21,6 +21,8 @@ from ....state.ports import Peers
 from ....state.scripting.confinement import may_publish
 from ....state.sharding.ledger import Stored, replicated
 from ....values.corruption import Malformed
+from ..relay import Relay
+from ..scans import Scans
 from .coordinator import DOWN, Transaction
 from .freeze import LOCK_ALL, Freeze
 from .groups import PATIENCE_MS, Finish, Groups
@@ -62,8 +64,6 @@ from .messages import (
 )
 from .participant import Participant
 from .record import Record, TooNew
-from .relay import Relay
-from .scans import Scans
 from .scripts import Scripts
 from .steps import Steps
 from .waiters import Waiters
@@ -340,7 +340,7 @@ class Machine:
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
         client = self._clients[session] = _Client(
-            request, _publishes_here(session, request), cancelled=False if session.closed else None
+            request, session.endpoint and _needs_front(request), cancelled=False if session.closed else None
         )
         client.task = self.host.start(self._route(session, client, done))
 
@@ -371,10 +371,12 @@ class Machine:
                 node, tried = self._coordinator(request, client.stays), self._ctx.time.now
                 if node == host.view.myself or client.cancelled is not None:
                     client.job = job = self._job(request)
+                    job.waiting = partial(_show_blocked, session)
                     if client.cancelled is not None:
                         job.cancel(error=client.cancelled)
                     outcome = yield from self._run(job, job.token, None)
                 else:
+                    _show_blocked(session)
                     outcome = yield from self._delegate(client, node, request)
                 client.job = client.node = None
                 if outcome.kind != End.LATER and (outcome.kind != End.UNKNOWN or request.writes):
@@ -557,9 +559,15 @@ class Machine:
         yield "cross_shard_awaited_slot", -1 if oldest is None else oldest.waits_for
 
 
-def _publishes_here(session: Session, request: Request) -> bool:
-    """A script's PUBLISH runs at its coordinator, and the subscribers of the endpoint port are on this node."""
-    return session.endpoint and any(source and may_publish(source.code) for *_, source in request.commands)
+def _needs_front(request: Request) -> bool:
+    """A script publishes at its coordinator, and only that knows when an XREAD has read ``$``."""
+    blocks = request.timeout is not None
+    return any(may_publish(code.code) if code else blocks and name == "xread" for name, *_, code in request.commands)
+
+
+def _show_blocked(session: Session) -> None:
+    if session.blocked is not None:
+        session.blocked.pinning = False
 
 
 def _time_of(transaction: Transaction) -> int:

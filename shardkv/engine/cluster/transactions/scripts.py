@@ -35,6 +35,7 @@ from .steps import Steps
 #: A script runs without the token after it has kept to its declared keys this often.
 _TRUSTED_AFTER: Final = 16
 _REMEMBERED_MAX: Final = 4096
+_NO_WRITES: Final = int(ScriptFlags.NO_WRITES)
 #: How long a script runs before other clients are served.
 _SLICE_SECONDS: Final = 0.01
 _CROSS_SLOT: Final = ReplyError("ERR Script attempted to access keys that do not hash to the same slot")
@@ -47,6 +48,7 @@ class Scripts:
     def __init__(self, host: Host, steps: Steps) -> None:
         self._host = host
         self._steps = steps
+        self._unrestricted = Session(id=0, db=host.ctx.keys.databases.open(0), created=0)
         self._pools = {functions: InterpreterPool(host, functions=functions) for functions in (False, True)}
         self._runs: OrderedDict[str, int] = OrderedDict()  #: how often each kept to its keys; -1 once it has not
         self._writers: set[str] = set()  #: those of them that have written
@@ -57,7 +59,7 @@ class Scripts:
 
     def only_reads(self, command: str, source: Source) -> bool:
         """Whether a script cannot write, or never has. A function could tell that it is started twice."""
-        if command.endswith("_ro") or source.flags & ScriptFlags.NO_WRITES:
+        if command.endswith("_ro") or source.flags & _NO_WRITES:
             return True
         return command != "fcall" and source.name in self._runs and source.name not in self._writers
 
@@ -74,7 +76,8 @@ class Scripts:
     def plan(self, transaction: Transaction, call: Call, source: Source) -> Plan:
         """Run EVAL, FCALL or one of their variants."""
         host, pool, interpreter = self._host, self._pools[call.command.name.startswith("fcall")], None
-        session = Session(id=0, db=host.ctx.db, created=0, user=self._steps.user_of(transaction.request.user))
+        user = self._steps.user_of(transaction.request.user)
+        session = self._unrestricted if user is None else Session(id=0, db=host.ctx.db, created=0, user=user)
         try:
             interpreter = yield from pool.take()
             transaction.check_term()

@@ -16,13 +16,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from ....cluster.nodes import FAILING, UNKNOWN_YET
-from ....state.sharding.sharding import identity_of
-from .host import Host, Waits
-from .messages import YES, AboutScans, Answer, Truth, Words
+from ...cluster.nodes import FAILING, UNKNOWN_YET
+from ...state.sharding.sharding import identity_of
+from .transactions.host import Host, Waits
+from .transactions.messages import YES, AboutScans, Answer, Truth, Words
 
 if TYPE_CHECKING:
-    from ....state.session import Session
+    from ...state.session import Session
 
 #: Bits of a cursor: the iteration has had only its empty first page; it covers just this node's keys.
 UNDECIDED: Final = 1 << 51

@@ -14,17 +14,17 @@ from typing import TYPE_CHECKING, Final
 
 from hiredis import Reader
 
-from ....keyspace.slots import key_slot
-from ....pubsub.channels import Way, own_names
-from ....pubsub.tracking import Tracking
-from ....resp.encoder import encode
-from ....resp.replies import Push
-from .host import Host, Waits
-from .messages import DONE, LATER, Adjust, Answer, Interest, Listen, Mark, Message, Track, Words
+from ...keyspace.slots import key_slot
+from ...pubsub.channels import Way, own_names
+from ...pubsub.tracking import Tracking
+from ...resp.encoder import encode
+from ...resp.replies import Push
+from .transactions.host import Host, Waits
+from .transactions.messages import DONE, LATER, Adjust, Answer, Interest, Listen, Mark, Message, Track, Words
 
 if TYPE_CHECKING:
-    from ....cluster.nodes import NodeId
-    from ....state.session import Session
+    from ...cluster.nodes import NodeId
+    from ...state.session import Session
 
 #: A connection cannot track both keys and prefixes, so there are two.
 _EVENTS: Final = "events"
