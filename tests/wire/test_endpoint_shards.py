@@ -111,18 +111,18 @@ def test_a_pipeline_does_not_overtake_a_request_that_waits(cluster, connect, len
 
 def test_each_request_of_a_long_pipeline_gets_its_own_reply(cluster, connect):
     client, full = connect(), cluster.nodes[2]
-    requests = [each for key in KEYS * 6 for each in (("SET", key, "x"), ("INCR", key), ("STRLEN", key))]
+    requests = [each for key in KEYS * 6 for each in (("SET", key, "x"), ("INCR", key), ("PERSIST", key))]
 
     def replies():
         return [getattr(reply, "text", str(reply))[:3] for reply in client.pipeline(requests)]
 
     before = total(cluster, "cross_shard_transactions")
     while total(cluster, "cross_shard_transactions") == before:  # not while the front still listens to events
-        assert replies() == ["OK", "ERR", "1"] * 18
+        assert replies() == ["OK", "ERR", "0"] * 18
     client.must("DEL", A)
     full.request("CONFIG", "SET", "maxmemory", 1)
     try:
-        assert replies() == (["OK", "ERR", "1"] * 2 + ["OOM", "OOM", "0"]) * 6
+        assert replies() == (["OK", "ERR", "0"] * 2 + ["OOM", "OOM", "0"]) * 6
     finally:
         full.request("CONFIG", "SET", "maxmemory", 0)
 

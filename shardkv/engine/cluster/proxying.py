@@ -285,6 +285,8 @@ class Proxying:
             size += sum(map(len, words))
             if command is None or size > RUN_BYTES or (slot := self._only_slot(command, words)) < 0:
                 break
+            if queue and _repeatable(command) != _repeatable(queue[0][0]):
+                break  # a transaction that writes logs all that it reads
             queue.append((command, words))
             slots.append(slot)
         if sum(not served[slot] for slot, _ in groupby(slots)) < _TOGETHER_FROM:
