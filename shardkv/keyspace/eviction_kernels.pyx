@@ -1,5 +1,7 @@
 """The per-key loops of eviction and expiry. At the memory limit, writes are only as fast as keys are evicted."""
 
+cimport cython
+from cpython cimport array
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.list cimport PyList_CheckExact, PyList_GET_ITEM
 from cpython.object cimport PyObject
@@ -22,6 +24,8 @@ cdef enum:
     AHEAD = 8  #: slots between the one that is examined and the one whose table is prefetched
     SLOTS_PER_CHECK = 2048
 
+cdef array.array CHARACTERS = array.array("b"), NUMBERS = array.array("q")
+
 
 cdef inline Py_ssize_t embedded_bytes(Entry *entry) noexcept:
     return key_size_of(entry) + entry.value_size
@@ -33,9 +37,32 @@ cdef inline void prefetch_table(tables, Py_ssize_t slot) noexcept:
         prefetch(<char *>PyList_GET_ITEM(tables, slot) + sizeof(PyObject) + 56)
 
 
+@cython.final
+cdef class Examined:
+    """A sequence of keys in one buffer. Most are not evicted, and objects for them would be most of the cost."""
+
+    cdef array.array text, ends
+
+    def __cinit__(self):
+        self.text, self.ends = array.clone(CHARACTERS, 0, False), array.clone(NUMBERS, 0, False)
+
+    def __len__(self):
+        return len(self.ends)
+
+    def __getitem__(self, Py_ssize_t index):
+        if not 0 <= index < len(self.ends):
+            raise IndexError(index)
+        return self.text.data.as_chars[self.ends.data.as_longlongs[index - 1] if index else 0 : self.ends.data.as_longlongs[index]]
+
+
+cdef inline int append_number(array.array numbers, long long number) except -1:
+    return array.extend_buffer(numbers, <char *>&number, 1)
+
+
 def gather(tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
     """See ``lru_walk``."""
-    cdef list keys = [], stamps = []
+    cdef Examined keys = Examined()
+    cdef array.array stamps = array.clone(NUMBERS, 0, False)
     cdef char *flags = occupied
     cdef char *found
     cdef uint64_t inner = cursor >> SLOT_BITS
@@ -59,15 +86,17 @@ def gather(tables, bytearray occupied, uint64_t cursor, Py_ssize_t count):
             for place in range(window[i].capacity):
                 entry = entry_of(window[i].cells[place])
                 if entry != NULL:
-                    keys.append(PyBytes_FromStringAndSize(key_of(entry), key_size_of(entry)))
-                    stamps.append(entry.stamp)
+                    array.extend_buffer(keys.text, key_of(entry), key_size_of(entry))
+                    append_number(keys.ends, len(keys.text))
+                    append_number(stamps, entry.stamp)
     return inner << SLOT_BITS | slot, keys, stamps
 
 
-def worth_least(list keys, list worths, long long least, Py_ssize_t count):
+def worth_least(keys, array.array worths not None, long long least, Py_ssize_t count):
     """See ``lru_walk``."""
     cdef Py_ssize_t i
-    return [keys[i] for i in range(min(len(keys), len(worths))) if <long long>worths[i] <= least][:count]
+    assert worths.typecode == "q"
+    return [keys[i] for i in range(min(len(keys), len(worths))) if worths.data.as_longlongs[i] <= least][:count]
 
 
 def delete_embedded(tables, list keys):

@@ -55,11 +55,11 @@ class Usage:
         """Record a use of a key."""
         self._table(slot).set_stamp(key, self.fresh())
 
-    def worths(self, stamps: list[int]) -> list[int]:
+    def worths(self, stamps: Sequence[int]) -> Sequence[int]:
         """The worth for each stamp. The lowest is evicted first."""
         return stamps
 
-    def worths_of(self, keys: Mapping[int, Iterable[bytes]]) -> list[int]:
+    def worths_of(self, keys: Mapping[int, Iterable[bytes]]) -> Sequence[int]:
         """The worths of keys, which are given by slot."""
         stamps: list[int] = []
         for slot, names in keys.items():
@@ -155,7 +155,7 @@ class Frequency(Usage):
             counter += 1
         table.set_stamp(key, self.clock.now // _MINUTE << 8 | counter)
 
-    def worths(self, stamps: list[int]) -> list[int]:
+    def worths(self, stamps: Sequence[int]) -> Sequence[int]:
         """The counters, after decay."""
         minute = self.clock.now // _MINUTE << 8
         counter = self._counter

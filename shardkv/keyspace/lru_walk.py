@@ -7,9 +7,9 @@ examined once per cycle however uneven the slots are.
 
 from __future__ import annotations
 
+from array import array
 from bisect import bisect, bisect_left
 from collections.abc import Sequence
-from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import is_compiled
@@ -42,7 +42,8 @@ class Walk:
     def choose(self, databases: Sequence[Database], samples: int, count: int) -> list[tuple[Database, list[bytes]]]:
         """About ``count`` keys by database, and at most 1.5 times as many."""
         total = sum(database.size for database in databases)
-        examined: list[tuple[Database, list[bytes], list[int]]] = []
+        examined: list[tuple[Database, Sequence[bytes], array[int]]] = []
+        every = array("q")
         for database in databases:
             if database.size and database.usage is not None:
                 share = int(samples * SAMPLE_SHARE * count * database.size / total) + 1
@@ -52,8 +53,9 @@ class Walk:
                     self._cursors.get(database, self._first),
                     min(share, database.size, EXAMINED_MAX),
                 )
-                examined.append((database, keys, database.usage.worths(stamps)))
-        every = list(chain.from_iterable(worths for _, _, worths in examined))
+                worths = array("q", database.usage.worths(stamps))
+                examined.append((database, keys, worths))
+                every += worths
         if not every:
             return []
         count = max(1, min(count, int(len(every) / samples / SAMPLE_SHARE)))
@@ -72,7 +74,9 @@ class Walk:
         return found
 
 
-def gather(tables: list[KeyTable], occupied: bytearray, cursor: int, count: int) -> tuple[int, list[bytes], list[int]]:
+def gather(
+    tables: list[KeyTable], occupied: bytearray, cursor: int, count: int
+) -> tuple[int, Sequence[bytes], Sequence[int]]:
     """Scan whole buckets, wrapping around, for at least ``count`` keys. Returns the cursor, keys and stamps."""
     slot, inner = cursor & SLOT_MASK, cursor >> SLOT_BITS
     keys: list[bytes] = []
@@ -88,7 +92,7 @@ def gather(tables: list[KeyTable], occupied: bytearray, cursor: int, count: int)
     return inner << SLOT_BITS | slot, keys, stamps
 
 
-def worth_least(keys: list[bytes], worths: list[int], least: int, count: int) -> list[bytes]:
+def worth_least(keys: Sequence[bytes], worths: array[int], least: int, count: int) -> list[bytes]:
     """The first ``count`` keys whose worth is at most ``least``."""
     return [key for key, worth in zip(keys, worths, strict=True) if worth <= least][:count]
 

@@ -119,7 +119,7 @@ class Drawing:
         keys += chain.from_iterable(drawn.values())
         worths += self._worths(database, drawn)
 
-    def _worths(self, database: Database, keys: dict[int, list[bytes]]) -> list[int]:
+    def _worths(self, database: Database, keys: dict[int, list[bytes]]) -> Sequence[int]:
         """The worths of keys, which are given by slot."""
         if self._order == "ttl":
             tables = database.values

@@ -166,7 +166,7 @@ def test_the_walk_comes_by_every_key_once_a_round() -> None:
     cursor = 0
     while len(met) < 10_000:
         cursor, keys, stamps = gather(database.values, database.occupied, cursor, 1)
-        assert stamps == [usage.fresh()] * len(keys)
+        assert list(stamps) == [usage.fresh()] * len(keys)
         met += keys
     assert len(met) == 10_000
     assert set(met) == set(database)
