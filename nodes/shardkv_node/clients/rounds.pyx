@@ -15,7 +15,7 @@ from libc.string cimport memcpy
 from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
 
 from shardkv.engine.lane.borrowed cimport (
-    Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,
+    Py_None, Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,
     field_add, field_get, field_int, field_offset, field_set,
 )
 from shardkv.engine.lane.core cimport Lane
@@ -27,6 +27,7 @@ from .system cimport (
     EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
 )
 
+from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
 from shardkv.state.statistics.stats import Stats
 from shardkv.resp.parser import RequestParser
@@ -63,6 +64,9 @@ cdef Py_ssize_t THREADED_WRITES = field_offset(Stats, b"threaded_writes")
 cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in")
 cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out")
 cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue"), PRIMARY = field_offset(Upstream, b"session")
+cdef Py_ssize_t HALF = field_offset(Upstream, b"half"), RAW_SIZE = field_offset(Upstream, b"raw_size")
+cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused"), RECEIVED = field_offset(Upstream, b"received")
 cdef object EMPTY = b""
 
 
@@ -91,6 +95,7 @@ cdef class Rounds(ClientTable):
 
     cdef Lane lane
     cdef object engine, reactor, connections, sender, stats
+    cdef object begin_batch, follow_primary, streaming_sessions, gather, locks  #: looked up once
     cdef list answered, stream
     cdef dict woken, postponed
     cdef public double wait  #: how long a round waits for a request, in seconds
@@ -121,6 +126,9 @@ cdef class Rounds(ClientTable):
         self.connections = connections
         self.sender = sender
         self.lane = lane
+        self.begin_batch, self.follow_primary = lane.begin_batch, lane.follow_primary
+        self.streaming_sessions, self.gather = self.lane.propagation.streaming_sessions, self.lane.propagation.gather
+        self.locks = engine.sharding.locks
         self.reactor = reactor
         self.engine = engine
         self.stats = engine.statistics.stats
@@ -201,7 +209,7 @@ cdef class Rounds(ClientTable):
         cdef bint from_threads = False
         cdef long long now = clock_ms(CLOCK_REALTIME)
         if now != self.lane.begun:
-            self.lane.begin_batch(now)
+            self.begin_batch(now)
         self.crowded = ready > 1
         for i in range(ready):
             fd = events[i].data.fd
@@ -250,8 +258,8 @@ cdef class Rounds(ClientTable):
         cdef PyObject *session
         cdef Py_ssize_t sent
         cdef int fd
-        cdef list replicas = self.lane.propagation.streaming_sessions()
-        if replicas is None or self.engine.sharding.locks.changed:
+        cdef list replicas = self.streaming_sessions()
+        if replicas is None or self.locks.changed:
             return 0
         for replica in replicas:
             session, fd = <PyObject *>replica, field_int(<PyObject *>replica, FD)
@@ -259,7 +267,7 @@ cdef class Rounds(ClientTable):
                 return 0
             if PyList_GET_SIZE(field_get(session, OUT)) or field_get(session, CLOSES) == Py_True:
                 return 0
-        cdef bytes data = self.lane.propagation.gather()
+        cdef bytes data = self.gather()
         field_add(<PyObject *>self.stats, STREAM_OUT, len(data) * len(replicas))
         for replica in replicas:
             session = <PyObject *>replica
@@ -340,26 +348,29 @@ cdef class Rounds(ClientTable):
 
     cdef bint read_primary(self) except -1:
         """``ReplicaClient._take_in`` on a replica without objections. False if that has to go on."""
-        upstream, link = self.upstream, self.link
-        if self.lane.readable_slots is None or upstream.raw_size or upstream.paused or upstream.session.queue is not None:
+        held = self.upstream  # ``failed`` may end the following
+        cdef PyObject *upstream = <PyObject *>held
+        if self.lane.readable_slots is None or field_int(upstream, RAW_SIZE) or field_get(upstream, PAUSED) == Py_True:
+            return False
+        if field_get(field_get(upstream, PRIMARY), QUEUE) != Py_None:
             return False
         cdef ssize_t got = recv(self.primary_fd, self.input, 4 * RECEIVE, MSG_DONTWAIT)
         if got <= 0:
             return False
         self.received += got
         field_add(<PyObject *>self.stats, STREAM_IN, got)
-        upstream.received += got
-        link.last_io = link.streamed = clock_seconds(CLOCK_MONOTONIC)
-        cdef bytes data = upstream.half + self.input[:got]
+        field_add(upstream, RECEIVED, got)
+        self.link.last_io = self.link.streamed = clock_seconds(CLOCK_MONOTONIC)
+        cdef bytes data = <bytes>field_get(upstream, HALF) + self.input[:got]
         cdef Py_ssize_t done
-        upstream.half = EMPTY
+        field_set(upstream, HALF, EMPTY)
         try:
-            done = self.lane.follow_primary(upstream.session, data, 0, self.disagree)[0]
+            done = self.follow_primary(<object>field_get(upstream, PRIMARY), data, 0, self.disagree)[0]
         except Exception as error:
             self.failed(error)
             return False
         if done < len(data):
-            upstream.half = data[done:]
+            field_set(upstream, HALF, data[done:])
         return done == len(data)
 
     # ---- input

@@ -621,12 +621,11 @@ cdef class Lane(Keyspace):
 
     def follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
         """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on."""
-        time = self.engine.time
-        begin_batch(self, time.now, True)
+        begin_batch(self, batch_now(self), True)
         try:
             reached = self.apply_stream(session, data, begin, disagree)
         finally:
-            begin_batch(self, time.now, False)
+            begin_batch(self, batch_now(self), False)
         del (<list>field_get(<PyObject *>session, SESSION.out))[:]
         cdef Py_ssize_t done = reached[0]
         if done > begin:

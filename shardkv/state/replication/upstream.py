@@ -9,6 +9,8 @@ from ..session import Session
 class Upstream:
     """``session`` represents the primary as a client. Its selected database outlives the link."""
 
+    __slots__ = ("ack_wanted", "half", "held", "parser", "paused", "probe", "raw", "raw_size", "received", "session")
+
     def __init__(self, session: Session, probe: bytes) -> None:
         self.session = session
         session.reply_off = True

@@ -4,11 +4,17 @@ cdef Py_ssize_t DB_NOW = field_offset(Database, b"now"), DB_CLOCK = field_offset
 cdef Py_ssize_t CALL_NOW = field_offset(Context, b"now")
 cdef Py_ssize_t TIME_NOW = field_offset(BatchTime, b"now"), HORIZON = field_offset(BatchTime, b"horizon")
 cdef Py_ssize_t DATABASES = field_offset(BatchTime, b"databases"), LEASE = field_offset(BatchTime, b"lease")
+cdef Py_ssize_t TIME = field_offset(Context, b"time")
+
+
+cdef inline object batch_now(Lane lane):
+    return <object>field_get(field_get(<PyObject *>lane.context, TIME), TIME_NOW)
 
 
 cdef int begin_batch(Lane lane, object now, bint applying_stream) except -1:
     """``BatchTime.begin``."""
-    time, horizon, seconds = lane.engine.time, ZERO if applying_stream else now, <object>(<long long>now // 1000)
+    time = <object>field_get(<PyObject *>lane.context, TIME)
+    horizon, seconds = ZERO if applying_stream else now, <object>(<long long>now // 1000)
     field_set(<PyObject *>time, TIME_NOW, now)
     field_set(<PyObject *>time, HORIZON, horizon)
     lane.begun = horizon

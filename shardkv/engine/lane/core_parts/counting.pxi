@@ -87,7 +87,7 @@ cdef inline int restart_clocks(Lane lane) except -1:
     """Read the clocks again after time has passed that the next command must not be charged with. No run is open."""
     lane.began = lane.stamp = read_clock(lane)
     lane.stamped = True
-    lane.engine_now = lane.engine.time.now
+    lane.engine_now = batch_now(lane)
     return 0
 
 
