@@ -179,6 +179,13 @@ def test_large_values_and_a_half_closed_connection_are_relayed_whole(shard, clie
     wait_for(lambda: info_of(shard.nodes[2])["endpoint_relayed_clients"] == "1")
 
 
+def test_a_client_that_leaves_without_a_request_gets_no_error(shard):
+    for node in shard.nodes * 10:
+        with socket.create_connection(("127.0.0.1", node.endpoint_port)) as sock:
+            sock.shutdown(socket.SHUT_WR)
+            assert sock.recv(100) == b""
+
+
 def test_a_client_that_does_not_read_is_cut_off_by_the_front_and_costs_the_relay_nothing(shard, clients):
     clients[0].must("CONFIG", "SET", "client-output-buffer-limit", "pubsub 4mb 0 0")
     clients[1].must("SUBSCRIBE", "flood")

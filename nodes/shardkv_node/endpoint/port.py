@@ -175,7 +175,10 @@ class EndpointPort:
         raise Unreachable(reason)
 
     def _give_up(self, sock: socket.socket, reason: str) -> None:
-        if reason != self._told and not _has_left(sock):
+        if _has_left(sock):  # it may still read, and would take an error for the reply to its next request
+            sock.close()
+            return
+        if reason != self._told:
             self._told = reason
             self._log("warning", f"Closing connections to the endpoint port: {reason}.")
         self._refuse(sock, f"-CLUSTERDOWN The endpoint cannot be served: {reason}\r\n".encode())
