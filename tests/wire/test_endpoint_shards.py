@@ -223,7 +223,9 @@ def test_a_script_of_one_tag_keeps_its_databases_rights_and_freedom_when_it_take
         local n = call('incr', KEYS[1] .. 'n')
         call('select', 2) call('rpush', KEYS[1] .. 'list', n)
         redis.setresp(3) call('hset', KEYS[1] .. 'hash', 'n', n)
-        return {call('hgetall', KEYS[1] .. 'hash').map.n, call('incr', ARGV[1])}"""
+        local stored = call('hgetall', KEYS[1] .. 'hash').map.n
+        redis.setresp(2) call('select', 0) call('object', 'encoding', KEYS[1] .. 'n'):len() call('select', 2)
+        return {stored, call('incr', ARGV[1])}"""
     for n in range(1, 21):
         assert client("EVAL", code, 1, tag, tag + "x") == [b"%d" % n, n]
     client.must("ACL", "SETUSER", "limited", "on", "nopass", "+@all", "~*", "-rpush")

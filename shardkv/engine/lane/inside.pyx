@@ -90,6 +90,8 @@ cdef class LaneNestedCalls:
         known = <CommandEntry>found
         if not known.nests or known.path == NULL or (self.reads_only and not known.reads):
             return FALLBACK
+        if self.journal is not None and not known.keyed:  # its keeper has to know of SELECT and PUBLISH
+            return FALLBACK
         if (self.call.stale or lane.stale) and not self.enter():
             return FALLBACK
         if (lane.reads_only and not known.reads) or (lane.timed and lane.slow < EXACT):
