@@ -22,7 +22,8 @@ ON_THE_ENDPOINT = {
     Way.WAIT: "wait waitaof",
     Way.KILL: "function|kill script|kill",
     Way.ALL_SHARDS: "bgrewriteaof bgsave config|resetstat ft.config function|delete function|flush function|load "
-    "function|restore info lastsave memory|purge save script|flush script|load slowlog",
+    "function|restore info lastsave latency|history latency|latest latency|reset memory|purge save script|flush "
+    "script|load slowlog",
     Way.REFUSE: "backup commandlog debug ft.debug hotkeys latency memory module psync shutdown sync trimslots",
 }
 
@@ -54,9 +55,9 @@ def test_every_command_without_keys_has_a_meaning_on_the_endpoint() -> None:
     found, expected = {}, {}
     for command in front.table.listed:
         name = command.name
-        if not (command.keys or command.subcommands or command.asks_shards or name.endswith("|help")):
+        if not (command.keys or command.subcommands or command.asks_shards):
             found[name] = front.way(*name.split("|"))
-            expected[name] = stated.get(name, stated.get(command.parent))
+            expected[name] = Way.HERE if name.endswith("|help") else stated.get(name, stated.get(command.parent))
     assert found == expected
     assert stated.keys() <= front.table.keys()
 

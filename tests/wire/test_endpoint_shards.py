@@ -182,6 +182,43 @@ def test_monitor_shows_each_request_once_as_it_was_sent(connect):
     assert [monitor.read().partition("] ")[2].replace('"', "") for _ in texts] == texts
 
 
+@pytest.mark.parametrize("call", ["redis.call", "(redis).call"], ids=["confined", "not confined"])
+def test_monitor_shows_the_calls_of_a_script_on_any_shard(connect, call):
+    monitor, client = connect(), connect()
+    monitor.must("MONITOR")
+    for key in KEYS * 2:
+        client.must("EVAL", f"return {call}('incr', KEYS[1])", 1, key)
+        assert '"EVAL"' in monitor.read()
+        assert monitor.read().endswith(f'[0 lua] "incr" "{key.decode()}"')
+
+
+def test_latency_spikes_are_those_of_all_shards(cluster, connect):
+    client = connect()
+    client.must("CONFIG", "SET", "latency-monitor-threshold", 1)
+    try:
+        for key in (A, B):
+            client.must("EVAL", "local began = os.clock() while os.clock() < began + 0.003 do end", 1, key)
+    finally:
+        client.must("CONFIG", "SET", "latency-monitor-threshold", 0)
+    own = [spike for node in cluster.nodes for spike in node.request("LATENCY", "HISTORY", "command")]
+    assert len(own) >= 2
+    assert sorted(client("LATENCY", "HISTORY", "command")) == sorted(own)
+    (latest,) = [row for row in client("LATENCY", "LATEST") if row[0] == b"command"]
+    assert [latest[1], latest[3]] == [*map(max, zip(*own, strict=True))]
+    assert (client("LATENCY", "RESET") >= 2, client("LATENCY", "LATEST")) == (True, [])
+
+
+def test_a_client_is_unblocked_before_its_request_has_reached_the_owner(connect):
+    for _ in range(20):
+        blocked, other = connect(), connect()
+        number = blocked("CLIENT", "ID")
+        blocked.send("BLPOP", A, 0)
+        while b"cmd=blpop" not in other("CLIENT", "LIST", "ID", number):
+            pass
+        assert other("CLIENT", "UNBLOCK", number, "ERROR") == 1
+        assert blocked.read().text.startswith("UNBLOCKED")
+
+
 # ---- scripts
 
 

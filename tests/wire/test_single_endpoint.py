@@ -505,3 +505,22 @@ def test_a_freeze_ends_by_itself_or_with_its_client(connect: Connect) -> None:
             freezing.close()
         assert other("MSET", A, 1, C, 1) == "OK"
         assert leaves or freezing("_FREEZE", "OFF") == 0
+
+
+@pytest.mark.extended
+def test_the_primary_of_the_only_shard_needs_no_transactions_and_still_serves_the_other_nodes() -> None:
+    with Cluster(shards=1, replicas=2, single_endpoint=True) as cluster, ExitStack() as stack:
+        client, waiter, aware, other = (
+            stack.enter_context(Client("127.0.0.1", cluster.nodes[n].port)) for n in (0, 0, 0, 1)
+        )
+        before = fact(cluster, 0, "cross_shard_transactions")
+        waiter.send("BLPOP", "{a}list", "{b}list", 0)
+        wait_for(lambda: fact(cluster, 0, "blocked_clients") == 1)
+        sha = client("SCRIPT", "LOAD", "#!lua\nreturn {redis.call('incr', KEYS[1]), redis.call('rpush', ARGV[1], 1)}")
+        assert client.pipeline([("MSET", A, 1, B, 2), ("EVALSHA", sha, 1, A, "{b}list")]) == ["OK", [2, 1]]
+        assert client.pipeline([("MULTI",), ("GET", A), ("GET", B), ("EXEC",)])[-1] == [b"2", b"2"]
+        assert waiter.read() == [b"{b}list", b"1"]
+        assert fact(cluster, 0, "cross_shard_transactions") == before
+        assert other("EVALSHA", sha, 1, A, "{b}list") == [3, 1]
+        aware.must("CLIENT", "CAPA", "redirect")
+        assert text_of(aware("MGET", A, B)).startswith("CROSSSLOT")

@@ -60,7 +60,7 @@ class _Job:
     until: float | None = None  #: the deadline for pauses
     waits_at: Link | None = None  #: its own connection
     nothing: bytes = b""  #: while it is blocked on this node: the reply if it is unblocked
-    unblocked: bytes = b""  #: the reply, once it has been unblocked
+    unblocked: bytes = b""  #: the option of CLIENT UNBLOCK, once it has got one
 
 
 @dataclass(slots=True, eq=False, kw_only=True)
@@ -153,21 +153,26 @@ class RequestForwarder:
     def unblock(self, session: Session, *, error: bool) -> bool:
         """Unblock a client on the node where it is blocked. False if it is not blocked."""
         job = self._jobs.get(session)
-        if job is None:
+        if job is None or not (job.nothing or job.waits_at):
             return False
-        if job.nothing:  # blocked on this node, except while it polls
-            job.unblocked = _UNBLOCKED if error else job.nothing
-            if not job.open:
-                self._end(job, job.unblocked)
-            return True
-        its_own = job.waits_at
-        if its_own is None or not its_own.client_id:
-            return False
-        words = (b"CLIENT", b"UNBLOCK", its_own.client_id, b"ERROR" if error else b"TIMEOUT")
-        link = self.pool.shared(its_own.node, its_own.protocol)
-        link.give(Delivery(RemoteRequest((words,), repeatable=True), _ignore))
-        link.flush()
+        if not job.unblocked:
+            job.unblocked = b"ERROR" if error else b"TIMEOUT"
+            self._unblock(job)
         return True
+
+    def _unblock(self, job: _Job) -> None:
+        """Repeated until the job is over: its request may not have reached the other node yet."""
+        if job.over or job.alone:
+            return
+        if job.nothing and not job.open:  # it is blocked on this node, except while it polls
+            self._end(job, _UNBLOCKED if job.unblocked == b"ERROR" else job.nothing)
+            return
+        if (its_own := job.waits_at) is not None and its_own.client_id:
+            words = (b"CLIENT", b"UNBLOCK", its_own.client_id, job.unblocked)
+            link = self.pool.shared(its_own.node, its_own.protocol)
+            link.give(Delivery(RemoteRequest((words,), repeatable=True), _ignore))
+            link.flush()
+        self._wait(partial(self._unblock, job), 0)
 
     # ---- plans
 
@@ -203,10 +208,12 @@ class RequestForwarder:
         now = trio.current_time()
         job.until = job.until or now + self._retry_seconds
         job.nothing = pause.nothing
-        if job.unblocked or now > job.until:
-            self._end(job, job.unblocked or _DOWN)
-            return
-        self._wait(lambda: self._advance(job, []), pause.seconds)
+        if job.unblocked and job.nothing:
+            self._unblock(job)
+        elif now > job.until:
+            self._end(job, _DOWN)
+        else:
+            self._wait(lambda: self._advance(job, []), pause.seconds)
 
     def _end(self, job: _Job, reply: bytes | None) -> None:
         job.over = True

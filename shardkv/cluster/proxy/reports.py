@@ -60,14 +60,27 @@ def each_shard(name: str, words: Words, views: Views) -> Plan:
         return error
     if name == "lastsave":
         return min(replies, key=_integer)
-    if name == "slowlog|len":
+    if name in ("slowlog|len", "latency|reset"):
         return join_counts(replies)
     if name == "slowlog|get":
-        entries = [entry for reply in replies for entry in elements(reply)]
-        entries.sort(key=lambda entry: -_integer(elements(entry)[1]))
+        entries = [join_array(row) for row in _rows(replies, time_at=1, newest_first=True)]
         count = int(words[2]) if len(words) > 2 else _SLOWLOG_COUNT
         return join_array(entries if count < 0 else entries[:count])
+    if name == "latency|history":
+        return join_array([join_array(row) for row in _rows(replies, time_at=0)])
+    if name == "latency|latest":
+        events: dict[bytes, list[bytes]] = {}
+        for row in _rows(replies, time_at=1):
+            row[3] = max(row[3], events.get(row[0], row)[3], key=_integer)
+            events[row[0]] = row
+        return join_array([join_array(row) for row in events.values()])
     return replies[0]
+
+
+def _rows(replies: Sequence[bytes], *, time_at: int, newest_first: bool = False) -> list[list[bytes]]:
+    """The entries of all shards, by their time."""
+    rows = [elements(entry) for reply in replies for entry in elements(reply)]
+    return sorted(rows, key=lambda row: _integer(row[time_at]), reverse=newest_first)
 
 
 def _integer(reply: bytes) -> int:

@@ -165,7 +165,8 @@ def sunsubscribe(ctx: Context, *channels: bytes) -> Reply:
 
 def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> int:
     count = ctx.observers.messages.publish(channel, message, sharded=sharded)
-    if ctx.sharding.cluster is not None and ctx.sharding.confines(ctx.session) and not ctx.applying_stream:
+    one_server = ctx.session.endpoint and ctx.sharding.stands_alone(ctx.session)
+    if ctx.sharding.cluster is not None and not one_server and not ctx.applying_stream:
         ctx.sharding.cluster.order(SendPublish(channel, message, sharded))
     else:
         ctx.replication.propagation.add_message(ctx.db, ctx.words)

@@ -6,6 +6,7 @@ from typing import Final
 
 from ...declaration.flags import Flags, KeyUse
 from ...declaration.grammar import key
+from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.replies import Simple
@@ -79,7 +80,7 @@ def object_freq(ctx: Context, name: bytes) -> int | None:
     return ctx.db.frequency(name)
 
 
-@command("OBJECT HELP", flags=Flags.LOADING | Flags.STALE, group="generic", since="6.2.0")
+@command("OBJECT HELP", flags=Flags.LOADING | Flags.STALE, group="generic", reach=Reach.NODE, since="6.2.0")
 def object_help(ctx: Context) -> list[Simple]:
     """Returns helpful text about the subcommands."""
     return [Simple(line) for line in _HELP]

@@ -6,6 +6,7 @@ from typing import Any
 
 from ...declaration.flags import Flags
 from ...declaration.grammar import maybe, value
+from ...declaration.reach import Reach
 from ...declaration.spec import Command, command, container
 from ...errors import ReplyError
 from ...resp.replies import Verbatim
@@ -18,7 +19,7 @@ _ALL_NODES = ("nondeterministic_output", "request_policy:all_nodes", "response_p
 container("LATENCY", group="server", since=_SINCE, doc="A container for latency monitoring commands.")
 
 
-@command("LATENCY LATEST", flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
+@command("LATENCY LATEST", flags=_FLAGS, group="server", reach=Reach.EACH_SHARD, since=_SINCE, tips=_ALL_NODES)
 def latency_latest(ctx: Context) -> list[Any]:
     """Returns each event's latest spike (Unix time and milliseconds) and its longest spike."""
     return [
@@ -27,7 +28,15 @@ def latency_latest(ctx: Context) -> list[Any]:
     ]
 
 
-@command("LATENCY HISTORY", value("event"), flags=_FLAGS, group="server", since=_SINCE, tips=_ALL_NODES)
+@command(
+    "LATENCY HISTORY",
+    value("event"),
+    flags=_FLAGS,
+    group="server",
+    reach=Reach.EACH_SHARD,
+    since=_SINCE,
+    tips=_ALL_NODES,
+)
 def latency_history(ctx: Context, event: bytes) -> list[Any]:
     """Returns the times of an event's latency spikes and their durations in milliseconds."""
     return [list(moment) for moment in ctx.statistics.instruments.latency.history(_name(event))]
@@ -38,6 +47,7 @@ def latency_history(ctx: Context, event: bytes) -> list[Any]:
     maybe(value("event", many=True)),
     flags=_FLAGS,
     group="server",
+    reach=Reach.EACH_SHARD,
     since=_SINCE,
     tips=("request_policy:all_nodes", "response_policy:agg_sum"),
 )

@@ -168,7 +168,7 @@ class Routes:
 
     def split_refusal(self, session: Session, blocked: Blocked) -> ReplyError | None:
         """The error for a client that blocks on keys of several slots, when this node no longer serves them all."""
-        keys = _keys_of(session, blocked.command, blocked.words) if session.endpoint else ()
+        keys = _keys_of(session, blocked.command, blocked.words)
         return _CROSS_SLOT if len(set(map(key_slot, keys))) > 1 else None
 
     def _redirect(

@@ -50,7 +50,7 @@ class Sharding:
         #: the clients that have fetched the slot map from this node, as far as ``identity_of`` tells them apart
         self.map_readers: dict[bytes, None] = {}
         self.routing = False  #: requests may have to be redirected or postponed
-        self.whole = False  #: all slots are served here and none is leaving, so the endpoint port needs no routing
+        self.whole = False  #: all slots are served here and none is leaving; see ``stands_alone``
         self.on_split: Callable[[], None] = lambda: None  #: called when that ends
         self._serves_all = self._moves_slots = False
         self.served = bytearray(b"\x01" * SLOT_COUNT)  #: 1 for each slot that needs no routing check
@@ -89,8 +89,10 @@ class Sharding:
         self.configure()
 
     def stands_alone(self, session: Session) -> bool:
-        """Whether a client's requests run as on a standalone server, although this is a cluster."""
-        return session.endpoint and self.whole and (self.forwarder is None or session not in self.forwarder.watching)
+        """Whether a client's keys are treated as on a standalone server, although this is a cluster."""
+        if not self.whole or not (session.endpoint or (self.spanning and not self.is_redirected(session))):
+            return False
+        return self.forwarder is None or session not in self.forwarder.watching
 
     def routes(self, session: Session) -> bool:
         """Whether a client's requests may have to be redirected or postponed."""
@@ -119,6 +121,11 @@ class Sharding:
         view = self.cluster.view
         own = (view.myself, view.me.primary)
         return bool(view.migrating) or any(node.slots and node.id not in own for node in view.nodes.values())
+
+    @property
+    def monitored(self) -> bool:
+        """Whether this node has a MONITOR client."""
+        return Objection.MONITORED in self._readiness.objections
 
     @property
     def can_ask_primary(self) -> bool:

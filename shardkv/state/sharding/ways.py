@@ -55,6 +55,8 @@ _BY_REACH: Final = {
     Reach.SUBSCRIPTION: (None, Way.SUBSCRIBE),
     Reach.WRITTEN_SHARDS: (Way.WAIT, Way.WAIT),
 }
+#: On the nodes' own ports these concern replicas too, which have clients of their own.
+_ALL_NODES: Final = frozenset({Reach.SCRIPT_CACHE, Reach.OPTIONS})
 _SPLITS: Final = frozenset({Reach.EACH_KEY, Reach.FIRST_KEY})
 
 
@@ -70,7 +72,9 @@ def way_of(
 ) -> Way:
     """``served``: Redis Cluster would run it on this node. ``spanning``: there are transactions across shards."""
     unaided = Way.HERE if served else Way.REDIRECT
-    if sharding.stands_alone(session) or not sharding.may_forward(session, command):
+    if not sharding.may_forward(session, command):
+        return unaided
+    if sharding.stands_alone(session) and (session.endpoint or command.reach not in _ALL_NODES):
         return unaided
     if command.name == "exec":
         return _way_of_exec(sharding, store, session, command, served=served)
@@ -96,7 +100,7 @@ def way_of(
         return Way.TRANSACTION
     if served and not _is_for_primary(sharding, store, session, command, words):
         return Way.HERE
-    return _way_to_keys(store, session, command, words, spanning=spanning)
+    return _way_to_keys(sharding, store, session, command, words, spanning=spanning)
 
 
 def _way_on_endpoint(session: Session, command: Command) -> Way:
@@ -108,14 +112,16 @@ def _way_on_endpoint(session: Session, command: Command) -> Way:
     return Way.HERE if command.name == "info" else Way.REFUSE
 
 
-def _way_to_keys(store: ScriptStore, session: Session, command: Command, words: Words, *, spanning: bool) -> Way:
+def _way_to_keys(
+    sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words, *, spanning: bool
+) -> Way:
     """For a request that this node cannot run by itself."""
     reach, slots = command.reach, len(slots_of(command, words))
     if reach is Reach.WATCHED_KEYS:
         return Way.SPLIT if slots == 1 or spanning else Way.REDIRECT
     if slots > 1 and reach is Reach.ONE_SLOT:
         return Way.REDIRECT
-    if spanning and (slots or command.runs_script) and needs_transaction(store, session, [(command, words)]):
+    if spanning and (slots or command.runs_script) and _needs_transaction(sharding, store, session, [(command, words)]):
         return Way.TRANSACTION
     if slots <= 1:
         return Way.FORWARD
@@ -138,7 +144,7 @@ def _way_of_exec(sharding: Sharding, store: ScriptStore, session: Session, comma
         if stays:
             return Way.HERE
     watches = watches_elsewhere or session.watching
-    return Way.TRANSACTION if watches or needs_transaction(store, session, queue) else Way.FORWARD
+    return Way.TRANSACTION if watches or _needs_transaction(sharding, store, session, queue) else Way.FORWARD
 
 
 def _is_for_primary(sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words) -> bool:
@@ -152,7 +158,7 @@ def _is_for_primary(sharding: Sharding, store: ScriptStore, session: Session, co
     return command.is_write and bool(command.module) and not command.internal and not queues
 
 
-def needs_transaction(store: ScriptStore, session: Session, queue: Sequence[Queued]) -> bool:
+def _needs_transaction(sharding: Sharding, store: ScriptStore, session: Session, queue: Sequence[Queued]) -> bool:
     """Whether commands cannot simply be forwarded to the owner of one slot."""
     if len({key_slot(words[at]) for command, words in queue for at in command.key_positions(words)}) != 1:
         return True
@@ -162,9 +168,14 @@ def needs_transaction(store: ScriptStore, session: Session, queue: Sequence[Queu
             return True
         if not command.keys and command.reach is not Reach.MESSAGE and command.name != "ping":
             return True  # it concerns this node or this connection
-        if session.endpoint and command.runs_script and may_publish(_body_of(store, command, words) or b""):
-            return True  # the subscribers are here
+        if session.endpoint and command.runs_script and needs_front(sharding, _body_of(store, command, words) or b""):
+            return True
     return False
+
+
+def needs_front(sharding: Sharding, code: bytes) -> bool:
+    """Whether a script of the endpoint port has to run where the subscribers and monitors are."""
+    return sharding.monitored or may_publish(code)
 
 
 def reaches_further(store: ScriptStore, command: Command, words: Words) -> bool:

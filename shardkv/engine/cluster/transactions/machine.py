@@ -18,8 +18,8 @@ from ....resp.replies import Encoded
 from ....state.call import restore_call, save_call
 from ....state.faults import log_fault
 from ....state.ports import Peers
-from ....state.scripting.confinement import may_publish
 from ....state.sharding.ledger import Stored, replicated
+from ....state.sharding.ways import needs_front
 from ....values.corruption import Malformed
 from ..relay import Relay
 from ..scans import Scans
@@ -340,9 +340,17 @@ class Machine:
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
         client = self._clients[session] = _Client(
-            request, session.endpoint and _needs_front(request), cancelled=False if session.closed else None
+            request, session.endpoint and self._needs_front(request), cancelled=False if session.closed else None
         )
         client.task = self.host.start(self._route(session, client, done))
+
+    def _needs_front(self, request: Request) -> bool:
+        """A script runs at its coordinator, and only that knows when an XREAD has read ``$``."""
+        blocks, sharding = request.timeout is not None, self._ctx.sharding
+        return any(
+            needs_front(sharding, source.code) if source else blocks and name == "xread"
+            for name, *_, source in request.commands
+        )
 
     def _run_group(self, request: Request) -> Waits[Outcome]:
         job = self._job(request)
@@ -557,12 +565,6 @@ class Machine:
         yield "cross_shard_oldest_lock_ms", max((now - hold.since for hold in locks.holds.values()), default=0)
         oldest = min((each for each in self._running.values() if each.recorded), key=_time_of, default=None)
         yield "cross_shard_awaited_slot", -1 if oldest is None else oldest.waits_for
-
-
-def _needs_front(request: Request) -> bool:
-    """A script publishes at its coordinator, and only that knows when an XREAD has read ``$``."""
-    blocks = request.timeout is not None
-    return any(may_publish(code.code) if code else blocks and name == "xread" for name, *_, code in request.commands)
 
 
 def _show_blocked(session: Session) -> None:

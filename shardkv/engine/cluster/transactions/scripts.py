@@ -119,6 +119,7 @@ class _Run:
         self._steps = steps
         self._journal: list[tuple[Words, bytes]] | None = None  #: while it is alone: its calls and their replies
         self._inputs: list[bytes] = []
+        self._monitored: list[Call] = []
         self._transaction = transaction
         self._ctx = ctx = transaction.host.ctx
         self._call = call
@@ -159,6 +160,8 @@ class _Run:
                 wish = interpreter.resume((yield from self._fulfil(wish)))
             result = interpreter.take_result()
             yield from transaction.flush()
+            for each in self._monitored:  # only now is it certain that the script does not start again
+                self._ctx.observers.monitors.show_call(each.db, each.command, each.words)
             return result
         finally:
             self._end_alone()
@@ -222,6 +225,8 @@ class _Run:
         if command.name == "select":
             return self._select(words[1])
         call = Call(command, self._db, self._interpreter.resp3, words)
+        if self._ctx.observers.monitors.sessions:
+            self._monitored.append(call)
         keys = call.keys
         if keys and is_excluded(command, words):
             return _CROSS_SLOT
