@@ -73,6 +73,7 @@ class Engine:
 
             self.proxy = Proxying(self.context, forwarder, peers)
             self.sharding.transactions = self.proxy.transactions
+            self.sharding.take_over = self.proxy.take_over
             self.commands.route = self.proxy.admit
         apply_config(self.context)
 

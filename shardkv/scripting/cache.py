@@ -28,6 +28,8 @@ class Script:
     function: Any
     kept: bool  #: loaded with SCRIPT LOAD
     handle: int = 0  #: see ``Sandbox.give_handle``
+    #: in a cluster that stands for one server: it is expected to stay in the slot of its keys; None while that is open
+    settled: bool | None = None
 
     name: str = field(init=False)  #: used in errors and the log
     compatible: bool = field(init=False)  #: has no shebang

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Protocol
+from typing import Any, Protocol, TypeAlias
 
 from ..cluster.migration_tasks import MigrationTask
 from ..cluster.nodes import Node, NodeId
@@ -157,6 +157,10 @@ class ForwarderPort(Protocol):
         """Unblock a client that is blocked on another node. Returns False if it is not."""
 
 
+#: The words and the encoded reply of each call that a script has made.
+Journal: TypeAlias = list[tuple[list[bytes], bytes]]
+
+
 class TransactionsPort(Protocol):
     """The machine for transactions across shards."""
 
@@ -247,7 +251,7 @@ class NestedCalls(FastPath, Protocol):
     """The lane's entry point for commands inside EXEC and scripts."""
 
     #: unless None, it gets the words and the reply of each call that the lane answers
-    journal: list[tuple[list[bytes], bytes]] | None
+    journal: Journal | None
 
     def begin(self, run: Any, free: bool, reads_only: bool) -> None:
         """Start a script. ``free``: the lane may answer its calls."""

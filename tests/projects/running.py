@@ -34,6 +34,8 @@ TARGETS: Final = (REFERENCE, "node", "endpoint", "shards", "cluster", "in-proces
 ISOLATE: Final = ("unshare", "--map-root-user", "--net", "--pid", "--kill-child", "--mount-proc")
 #: Seconds that pytest may take to exit after writing its report: it would wait for workers that a failed test left.
 EXIT_SECONDS: Final = 5
+#: Seconds for one run of pytest. Its timeout for a test does not end one that forks or blocks signals.
+RUN_SECONDS: Final = 600
 #: Some tests depend on timing. On every target, one that fails is run again and listed with this outcome if it passes.
 FLAKY: Final = "passed on the second try"
 _PYTEST: Final = "-m pytest -q -p timeout --timeout=120 --continue-on-collection-errors"
@@ -52,8 +54,10 @@ def run(workspace: Workspace, suite: Suite, target: str) -> dict[str, str]:
             report.unlink(missing_ok=True)
             words = shlex.split(f"{_PYTEST} {arguments} {_IN_PROCESS if target == 'in-process' else ''}")
             command = [target, str(source), str(report), str(workspace.python), *words]
-            subprocess.run([*ISOLATE, sys.executable, "-m", __name__, *command], stdout=log, stderr=log, check=False)
-            return _outcomes(report) if report.exists() else {f"pytest {arguments}": "did not start"}
+            isolated = [*ISOLATE, sys.executable, "-m", __name__, *command]
+            with suppress(subprocess.TimeoutExpired):
+                subprocess.run(isolated, stdout=log, stderr=log, check=False, timeout=RUN_SECONDS)
+            return _outcomes(report) if report.exists() else {f"pytest {arguments}": "did not finish"}
 
         for arguments in suite.runs:
             first = pytest(f"{arguments} --cache-clear")

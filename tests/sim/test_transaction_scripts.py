@@ -47,7 +47,7 @@ def crossing_transfers(world: TransactionWorld, declared: Callable[[str], tuple[
 
     def transfer(source: str, target: str) -> tuple[object, ...]:
         keys = (f"{{b}}{source}", *declared(source))
-        return "EVAL", TRANSFER, len(keys), *keys, f"{{b}}{target}"
+        return "EVAL", TRANSFER + " -- random, so that it does not settle", len(keys), *keys, f"{{b}}{target}"
 
     ask(world, ("CONFIG", "SET", "busy-reply-threshold", 0), *[transfer("x", "y")] * 20)
     both = [start(world, *[transfer(*pair)] * 30) for pair in ("xy", "yx")]
@@ -102,33 +102,35 @@ def a_migration_learns_of_a_key_that_a_script_is_replacing(world: TransactionWor
     return world.ask(world.connect(source), f"CLUSTER GETKEYSINSLOT {A} 10") == [b"*1\r\n$1\r\na\r\n"]
 
 
-def start_to_stray(world: TransactionWorld) -> list[Any]:
-    """Run a script until it has written to another shard, which it has never done before. The result gets its reply."""
+def start_to_stray(world: TransactionWorld, *, settled: bool) -> list[Any]:
+    """Run a script until it has written to another shard, which it has never done before. The result gets its reply.
+    One that may draw random numbers does not settle."""
     code = """local n = redis.call('incr', KEYS[1] .. 'n') + #redis.call('object', 'encoding', KEYS[1] .. 'n')
+        redis.call('select', 0)
         redis.call('set', KEYS[1] .. 'half', 1)
-        for i = 1, 3 do redis.call('rpush', ARGV[1], n) end
-        return redis.call('del', KEYS[1] .. 'half')"""
+        for i = 1, 3 do pcall(redis.call, 'rpush', ARGV[1], n) redis.call('incr', KEYS[1] .. 'turns') end
+        return redis.call('del', KEYS[1] .. 'half')""" + ("" if settled else " -- random")
     ask(world, *[("EVAL", code, 1, "{b}", "{b}list")] * 20)
+    assert world.owner(B).engine.scripts.cache.by_body(code.encode()).settled is settled
     replies = start(world, ("EVAL", code, 1, "{b}", "a"))
     world.run(1000, lambda: size(world, A))
     return replies
 
 
-def a_script_that_began_alone_is_finished_once(world: TransactionWorld) -> bool:
-    start_to_stray(world)
+def a_script_that_strays_is_finished_once(world: TransactionWorld, *, settled: bool) -> bool:
+    start_to_stray(world, settled=settled)
     world.fail_over(0, kill=True)
     world.run(3000)
-    return ask(world, ("MGET", "{b}n", "{b}half"), ("LRANGE", "a", 0, -1)) == [[b"21", None], [b"24"] * 3]
+    found = ask(world, ("MGET", "{b}n", "{b}turns", "{b}half"), ("LRANGE", "a", 0, -1))
+    return found == [[b"21", b"63", None], [b"24"] * 3]
 
 
-def a_script_that_began_alone_is_not_seen_half_done(world: TransactionWorld) -> bool:
-    replies = start_to_stray(world)
-    return ask(world, ("GET", "{b}half")) == [None] and replies == [1]
+def a_script_that_strays_is_not_seen_half_done(world: TransactionWorld, *, settled: bool) -> bool:
+    replies = start_to_stray(world, settled=settled)
+    return ask(world, ("GET", "{b}half"), ("GET", "{b}turns")) == [None, b"63"] and replies == [1]
 
 
 RULES = [
-    (a_script_that_began_alone_is_finished_once, mutations.the_journal_is_not_logged),
-    (a_script_that_began_alone_is_not_seen_half_done, mutations.keys_of_the_journal_are_not_locked),
     (scripts_of_one_slot_do_not_deadlock, mutations.scripts_do_not_fence_their_slot),
     (scripts_across_shards_do_not_deadlock_in_their_home_slot, mutations.keys_of_the_home_slot_need_no_token),
     (a_script_of_one_slot_is_logged_at_once, mutations.local_scripts_take_turns),
@@ -155,13 +157,28 @@ def test_a_scenario_holds_only_with_its_rule(
         assert scenario(world) != mutated
 
 
+@pytest.mark.parametrize("variant", ["python", "lane", "mutated"])
+@pytest.mark.parametrize("settled", [False, True], ids=["alone", "settled"])
 @pytest.mark.parametrize(
-    "scenario", [a_script_that_began_alone_is_finished_once, a_script_that_began_alone_is_not_seen_half_done]
+    ("scenario", "mutation"),
+    [
+        (a_script_that_strays_is_finished_once, mutations.the_journal_is_not_logged),
+        (a_script_that_strays_is_not_seen_half_done, mutations.keys_of_the_journal_are_not_locked),
+    ],
 )
-def test_the_lane_keeps_the_journal_too(seed: int, scenario: Callable[[TransactionWorld], bool]) -> None:
-    with TransactionWorld(seed, lanes=True) as world:
+def test_the_journal_becomes_the_locks_and_the_log(
+    seed: int,
+    scenario: Callable[..., bool],
+    mutation: mutations.Mutation,
+    settled: bool,
+    variant: str,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    if variant == "mutated":
+        mutation(monkeypatch)
+    with TransactionWorld(seed, lanes=variant == "lane") as world:
         world.lag = lambda: 1
-        assert scenario(world)
+        assert scenario(world, settled=settled) != (variant == "mutated")
 
 
 def test_a_successor_gets_tables_metatables_and_odd_values_of_a_library(seed: int) -> None:

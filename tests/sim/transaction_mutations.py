@@ -15,7 +15,7 @@ from shardkv.engine.cluster.transactions.machine import Machine
 from shardkv.engine.cluster.transactions.messages import Lock, Outcome
 from shardkv.engine.cluster.transactions.participant import Participant
 from shardkv.state.sharding.ledger import Ledger
-from shardkv.state.sharding.locks import Locks
+from shardkv.state.sharding.locks import Hold, Locks
 from shardkv.state.sharding.routing import Routes
 
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
@@ -116,16 +116,20 @@ def local_scripts_take_turns(patch: pytest.MonkeyPatch) -> None:
 def the_journal_is_not_logged(patch: pytest.MonkeyPatch) -> None:
     catch_up = Transaction.catch_up
 
-    def forgetful(transaction: Transaction, keys: list[bytes], steps: list, inputs: list[bytes]) -> None:
-        catch_up(transaction, keys, [], inputs)
+    def forgetful(transaction: Transaction, steps: list, inputs: list[bytes]) -> None:
+        catch_up(transaction, [], inputs)
         transaction._steps = len(steps)
 
     patch.setattr(Transaction, "catch_up", forgetful)
 
 
 def keys_of_the_journal_are_not_locked(patch: pytest.MonkeyPatch) -> None:
-    catch_up = Transaction.catch_up
-    patch.setattr(Transaction, "catch_up", lambda transaction, keys, *logged: catch_up(transaction, [], *logged))
+    hold = Ledger.hold
+
+    def declared_only(ledger: Ledger, held: Hold, keys: list[bytes], whole: bool) -> None:
+        hold(ledger, held, [key for key in keys if not key.endswith(b"half")], whole)
+
+    patch.setattr(Ledger, "hold", declared_only)
 
 
 def inputs_are_not_logged(patch: pytest.MonkeyPatch) -> None:

@@ -286,3 +286,45 @@ def test_a_script_that_takes_no_locks_wakes_invalidates_and_runs_out_of_memory(c
         assert any(getattr(client(*script, n, "x" * 2**18), "text", "").startswith("OOM") for n in range(400))
     finally:
         front.request("CONFIG", "SET", "maxmemory", 0)
+
+
+@pytest.mark.parametrize(
+    ("call", "reply"),
+    [
+        (("INCR", A), 1),
+        (("MSETNX", "{c}new", 1, B, 1), 1),
+        (("INCR", "{k}"), 1),  # another slot of the front
+        (("DBSIZE",), 1),
+        (("LMPOP", 1, "{c}none", "LEFT"), None),
+    ],
+)
+@pytest.mark.parametrize("first", ["incr", "get"], ids=["after a write", "after a read"])
+def test_a_script_that_has_kept_to_its_tag_is_no_transaction_until_it_strays(cluster, connect, call, reply, first):
+    client, listener = connect(), connect()
+    listener.must("SUBSCRIBE", "news")
+    news = "call('publish', 'news', n)" if first == "incr" else ""
+    code = f"local call = redis.call local n = call('{first}', KEYS[1]) {news} return {{n + 0, call(unpack(ARGV))}}"
+    script = ("EVAL", f"{code} -- {call}", 1, "{c}n")
+    client.pipeline([("SET", "{c}n", 0), *[(*script, "TYPE", "{c}")] * 16, ("SET", "{c}n", 0)])
+    before = total(cluster, "cross_shard_transactions")
+    assert client(*script, "TYPE", "{c}") == [int(first == "incr"), "none"]
+    assert total(cluster, "cross_shard_transactions") == before
+    n = 2 * (first == "incr")
+    assert client.pipeline([("ECHO", 1), (*script, *call), ("GET", "{c}n")]) == [b"1", [n, reply], b"%d" % n]
+    assert total(cluster, "cross_shard_transactions") == before + 1
+    listener.send("PING")
+    assert len([*iter(listener.read, [b"pong", b""])]) == 9 * n
+
+
+def test_a_script_that_has_kept_to_its_tag_takes_turns_and_can_be_killed_once_it_is_busy(cluster, connect):
+    client, other = connect(), connect()
+    script = ("EVAL", "local call = redis.call call('incr', KEYS[1]) while ARGV[1] do end", 1, "{c}n")
+    client.pipeline([script] * 20)
+    client.must("CONFIG", "SET", "busy-reply-threshold", 10)
+    try:
+        client.send(*script, "for ever")
+        wait_for(lambda: other("SCRIPT", "KILL") == "OK")
+        assert "killed" in client.read().text
+    finally:
+        other.must("CONFIG", "SET", "busy-reply-threshold", 5000)
+    assert client("GET", "{c}n") == b"21"

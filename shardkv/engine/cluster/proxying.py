@@ -26,7 +26,7 @@ from ...resp.encoder import encode
 from ...resp.parser import RequestParser
 from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
-from ...state.ports import ForwarderPort, Peers
+from ...state.ports import ForwarderPort, Journal, Peers
 from ...state.session import Blocked, Session
 from ...state.sharding.ways import Queued, Way, is_excluded, is_forwarded_as_is, slots_of, uses_patterns, way_of
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued
@@ -37,6 +37,7 @@ from .spanning import Done, Spanning
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import Watch
+from .transactions.plans import has_effects
 
 if TYPE_CHECKING:
     from ...cluster.nodes import NodeId
@@ -130,6 +131,14 @@ class Proxying:
             return refusal
         self._forward(session, command, words, plan)
         return NO_REPLY
+
+    def take_over(self, session: Session, command: Command, words: list[bytes], journal: Journal) -> Any:
+        """Run a script again as a transaction, inside the command that has begun it. Raises ReplyError."""
+        called = filter(None, (self._ctx.commands.look_up(its_words) for its_words, _ in journal))
+        if not any(map(has_effects, called)):
+            return self._take(Way.TRANSACTION, session, command, words, None)
+        instead = partial(self._forward_instead, session, command, words, None)
+        return self._spanning.transact(session, command, words, [(command, words)], None, instead, journal)
 
     def _forward_instead(
         self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done

@@ -14,6 +14,7 @@ from ...resp.encoder import NULL_ARRAY2, OK_BYTES, encode, encode_error
 from ...resp.replies import NO_REPLY
 from ...resp.reply_cutter import elements
 from ...state.client_pause import POSTPONED
+from ...state.ports import Journal
 from ...state.sharding.ways import Queued
 from .relay import interests_of
 from .transactions.host import Waits
@@ -53,9 +54,11 @@ class Spanning:
         queue: Sequence[Queued],
         watches: list[Watch] | None,
         instead: Callable[[Done], None],
+        journal: Journal | None = None,
     ) -> Any:
         """Run one command or a pipeline, or with ``watches`` an EXEC, as a transaction. ``instead`` takes over if a
-        shard runs a release without them, or refuses a pipeline. Raises ReplyError."""
+        shard runs a release without them, or refuses a pipeline. ``journal``: of a script that has begun to write.
+        Raises ReplyError."""
         request, layout = request_of(self._ctx, session, queue, watches)
         done = self._block(session, command, words, queue if watches is not None else ())
         is_pipeline = watches is None and len(queue) > 1
@@ -80,7 +83,9 @@ class Spanning:
                 replies = self._complete(session, layout, replies)
             done(b"".join(replies) if watches is None else join_array(replies))
 
-        if request.commands or request.watches:
+        if journal is not None:
+            self._machine.take_over(request, journal, finish)
+        elif request.commands or request.watches:
             self.when_tracked(session, queue, lambda: self._machine.begin(session, request, finish))
         else:
             self._machine.work(lambda: finish(Outcome(End.DONE, [])))

@@ -61,7 +61,8 @@ cdef Py_ssize_t DB = field_offset(Call, b"db"), EFFECTS = field_offset(Call, b"e
 cdef Py_ssize_t SCRIPT_RESP3 = field_offset(Call, b"script_resp3"), SESSION = field_offset(Call, b"session")
 cdef Py_ssize_t SCRIPT_DEBUG = field_offset(Session, b"script_debug"), KEPT = field_offset(Script, b"kept")
 cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted")
-cdef Py_ssize_t[14] RUNNING_FIELDS = [field_offset(Running, name.encode()) for name in Running.__slots__]
+cdef Py_ssize_t SETTLED = field_offset(Script, b"settled")
+cdef Py_ssize_t[16] RUNNING_FIELDS = [field_offset(Running, name.encode()) for name in Running.__slots__]
 
 
 cdef inline object field(object owner, Py_ssize_t offset):
@@ -166,7 +167,7 @@ cdef class Launcher:
     cdef bint read_only
     cdef object plain, scripts, calls, config, readiness, stopwatch, sandbox, api
     cdef Py_ssize_t name_at, flags_at, handle_at  #: fields of a Script or Function
-    cdef object store, mark_used
+    cdef object store, mark_used, could_take_over
     cdef dict cached
     cdef LaneNestedCalls inside
 
@@ -175,6 +176,7 @@ cdef class Launcher:
         engine = lane.engine
         self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
         self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
+        self.could_take_over = engine.sharding.could_take_over
         kind = Function if source == BY_NAME else Script
         self.name_at, self.flags_at, self.handle_at = [field_offset(kind, name) for name in (b"name", b"flags", b"handle")]
         self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
@@ -207,18 +209,24 @@ cdef class Launcher:
         selected = field(field(ctx, DB), INDEX)
         field_set(<PyObject *>ctx, EFFECTS, [])
         field_set(<PyObject *>ctx, SCRIPT_RESP3, False)
-        self.begin(name, words, session, declared, &launch)
+        settled = self.source != BY_NAME and field(script, SETTLED) is True
+        settled = settled and not ctx.inside and self.could_take_over(session, words)
+        run = self.begin(name, words, session, declared, [] if settled else None, &launch)
         try:
             reply = self.execute(&launch, name, session)
         finally:
             self.calls.running = None
             field_set(<PyObject *>ctx, SCRIPT_RESP3, None)
+            self.inside.journal = None
             self.inside.end()
             if not self.lane.calm:
                 self.scripts.overtime.end()
             self.lane.propagation.restore_audience()
             if field(field(ctx, DB), INDEX) is not selected:
                 ctx.db = session.db = ctx.database(selected)
+        if settled and run.strayed:
+            self.lane.called_python = True
+            return self.scripts.hand_over(ctx, script, run)
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
 
     cdef object fall_back(self, ctx, list words):
@@ -266,17 +274,19 @@ cdef class Launcher:
             needed += 2 * launch.words[i].size + ELEMENT_BYTES
         return needed <= self.inside.call.ceiling
 
-    cdef int begin(self, name, words, session, declared, Launch *launch) except -1:
+    cdef object begin(self, name, words, session, declared, list journal, Launch *launch):
+        """Returns the ``Running``."""
         cdef int i, flags = declared, slot = ANY_SLOT
         if self.lane.clustered and launch.keys:
             slot = slot_of(launch.words[0].text, launch.words[0].size)
         cdef bint read_only = self.read_only or flags & NO_WRITES != 0
         cdef bint free = not self.lane.routing and not field(session, RESTRICTED)
-        cdef bint anywhere = not self.lane.routing or flags & CROSSES_SLOTS != 0, direct = anywhere or slot != ANY_SLOT
+        cdef bint anywhere = journal is None and (not self.lane.routing or flags & CROSSES_SLOTS != 0)
+        cdef bint direct = anywhere or slot != ANY_SLOT
         run = PyType_GenericAlloc(<PyTypeObject *>(FUNCTION_RUN if self.source == BY_NAME else SCRIPT_RUN), 0)
         cdef tuple fields = (  # in the order of their declaration
             name, words, session, self.stopwatch(), declared, read_only, free, direct, False,
-            None if slot == ANY_SLOT else slot, False, False, None, False,
+            None if slot == ANY_SLOT else slot, False, False, None, False, journal, False,
         )
         for i in range(len(fields)):
             field_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
@@ -285,7 +295,8 @@ cdef class Launcher:
         self.inside.begin(run, direct, read_only)
         if not anywhere:
             self.inside.only_slot = slot
-        return 0
+        self.inside.journal = journal
+        return run
 
     cdef object execute(self, Launch *launch, name, session):
         """Returns what ``Sandbox.run`` does, or a list."""

@@ -8,11 +8,14 @@ from typing import Any, Final, Protocol
 from ...config import Config
 from ...declaration.spec import Command
 from ...errors import ReplyError
+from ...keyspace.slots import key_slot
+from ...resp.encoder import encode
 from ..batch_time import BatchTime
 from ..call import Call
 from ..clients.access_control import Access
 from ..dispatch import Commands
 from ..session import Session
+from ..sharding.ways import is_excluded, is_one_step
 from ..statistics.stats import Stats
 from .checks import ScriptChecks
 from .running import Running
@@ -31,7 +34,7 @@ class Interpreter(Protocol):
 LOOK_SECONDS: Final = 0.005
 
 _NOT_NOW: Final = ReplyError("ERR Commands can only be called while a script is running")
-
+STRAYED: Final = ReplyError("ERR The script goes on as a transaction")
 _UNKNOWN: Final = ReplyError("ERR Unknown Redis command called from script")
 _MISCOUNTED: Final = ReplyError("ERR Wrong number of args calling Redis command from script")
 
@@ -104,11 +107,16 @@ class ScriptCalls:
         run = self.running
         if run is None:
             return _NOT_NOW
+        if run.strayed:
+            return STRAYED
         command = self._commands.look_up(words)
         if command is None:
             return self._refused(None, _UNKNOWN)
         if not command.fewest <= len(words) <= command.most:
             return self._refused(command, _MISCOUNTED)
+        if run.journal is not None and not _stays(run, command, words):
+            self.stray(run)
+            return STRAYED
         for check in self._checks.minimal if run.free else self._checks.all:
             refusal = check(run, command, words)
             if refusal is not None:
@@ -116,8 +124,18 @@ class ScriptCalls:
         if command.is_write:
             run.wrote = True
         reply = self._commands.call_inside(command, words)
+        if run.journal is not None and command.name != "select":
+            run.journal.append((words, encode(reply, bool(self._call.script_resp3))))
         self.mind_the_time()
         return reply
+
+    def stray(self, run: Running) -> None:
+        """Stop a settled script, so that a transaction can take over. It may catch that, but gets no more replies."""
+        assert self.interpreter is not None
+        run.strayed, run.direct = True, False
+        if self.interpreter.fast_path is not None:
+            self.interpreter.fast_path.speak(False)
+        self.interpreter.urge()
 
     def vet(self, run: Running, words: list[bytes]) -> Command | ReplyError:
         """The command that a script calls, or why it may not, by the checks that hold on every shard."""
@@ -152,3 +170,11 @@ class ScriptCalls:
             self._stats.by_command[command.name].rejected += 1
         self._stats.error(refusal.code)
         return refusal
+
+
+def _stays(run: Running, command: Command, words: list[bytes]) -> bool:
+    """Whether a call needs only the slot of the script's keys, and a transaction would log it as it is."""
+    positions = command.key_positions(words)
+    if run.starved or not is_one_step(command, words) or (positions and is_excluded(command, words)):
+        return False
+    return all(key_slot(words[at]) == run.slot for at in positions)

@@ -21,6 +21,8 @@ _API: Final = re.compile(
 _INDIRECT: Final = re.compile(
     rb"\b(?:_G|[gs]etfenv|load|loadstring)\b|no-cluster|(?<!#)\bKEYS\b(?!\s*\[)|\bKEYS\s*\[[^]]*\][\w\s,[\].]*=(?!=)"
 )
+#: What differs between an ordinary run and that of a transaction.
+_UNREPEATABLE: Final = re.compile(rb"random|clock|set_repl|no-cluster")
 _PUBLISH: Final = re.compile(rb"""["']publish["']""", re.IGNORECASE)
 
 
@@ -34,6 +36,11 @@ def is_confined(body: bytes) -> bool:
 def may_publish(code: bytes) -> bool:
     """Whether a script or a library has the name of PUBLISH as a string."""
     return _PUBLISH.search(code) is not None
+
+
+def can_settle(body: bytes) -> bool:
+    """Whether a script that is not confined could begin as an ordinary one, and be run again as a transaction."""
+    return not (is_confined(body) or _UNREPEATABLE.search(body))
 
 
 def _is_confined_use(use: re.Match[bytes]) -> bool:

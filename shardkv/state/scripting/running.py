@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from ...scripting.functions import Library
 from ...scripting.shebang import ScriptFlags
+from ..ports import Journal
 from ..session import Session
 
 
@@ -28,6 +29,8 @@ class Running:
     killed: bool = False
     library: Library | None = None  #: the one being loaded
     patient: bool = False  #: loading has no time limit
+    journal: Journal | None = None  #: of a settled script, for the transaction that takes over if it strays
+    strayed: bool = False  #: it has been stopped for that
 
     is_function: ClassVar[bool] = False
 

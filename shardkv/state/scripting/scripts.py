@@ -189,7 +189,17 @@ class Scripts:
         run = Running(script.name, words, ctx.session, self._time.stopwatch(), script.flags, read_only)
         if not script.compatible or self._readiness.is_replica:
             self._prepare(run)
-        return self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
+        if script.settled and not ctx.inside and self._sharding.could_take_over(ctx.session, words):
+            run.journal = []
+        reply = self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
+        return self.hand_over(ctx, script, run) if run.strayed else reply
+
+    def hand_over(self, ctx: Call, script: Script, run: Running) -> Any:
+        """Have a transaction finish a script that has strayed. Returns the reply, which is usually none yet."""
+        assert self._sharding.take_over is not None
+        assert run.journal is not None
+        script.settled = ctx.in_script = False
+        return self._sharding.take_over(run.session, ctx.command, run.words, run.journal)
 
     def run_alone(self, ctx: Call, words: list[bytes], sandbox: Sandbox, read_only: bool) -> Any:
         """Run a request's script in the given interpreter, without caching it."""
@@ -256,7 +266,7 @@ class Scripts:
         calm = session.on_lane and not session.readonly and self._readiness.calm
         routed = self._sharding.routes(session)
         run.free = calm and not routed and not session.restricted
-        run.direct = calm and (not routed or bool(run.flags & _ANY_SLOT))
+        run.direct = calm and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []
         self._calls.begin(run, sandbox)

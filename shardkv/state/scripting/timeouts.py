@@ -17,6 +17,7 @@ from ..observers.push_messages import Messages
 from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..world import World
+from .calls import STRAYED
 
 if TYPE_CHECKING:
     from .calls import ScriptCalls
@@ -69,6 +70,8 @@ class Overtime:
         run = self._calls.running
         if run is None:
             return None
+        if run.strayed:
+            return STRAYED.text.encode()
         seconds = self._time.stopwatch() - run.started
         if run.library is not None:
             return _LOAD_TIMEOUT if seconds > LOAD_SECONDS and not run.patient else None
@@ -76,6 +79,9 @@ class Overtime:
             threshold = self._config.busy_reply_threshold
             if not threshold or seconds * 1000 < threshold:
                 return None
+            if run.journal is not None:  # a transaction takes turns with other clients
+                self._calls.stray(run)
+                return STRAYED.text.encode()
             self._begin(run, seconds)
         self._serve_others()
         if run.killed:

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from typing import Final
+from typing import Any, Final
 
 from ...cluster.slot_state import SlotState
 from ...config import Config
 from ...declaration.spec import Command
-from ...keyspace.slots import SLOT_COUNT
+from ...keyspace.slots import SLOT_COUNT, key_slot
 from ..batch_time import BatchTime
-from ..ports import ClusterPort, ForwarderPort, TransactionsPort
+from ..ports import ClusterPort, ForwarderPort, Journal, TransactionsPort
 from ..readiness import Objection, Readiness
 from ..session import Session
 from ..world import World
@@ -23,6 +23,8 @@ from .revisions import Revisions
 
 #: How many clients that have fetched the slot map are remembered.
 _MAP_READERS_MAX: Final = 4096
+#: A script with more bytes of arguments begins as a transaction, whose limits may refuse it before it writes.
+_TAKEN_OVER_BYTES_MAX: Final = 1_000_000
 
 
 @dataclass(slots=True)
@@ -43,6 +45,8 @@ class Sharding:
         self.cluster: ClusterPort | None = None
         self.forwarder: ForwarderPort | None = None
         self.transactions: TransactionsPort | None = None
+        #: blocks the client of a script that has strayed, and finishes that as a transaction
+        self.take_over: Callable[[Session, Command, list[bytes], Journal], Any] | None = None
         self.proxying = False  #: requests for other nodes are forwarded: those of the endpoint port
         self.proxies_all = False  #: and those of the node's own ports (``cluster-proxy``)
         self.spanning = False  #: and may span slots (``cluster-proxy-cross-slot``)
@@ -157,6 +161,20 @@ class Sharding:
             return True
         limited = session.user is not None and not session.user.unrestricted
         return session.tracking is None and not (limited and command.checks_permissions)
+
+    def could_take_over(self, session: Session, words: list[bytes]) -> bool:
+        """Whether a transaction could finish a client's script, at any of its calls, without waiting for a lock."""
+        if not self.spanning or self.is_redirected(session) or session.is_primary or self.stands_alone(session):
+            return False
+        if session.tracking is not None or session.script_debug or len(words) < 4 or words[2] == b"0":
+            return False
+        is_free = not (self.locks.holds or self.locks.keys or self.locks.queue)
+        return is_free and self.served[key_slot(words[3])] == 1 and sum(map(len, words)) < _TAKEN_OVER_BYTES_MAX
+
+    @property
+    def calm(self) -> bool:
+        """See ``Readiness``."""
+        return self._readiness.calm
 
     def is_relayed(self, session: Session) -> bool:
         """Whether a subscriber hears shard channels wherever their slots are, or is a node that listens for such."""

@@ -18,6 +18,7 @@ from ..scripting.confinement import is_confined, may_publish
 
 if TYPE_CHECKING:
     from ...declaration.spec import Command
+    from ...scripting.cache import Script
     from ..scripting.store import ScriptStore
     from ..session import Session
     from .sharding import Sharding
@@ -97,10 +98,16 @@ def way_of(
         sets_events = len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
         return Way.ALL_SHARDS if spanning and sets_events and not (session.endpoint or session.shares) else Way.HERE
     if spanning and reaches_further(store, command, words):
-        return Way.TRANSACTION
+        return Way.HERE if served and _begins_here(sharding, store, session, command, words) else Way.TRANSACTION
     if served and not _is_for_primary(sharding, store, session, command, words):
         return Way.HERE
     return _way_to_keys(sharding, store, session, command, words, spanning=spanning)
+
+
+def _begins_here(sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words) -> bool:
+    """Whether a script runs as an ordinary one until it needs a transaction."""
+    script = _script_of(store, command, words) if command.runs_script else None
+    return script is not None and script.settled is True and sharding.calm and sharding.could_take_over(session, words)
 
 
 def _way_on_endpoint(session: Session, command: Command) -> Way:
@@ -187,9 +194,13 @@ def reaches_further(store: ScriptStore, command: Command, words: Words) -> bool:
 
 
 def _body_of(store: ScriptStore, command: Command, words: Words) -> bytes | None:
-    name, cached = command.name, store.cache
-    script = cached.by_sha(words[1]) if "sha" in name else None if name[0] == "f" else cached.by_body(words[1])
+    script = _script_of(store, command, words)
     return None if script is None else script.body
+
+
+def _script_of(store: ScriptStore, command: Command, words: Words) -> Script | None:
+    name, cached = command.name, store.cache
+    return cached.by_sha(words[1]) if "sha" in name else None if name[0] == "f" else cached.by_body(words[1])
 
 
 @cache
@@ -210,6 +221,11 @@ def is_excluded(command: Command, words: Words) -> bool:
 def is_for_all_shards(command: Command) -> bool:
     """Whether a transaction has to lock all shards for a command."""
     return command.reach in ALL_KEYS or command.asks_shards
+
+
+def is_one_step(command: Command, words: Words) -> bool:
+    """Whether a transaction runs a command as one step with the same words, if its keys are on one shard."""
+    return not (command.reach is Reach.FIRST_KEY or is_for_all_shards(command) or uses_patterns(command, words))
 
 
 def uses_patterns(command: Command, words: Words) -> bool:

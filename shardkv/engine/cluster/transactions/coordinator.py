@@ -169,11 +169,13 @@ class Transaction:
         assert not self.host.locks.holds
         self.phase, self.now = Phase.ALONE, self.host.ctx.time.now
 
-    def catch_up(self, keys: Iterable[bytes], steps: Sequence[tuple[Words, bytes]], inputs: Sequence[bytes]) -> None:
+    def catch_up(self, steps: Sequence[tuple[Words, bytes]], inputs: Sequence[bytes]) -> None:
         """Lock the keys that it has used while it was alone, and log its steps and inputs as if it had not been. Its
         effects are still pending, so they are propagated together with these entries."""
         assert self.phase is Phase.ALONE
         host, home = self.host, self.home
+        calls = [(command, words) for words, _ in steps if (command := host.ctx.commands.look_up(words))]
+        keys = [words[at] for command, words in calls for at in command.key_positions(words)]
         self.places = dict.fromkeys((*self.request.keys, *keys), home)
         hold = Hold(self.id, home, home, host.ctx.rng.getrandbits(62), self.now, logged=True)
         host.ledger.hold(hold, [*self.places], False)
@@ -189,12 +191,15 @@ class Transaction:
             host.ledger.step(hold, -number, checksum_of([]), value)
         self._steps, self._inputs, self._only_reads = len(steps), len(inputs), False
 
+    def rewind(self) -> None:
+        """After ``catch_up``: run from the start, as a successor would."""
+        self._steps = self._inputs = 0
+        self.is_local, self.wants_to_write = False, True
+
     def _become_writing(self) -> None:
         """Log the record."""
         assert self.phase is Phase.READING
         assert self.request.writes, "a successor needs the locks, so they are logged"
-        if not self.host.writable:
-            raise Restart(DOWN)
         record = Record(
             grants=self.grants,
             request=self.request,
@@ -500,6 +505,8 @@ class Transaction:
             if self._only_reads:
                 raise Restart(LOCKED, at_once=True)
             if self.phase is Phase.READING:
+                if not host.writable:
+                    raise Restart(DOWN)
                 self._become_writing()
         assert self.phase is Phase.WRITING or (self.phase is Phase.READING and not writes), "no write before the record"
         first, self._steps = self._steps, self._steps + len(steps)

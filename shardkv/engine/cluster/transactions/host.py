@@ -122,10 +122,11 @@ class Host:
 
     # ---- tasks
 
-    def start(self, steps: Waits[object]) -> Task:
-        """Add a task."""
+    def start(self, steps: Waits[object], *, first: bool = False) -> Task:
+        """Add a task, behind those that are ready unless ``first``."""
         task = Task(steps)
         self.wake(task)
+        self.ready.rotate(first)
         return task
 
     def wake(self, task: Task) -> None:

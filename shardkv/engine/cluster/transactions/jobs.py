@@ -12,6 +12,7 @@ from ....errors import FAULTS, OutOfMemory
 from ....keyspace.slots import key_slot
 from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
 from ....state.faults import log_fault
+from ....state.ports import Journal
 from ....state.sharding.ways import uses_patterns
 from .coordinator import TOKEN, Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits
@@ -173,6 +174,15 @@ class Job:
         """Complete the transaction of a record."""
         self._counts.recoveries += 1
         yield from self._conduct(Transaction.recovered(self._host, id, record), (), {}, False)
+
+    def take_over(self, journal: Journal) -> Waits[Outcome]:
+        """Run a script again that has written as an ordinary one. Its calls so far get the replies that they had."""
+        transaction = Transaction(self._host, self.request, self._host.token(), key_slot(self.request.keys[0]))
+        transaction.become_alone()
+        transaction.written[transaction.home] = None
+        transaction.catch_up(journal, ())
+        transaction.rewind()
+        return (yield from self._conduct(transaction, (), {}, False))
 
     def _conduct(
         self, transaction: Transaction, keys: Sequence[bytes], detours: dict[bytes, NodeId], in_order: bool

@@ -17,7 +17,7 @@ from ....keyspace.slots import key_slot
 from ....resp.replies import Encoded
 from ....state.call import restore_call, save_call
 from ....state.faults import log_fault
-from ....state.ports import Peers
+from ....state.ports import Journal, Peers
 from ....state.sharding.ledger import Stored, replicated
 from ....state.sharding.ways import needs_front
 from ....values.corruption import Malformed
@@ -145,7 +145,7 @@ class Machine:
 
     def work(self, event: Callable[[], Any] | None = None) -> Any:
         """Handle an event, run the tasks that can go on, and propagate what they have done. Returns the event's result.
-        It must not be called inside a command, other than by ``receive`` and ``freeze``."""
+        It must not be called inside a command, other than by ``receive``, ``freeze`` and ``take_over``."""
         ctx, host = self._ctx, self.host
         if self._inside or ctx.scripts.running is not None:  # a busy script is serving other clients
             host.peers.end_round_soon()
@@ -337,6 +337,18 @@ class Machine:
         if not (self._running and self._groups.join(request, done, alone)):
             alone(done)
             self.work()
+
+    def take_over(self, request: Request, journal: Journal, done: Finish) -> None:
+        """Finish a script that has written as an ordinary one. It gets its locks before any other task runs."""
+
+        def run() -> Waits[None]:
+            outcome = Outcome(End.UNKNOWN)
+            try:
+                outcome = yield from self._job(request).take_over(journal)
+            finally:
+                done(outcome)
+
+        self.work(lambda: self.host.start(run(), first=True))
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
         client = self._clients[session] = _Client(

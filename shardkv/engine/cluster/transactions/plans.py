@@ -97,12 +97,6 @@ def _has_one_key(command: Command) -> bool:
     return command.simple_range and command.first == command.last == 1
 
 
-def is_one_step(call: Call) -> bool:
-    """Whether ``plan_of`` makes a command one step with the same words, if its keys are on one shard."""
-    command = call.command
-    return not (command.reach is Reach.FIRST_KEY or is_for_all_shards(command) or uses_patterns(command, call.words))
-
-
 def round_of(transaction: Transaction, call: Call) -> Round | None:
     """The steps of a command that needs only one round, or None. Its keys must be locked."""
     places = transaction.places

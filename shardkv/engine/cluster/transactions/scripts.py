@@ -7,6 +7,9 @@ its effects are logged at once. Only after ``busy-reply-threshold``, or with key
 A script that has always kept to one slot begins *alone*: its calls run at once, in the lane where possible, and are
 only noted in a journal. If it has to wait after all, the journal becomes the locks and the logged steps that it would
 have had by then (``Transaction.catch_up``).
+
+If its client is on the same node, such a script is *settled*, and does not come here at all. It runs as an ordinary
+one, with a journal. Should it stray, it is stopped and run again as after a crash (``Job.take_over``).
 """
 
 from __future__ import annotations
@@ -21,15 +24,16 @@ from ....resp.numbers import parse_int
 from ....resp.replies import OK
 from ....resp.reply_parser import parse_reply
 from ....scripting.shebang import ScriptFlags
+from ....state.scripting.confinement import can_settle
 from ....state.scripting.running import Running
 from ....state.session import Session
-from ....state.sharding.ways import is_excluded
+from ....state.sharding.ways import is_excluded, is_one_step
 from .coordinator import Failed, Phase, Transaction
 from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter, Wish
 from .messages import Source, Words
-from .plans import Call, Plan, delete_listed, is_one_step, plan_of
+from .plans import Call, Plan, delete_listed, plan_of
 from .steps import Steps
 
 #: A script runs without the token after it has kept to its declared keys this often.
@@ -100,6 +104,11 @@ class Scripts:
             self._writers.add(name)
         runs = self._runs.pop(name, 0)
         self._runs[name] = -1 if transaction.roamed or runs < 0 else runs + 1
+        script = self._host.ctx.scripts.cache.by_sha(name.encode("utf-8", "surrogateescape"))
+        if script is not None and self._runs[name] < 0:
+            script.settled = False
+        elif script is not None and script.settled is None and not self.needs_token(name):
+            script.settled = can_settle(script.body)
         if len(self._runs) > _REMEMBERED_MAX:
             self._writers.discard(self._runs.popitem(last=False)[0])
 
@@ -187,12 +196,9 @@ class _Run:
 
     def _catch_up(self) -> None:
         """Call before anything that may wait."""
-        journal, look_up = self._journal, self._ctx.commands.look_up
-        if journal is not None:
+        if (journal := self._journal) is not None:
             self._end_alone()
-            calls = [(command, words) for words, _ in journal if (command := look_up(words)) is not None]
-            keys = [words[at] for command, words in calls for at in command.key_positions(words)]
-            self._transaction.catch_up(keys, journal, self._inputs)
+            self._transaction.catch_up(journal, self._inputs)
 
     def _fulfil(self, wish: Wish) -> Waits[Any]:
         if isinstance(wish, bytes) and self._journal is not None:
@@ -231,7 +237,7 @@ class _Run:
         if keys and is_excluded(command, words):
             return _CROSS_SLOT
         if self._journal is not None:
-            if is_one_step(call) and all(self._ctx.sharding.served[key_slot(key)] for key in keys):
+            if is_one_step(command, words) and all(self._ctx.sharding.served[key_slot(key)] for key in keys):
                 return self._call_alone(call, self._journal)
             self._catch_up()
         for key in keys:
