@@ -28,7 +28,7 @@ SOURCES: Final = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
 #: The modules of this folder need epoll. On other systems Python reads the sockets and feeds the lane.
 LINUX_ONLY: Final = Path("nodes/shardkv_node/clients")
 #: Folders of headers in C.
-HEADERS: Final = ["shardkv/engine/lane", "shardkv/keyspace"]
+HEADERS: Final = ["shardkv/engine/lane", "shardkv/keyspace", "shardkv/values"]
 #: Generated C, compiled modules, and for each module a digest of what it was made from.
 OUTPUT: Final = Path("build/extensions")
 
@@ -127,7 +127,7 @@ def digests_of(modules: list[Module]) -> dict[Module, str]:
     from Cython.Build.Dependencies import create_dependency_tree
 
     tree = create_dependency_tree(quiet=True)
-    headers = sorted(path for folder in SOURCES for path in Path(folder).rglob("*.h"))
+    headers = 2 * sorted(path for folder in SOURCES for path in Path(folder).rglob("*.h"))
     compiler = [os.environ.get(name) for name in ("CC", "CFLAGS", "LDFLAGS", "ARCHFLAGS")]
     digests = {}
     for module in modules:
@@ -139,7 +139,7 @@ def digests_of(modules: list[Module]) -> dict[Module, str]:
             module.flags,
         )
         contents = sorted(Path(path).read_bytes() for path in tree.all_dependencies(str(module.source)))
-        for header in headers:
+        for header in headers:  # twice, because a header may include another
             if any(f'"{header.name}"'.encode() in text for text in contents):
                 contents.append(header.read_bytes())
         digests[module] = hashlib.sha256(b"\0".join([repr(settings).encode(), *contents])).hexdigest()

@@ -416,7 +416,7 @@ class Node:
         nursery.start_soon(self.append_only.run)
         side_task = partial(self._faults.start, nursery)
         side_task("Expiring keys", expire_keys, self.engine, self.reactor)
-        side_task("Freeing values", free_values, self.engine, self.reactor)
+        side_task("Freeing values", free_values, self.engine)
         side_task("Packing values", pack_values, self.engine)
         side_task("Adapting databases", adapt_databases, self.engine)
         side_task("Counting key sizes", count_key_sizes, self.engine)

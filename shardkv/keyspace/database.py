@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
 #: A flush replaces up to this many tables one by one, and otherwise the whole list.
 FEW_SLOTS: Final = SLOT_COUNT // 8
+#: Small collections that may stay objects, so that commands in Python do not copy the same ones again and again.
+CHECKED_OUT_MAX: Final = 16
 _REVISITED_PER_STEP: Final = 64
 
 
@@ -73,8 +75,17 @@ class Database(SlotTables):
         return self.values[key_slot(key)].get(key)
 
     def view(self, key: bytes) -> Value | None:
-        """Like ``get``, for reading only. An embedded hash stays embedded."""
+        """Like ``get``, for reading only. An embedded collection stays embedded."""
         return self.values[key_slot(key)].view(key)
+
+    def check_in(self, count: int) -> None:
+        """Embed the small collections that have been objects the longest, up to ``count`` of them."""
+        keys, accounting = self.checked_out, self.accounting
+        for _ in range(min(count, len(keys))):
+            key = keys.popleft()
+            slot = key_slot(key)
+            counted = accounting is not None and accounting.has_counted(self, slot)
+            self.values[slot].embed(key, accounting.reweigh if accounting is not None and counted else None)
 
     def expired(self, key: bytes, slot: int) -> bool:
         """Whether the key has an expiry time that has passed."""
@@ -167,7 +178,7 @@ class Database(SlotTables):
         """Visit some listed keys that are due: unlist stale ones, expire idempotent IDs. True if there may be more."""
         keys = self.extended.due(now, _REVISITED_PER_STEP)
         for key in keys:
-            value = self.get(key)
+            value = self.view(key)
             if is_extended(value):
                 self.extended.set(key, now + REVISIT_MS)
             if type(value) is StreamValue and value.producers is not None and value.producers.tracked:
@@ -208,7 +219,7 @@ class Database(SlotTables):
             tables = self.values
             self.freeing.give_all([tables[slot] for slot in self.live], self.size)
             for slot in self.live:
-                tables[slot] = KeyTable(self.to_pack)
+                tables[slot] = KeyTable(self.checked_out)
         else:
             self.freeing.give_all(self.values, self.size)
             self._set_tables(self._new_tables())
@@ -224,7 +235,7 @@ class Database(SlotTables):
     def take_over(self, other: Database) -> None:
         """Replace all keys by those of another database, which must not be used any more."""
         self.clear()
-        for name in ("values", "access", "size", "filled", "live", "place", "occupied", "to_pack"):
+        for name in ("values", "access", "size", "filled", "live", "place", "occupied", "checked_out"):
             setattr(self, name, getattr(other, name))
         self.expiring, self.volatile = other.expiring, other.volatile
         self.hash_times, self.extended = other.hash_times, other.extended
@@ -240,6 +251,7 @@ class Database(SlotTables):
         for key, value in other.items():
             self.discard(key)
             self.put(key, value)
+            self.check_in(2)
             self.expire_at(key, other.expiry(key))
             first = other.hash_times.get(key)
             if first is not None:

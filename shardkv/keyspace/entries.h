@@ -3,20 +3,22 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "pack_format.h"
+
 /* ---- An entry is one block: this header, [the expiry time,] [the length of a long key,] the key, the value. */
 
 typedef struct {
     uint64_t key_size : 8;  /* LONG_KEY: the length follows */
-    uint64_t value_size : 13;
-    uint64_t kind : 3;
+    uint64_t short_size : 12; /* of the value, unless it is a collection, which has its own header */
+    uint64_t kind : 4;
     uint64_t expires : 1;
     uint64_t stamp : 39;
 } Entry;
 
 enum { LONG_KEY = 255, EMBEDDED_MAX = 1024 };
 
-/* What the value's bytes are: its text, an int64, a reference, or a hash as a msgpack map or a listpack. */
-enum { AS_TEXT, AS_INTEGER, AS_OBJECT, AS_PACKED_HASH, AS_LISTPACK_HASH };
+/* What the value's bytes are: its text, an int64, a reference, or with a greater kind a collection's small form. */
+enum { AS_TEXT, AS_INTEGER, AS_OBJECT };
 
 static inline int64_t *expiry_of(Entry *entry) { return (int64_t *)(entry + 1); }
 
@@ -29,6 +31,10 @@ static inline char *key_of(Entry *entry) {
 }
 
 static inline char *value_of(Entry *entry) { return key_of(entry) + key_size_of(entry); }
+
+static inline Py_ssize_t value_size_of(Entry *entry) {
+    return entry->kind > AS_OBJECT ? small_size(entry->kind, (uint8_t *)value_of(entry)) : (Py_ssize_t)entry->short_size;
+}
 
 static inline int64_t integer_of(Entry *entry) {
     int64_t number;

@@ -11,7 +11,7 @@ from libc.string cimport memchr
 from .hash_slots cimport slot_of
 from .table.compact cimport (
     AS_OBJECT, Bucket, Entry, Key, KeyTable, delete_entry, entry_of, find_entry, key_of, key_size_of, prefetch_bucket,
-    scan_bucket,
+    scan_bucket, value_size_of,
 )
 
 cdef extern from *:
@@ -28,7 +28,7 @@ cdef array.array CHARACTERS = array.array("b"), NUMBERS = array.array("q")
 
 
 cdef inline Py_ssize_t embedded_bytes(Entry *entry) noexcept:
-    return key_size_of(entry) + entry.value_size
+    return key_size_of(entry) + value_size_of(entry)
 
 
 cdef inline void prefetch_table(tables, Py_ssize_t slot) noexcept:

@@ -5,7 +5,8 @@ checks that. When it starts, existing keys are counted slot by slot in steps; ch
 counted.
 
 A string's size follows from its length. A collection's size is recorded in its ``account`` and adjusted by an estimate
-on each write. It is measured again when the error could exceed an eighth, or after packing or unpacking.
+on each write. It is measured again when the error could exceed an eighth, or its form has changed. The size of a small
+form is always exact, and needs no record while that is embedded.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from ..values.memory_account import Account
 from .size_estimate import ENTRY, EXPIRY, STRINGS, collection_weight, string_weight
 from .slot_tables import SlotTables
 from .slots import SLOT_COUNT
+from .table import embedded_size
 
 if TYPE_CHECKING:
     from .table import KeyTable
@@ -174,7 +176,7 @@ class MemoryAccounting:
         account: Account | None = getattr(value, "account", None)
         if account is None:
             return  # it is about to be stored, and is counted then
-        if value.weighed_each_write:
+        if value.weighed_each_write or embedded_size(value):
             self.reweigh(value)
             return
         length = len(value)
@@ -199,7 +201,7 @@ class MemoryAccounting:
             account.loose = 0
 
     def looked_at(self, database: SlotTables, slot: int, value: Any, *, writes: bool) -> None:
-        """Check a collection on lookup: the previous command may have unpacked it or changed it without reporting."""
+        """Check a collection on lookup: the previous command may have changed it without reporting."""
         if self._uncounted and not self.has_counted(database, slot):
             return
         account: Account | None = getattr(value, "account", None)

@@ -18,8 +18,6 @@ if TYPE_CHECKING:
 
     from .key_usage import Usage
 
-#: The length of the packing queue: more collections than are created between two steps of packing.
-TO_PACK_MAX: Final = 1 << 16
 #: The maps by slot of all databases that have had no key yet. Nothing may write to them.
 NO_SLOTS: Final = bytearray(SLOT_COUNT)
 _NO_PLACES: Final = array("H")
@@ -34,13 +32,13 @@ class SlotTables:
 
     __slots__ = (
         "access",
+        "checked_out",
         "filled",
         "hidden",
         "live",
         "occupied",
         "place",
         "size",
-        "to_pack",
         "usage",
         "values",
         "volatile",
@@ -52,9 +50,9 @@ class SlotTables:
     def __init__(self, hidden: dict[int, bool], *, sparse: bool) -> None:
         #: Slots that walks skip: their keys are not this node's any more (True) or not yet. Shared by all databases.
         self.hidden = hidden
-        #: Keys of collections that were just created or unpacked. A background step packs them.
-        self.to_pack: deque[bytes] = deque(maxlen=TO_PACK_MAX)
-        self.values, self.access = sparse_tables(self.to_pack) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
+        #: Keys whose small collections are objects for now, because Python has used them. See ``Database.check_in``.
+        self.checked_out: deque[bytes] = deque()
+        self.values, self.access = sparse_tables(self.checked_out) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
         self.size = 0
         self.filled = 0  #: the most keys that a slot has had, for weighting random picks
         self.live: list[int] = []  #: the slots that hold keys, in no order
@@ -64,7 +62,7 @@ class SlotTables:
         self.usage: Usage | None = None  #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
 
     def _new_tables(self) -> list[KeyTable]:
-        return list(map(KeyTable, repeat(self.to_pack, SLOT_COUNT)))
+        return list(map(KeyTable, repeat(self.checked_out, SLOT_COUNT)))
 
     def _set_tables(self, tables: list[KeyTable]) -> None:
         self.values = tables
@@ -95,7 +93,7 @@ class SlotTables:
 
     def make_sparse(self) -> None:
         """Free the tables of empty slots. No other code may hold one at this time."""
-        self._move_to(*sparse_tables(self.to_pack))
+        self._move_to(*sparse_tables(self.checked_out))
         if not self.live:
             self._release_maps()
 

@@ -24,6 +24,6 @@ class _SparseTable(defaultdict[int, Any]):
         return map(self.get, range(SLOT_COUNT), repeat(self.default_factory()))
 
 
-def sparse_tables(to_pack: deque[bytes]) -> Any:
+def sparse_tables(checked_out: deque[bytes]) -> Any:
     """Stand-ins for ``values`` and ``access``."""
-    return _SparseTable(partial(KeyTable, to_pack)), _SparseTable(int)
+    return _SparseTable(partial(KeyTable, checked_out)), _SparseTable(int)

@@ -13,6 +13,7 @@ from ..acl.selector import READ, WRITE, Selector
 from ..config import Config
 from ..declaration.flags import Flags
 from ..errors import OutOfMemory, ReplyError, WrongType
+from ..keyspace.database import CHECKED_OUT_MAX
 from ..keyspace.extended_values import EXTENDED_TYPES
 from ..keyspace.lazy_free import LONG
 from ..keyspace.slots import key_slot
@@ -92,6 +93,8 @@ class Context(Call):
         db = self.db
         slot = key_slot(key)
         value: Value | None = db.values[slot].get(key)
+        if len(db.checked_out) > CHECKED_OUT_MAX:
+            db.check_in(2)
         if value is None:
             return None
         if db.expiring and db.expired(key, slot):
@@ -104,6 +107,8 @@ class Context(Call):
         db = self.db
         slot = key_slot(key)
         value: Value | None = db.values[slot].get(key)
+        if len(db.checked_out) > CHECKED_OUT_MAX:
+            db.check_in(2)
         if value is not None and db.expiring and db.expired(key, slot):
             self.keys.expiring.expire(db, key)
             value = None
@@ -262,18 +267,14 @@ class Context(Call):
         old = held.put(key, value)
         if old is None:
             db.grown(slot, len(held))
-            if type(value) not in STRING_TYPES:
-                db.to_pack.append(key)
             if self.observers.interests.observed:
                 self.observers.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:
             db.freeing.give(old)
         if type(value) in db.feed.types:
             db.feed.add(db.index, key)
-        if type(value) is HashValue and value.times is not None:
-            first = value.next_expiry
-            if first is not None:
-                db.note_fields(key, first)
+        if type(value) is HashValue and (first := value.next_expiry) is not None:
+            db.note_fields(key, first)
         elif type(value) in EXTENDED_TYPES:
             db.note_extended(key)
         db.access[slot] = db.clock
@@ -281,6 +282,8 @@ class Context(Call):
             db.accounting.put(db, slot, key, old, value)
             if db.usage is not None:
                 (db.usage.new if old is None else db.usage.used)(slot, key)
+        if len(db.checked_out) > CHECKED_OUT_MAX:
+            db.check_in(2)
 
     def delete(self, key: bytes, event: str | None = "del") -> bool:
         """Delete a live key and, unless ``event`` is None, touch it. False if there was none."""

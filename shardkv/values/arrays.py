@@ -193,10 +193,6 @@ class ArrayValue(Accounted):
         """An estimate of the bytes held, in O(1)."""
         return _OVERHEAD + _CHUNK_OVERHEAD * len(self.values) + _ELEMENT_OVERHEAD * self.count + self.size
 
-    def rest(self) -> bool:
-        """There is no tighter form for idle arrays."""
-        return False
-
     def digest_items(self) -> Iterator[bytes]:
         """What DEBUG DIGEST mixes, in order. In a very sparse array, gaps count by their length."""
         expected = 0

@@ -8,14 +8,18 @@ rehashes everything.
 A cursor is a hash; buckets are visited in the order of their bit-reversed suffixes, in which a split only divides an
 interval. So an element that is present from start to end of a walk is returned at least once, however the mapping grows
 or shrinks.
+
+Keys can share a CRC, by design or because they end with their own. A collection that finds a bucket *crowded* changes
+to Python's keyed hash for good. Its cursors then carry a mark of the process, and one without it starts the walk again.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
+from math import inf
 from sys import getsizeof
-from typing import TYPE_CHECKING, Final, Generic, TypeVar
+from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
 from zlib import crc32
 
 from ..extensions import is_compiled
@@ -32,27 +36,52 @@ _PER_KEY: Final = 48  #: bytes of an entry in a bucket's dict, free places inclu
 _HASHES: Final = 1 << 32
 #: A practical upper bound of a bucket's size, relative to its expected size.
 _ROOM: Final = 1.4
+#: A bucket does not get this large by chance.
+_CROWDED: Final = 512
+#: A page can end at each of this many parts of a bucket, which the next bits of the hash name.
+_PARTS: Final = 128
+_REVERSED: Final = [int(f"{part:07b}"[::-1], 2) for part in range(_PARTS)]
+#: What the cursors of this process have above their 32 bits while the hash is keyed.
+MARK: Final = hash(b"cursor") & 0x7FFFF | 1
+
+
+def _keyed_hash(key: bytes) -> int:
+    return hash(key) >> 32 & _HASHES - 1
 
 
 class Buckets(Generic[V]):
     """A dict of bytes to values in many small dicts; the part of dict's interface that the keyspace and the values
     use."""
 
-    __slots__ = ("_count", "_dicts", "_full", "_level", "_low", "_split")
+    __slots__ = ("_count", "_dicts", "_full", "_hash", "_level", "_low", "_split")
+
+    crowded: ClassVar[float] = _CROWDED
 
     def __init__(self, items: Mapping[bytes, V] | Buckets[V]) -> None:
-        self._level = max(1, (len(items) // _TARGET).bit_length())
-        self._low = (1 << self._level) - 1  #: the bits of a hash that name a bucket
-        self._split = 0
-        self._dicts: list[dict[bytes, V]] = [{} for _ in range(1 << self._level)]
-        self._full = _TARGET << self._level  #: more keys than this, and a bucket is split
+        """The buckets are those that adding the items one by one would give."""
+        self._hash: Callable[[bytes], int] = crc32
         self._count = len(items)
-        dicts, low = self._dicts, self._low
-        for key, value in items.items():
-            dicts[crc32(key) & low][key] = value
+        size = max(1, -(-self._count // _TARGET))
+        self._level = size.bit_length() - 1
+        self._low = (1 << self._level) - 1  #: the bits of a hash that name a bucket
+        self._split = size - (1 << self._level)
+        self._full = _TARGET * size  #: more keys than this, and a bucket is split
+        self._spread(items.items())
+        if max(map(len, self._dicts)) > self.crowded:
+            self._scatter()
+
+    def _spread(self, items: Iterable[tuple[bytes, V]]) -> None:
+        self._dicts: list[dict[bytes, V]] = [{} for _ in range(self._full // _TARGET)]
+        for key, value in items:
+            self._bucket(key)[key] = value
+
+    def _scatter(self) -> None:
+        if self._hash is crc32:
+            self._hash = _keyed_hash
+            self._spread(list(self.items()))
 
     def _bucket(self, key: bytes) -> dict[bytes, V]:
-        digest = crc32(key)
+        digest = self._hash(key)
         index = digest & self._low
         if index < self._split:
             index = digest & (self._low << 1 | 1)
@@ -69,7 +98,7 @@ class Buckets(Generic[V]):
 
     def get(self, key: bytes) -> V | None:
         """The value, or None."""
-        digest = crc32(key)
+        digest = self._hash(key)
         index = digest & self._low
         if index < self._split:
             index = digest & (self._low << 1 | 1)
@@ -80,7 +109,7 @@ class Buckets(Generic[V]):
 
     def put(self, key: bytes, value: V) -> bool:
         """Store a value; whether its key is new."""
-        digest = crc32(key)
+        digest = self._hash(key)
         index = digest & self._low
         if index < self._split:
             index = digest & (self._low << 1 | 1)
@@ -90,6 +119,8 @@ class Buckets(Generic[V]):
         if len(bucket) == before:
             return False
         self._count += 1
+        if before >= self.crowded:
+            self._scatter()
         if self._count > self._full:
             self._grow()
         return True
@@ -106,13 +137,6 @@ class Buckets(Generic[V]):
             self._one_less()
             return value
         return default
-
-    def pop_random(self, rng: Random) -> bytes:
-        """Remove and return a random key, as ``choose`` finds it."""
-        bucket, key = self._draw(rng)
-        del bucket[key]
-        self._one_less()
-        return key
 
     def take_apart(self) -> Iterator[dict[bytes, V]]:
         """Release the buckets one by one, for incremental freeing. The mapping must not be used afterwards."""
@@ -146,7 +170,7 @@ class Buckets(Generic[V]):
         """Split one bucket: about half of it moves to a new one at the end."""
         old = self._dicts[self._split]
         bit = 1 << self._level
-        moved = {key: value for key, value in old.items() if crc32(key) & bit}
+        moved = {key: value for key, value in old.items() if self._hash(key) & bit}
         for key in moved:
             del old[key]
         self._dicts.append(moved)
@@ -159,7 +183,7 @@ class Buckets(Generic[V]):
 
     def _shrink(self) -> None:
         """Merge the last bucket into the one it was split from, so that random picks stay cheap after deletions."""
-        if len(self._dicts) <= 2:
+        if len(self._dicts) == 1:
             return
         if not self._split:
             self._level -= 1
@@ -169,21 +193,35 @@ class Buckets(Generic[V]):
         self._full -= _TARGET
         self._dicts[self._split].update(self._dicts.pop())
 
+    def _bucket_at(self, cursor: int) -> tuple[int, int]:
+        """The index of the bucket at a cursor, and how many bits name it."""
+        bits = self._level + (cursor & self._low < self._split)
+        return cursor & (1 << bits) - 1, bits
+
     def step(self, cursor: int) -> tuple[int, dict[bytes, V]]:
         """The bucket at ``cursor`` (0 to start) and the next cursor, 0 when the walk is over."""
-        bits = self._level
-        index = cursor & ((1 << bits) - 1)
-        if index < self._split:
-            bits += 1
-            index = cursor & ((1 << bits) - 1)
+        index, bits = self._bucket_at(cursor)
         return _next_cursor(index, bits), self._dicts[index]
 
-    def choose(self, rng: Random) -> bytes:
-        """A random key, each about as likely, in O(1). The mapping must not be empty."""
-        return self._draw(rng)[1]
+    def page(self, cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
+        """The next cursor (0: the end), and the pairs from ``cursor`` (0: the start) on: ``count`` or a few more,
+        unless they are the last."""
+        mark = 0 if self._hash is crc32 else MARK
+        cursor = cursor % _HASHES if cursor // _HASHES == mark else 0
+        found: dict[bytes, V] = {}
+        while True:
+            index, bits = self._bucket_at(cursor)
+            bucket, first, wanted = self._dicts[index], _REVERSED[(cursor >> bits) % _PARTS], count - len(found)
+            parts = {key: _REVERSED[(self._hash(key) >> bits) % _PARTS] for key in bucket}
+            ahead = sorted(part for part in parts.values() if part >= first)
+            end = ahead[wanted - 1] + 1 if len(ahead) > wanted else _PARTS
+            found.update((key, bucket[key]) for key, part in parts.items() if first <= part < end)
+            cursor = index | _REVERSED[end] << bits if end < _PARTS else _next_cursor(index, bits)
+            if not cursor or len(found) >= count:
+                return cursor and cursor + mark * _HASHES, found
 
-    def _draw(self, rng: Random) -> tuple[dict[bytes, V], bytes]:
-        """A random key and the bucket that it is in.
+    def choose(self, rng: Random) -> bytes:
+        """A random key, each about as likely, in O(1). The mapping must not be empty.
 
         The bucket is drawn by a random hash, so that one not split yet, which holds twice as much, comes twice as
         often.
@@ -199,11 +237,10 @@ class Buckets(Generic[V]):
             bucket = dicts[index]
             place = int(random() * max(expected * _ROOM + 1, len(bucket)))
             if place < len(bucket):
-                return bucket, next(islice(bucket, place, None))
+                return next(islice(bucket, place, None))
             if self._count < len(dicts) * _SPARSE:
                 # The table is at its minimum size and nearly empty.
-                key = next(islice(self, int(random() * self._count), None))
-                return self._bucket(key), key
+                return next(islice(self, int(random() * self._count), None))
 
     def memory(self, samples: int | None) -> int:
         """The approximate size in bytes, from a sample of pairs (None: all)."""
@@ -220,28 +257,21 @@ class Buckets(Generic[V]):
         assert self._full == _TARGET * len(self._dicts)
         for index, bucket in enumerate(self._dicts):
             bits = self._level + (1 if index < self._split or index >= 1 << self._level else 0)
-            assert all(crc32(key) & ((1 << bits) - 1) == index for key in bucket)
+            assert all(self._hash(key) & ((1 << bits) - 1) == index for key in bucket)
+
+
+class KeyBuckets(Buckets[V]):
+    """The keys of a large slot. Their hash never changes, because SCAN's cursor has no room for a mark."""
+
+    __slots__ = ()
+
+    crowded = inf
 
 
 #: What holds the elements of a large hash, set or sorted set.
 Elements = Buckets
 if not TYPE_CHECKING and is_compiled(".compact_buckets", __package__):
     from .compact_buckets import CompactBuckets as Elements  # noqa: F401  # for the other modules
-
-
-def portion(held: dict[bytes, V], cursor: int, count: int) -> tuple[int, dict[bytes, V]]:
-    """Scan a plain dict as if it were ``Buckets`` of ``count`` or ``_TARGET`` keys each.
-
-    Returns the bucket at ``cursor`` (0 to start) and the next cursor (0 at the end).
-
-    This keeps a cursor valid when the dict is converted to or from ``Buckets``.
-    """
-    bits = ((len(held) - 1) // max(count, _TARGET)).bit_length()
-    if not bits:
-        return 0, held
-    low = (1 << bits) - 1
-    index = cursor & low
-    return _next_cursor(index, bits), {key: value for key, value in held.items() if crc32(key) & low == index}
 
 
 def _next_cursor(index: int, bits: int) -> int:

@@ -40,7 +40,8 @@ cdef struct Search:  #: a key that will be needed soon; the caller sets the firs
 cdef class CompactBuckets:
     cdef Bucket *buckets
     cdef uint32_t bucket_count
-    cdef uint32_t low  #: the bits of a CRC that name a bucket which is not split yet
+    cdef uint32_t low  #: the bits of a hash that name a bucket which is not split yet
+    cdef bint keyed  #: that hash is Python's, and not CRC-32
     cdef Py_ssize_t count
     cdef Py_ssize_t size  #: bytes of all elements
 
@@ -48,7 +49,7 @@ cdef class CompactBuckets:
     cdef Element *store(self, Text key, int kind, Text value) except NULL
     cdef bint discard(self, Text key) noexcept
     cdef Element *draw(self, object rng) except NULL
-    cdef Bucket *scan(self, uint64_t *cursor) noexcept
+    cdef Element **gather(self, uint64_t *cursor, Py_ssize_t count, Py_ssize_t *size) except NULL
 
 
 cdef Element *new_element(Text key, int kind, Text value) except NULL

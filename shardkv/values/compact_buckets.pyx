@@ -8,22 +8,27 @@ share a bucket still differ in them. Reading changes no memory, so a forked chil
 from itertools import chain
 
 from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
-from libc.string cimport memchr, memcmp, memmove
+from libc.string cimport memchr, memcmp, memmove, memset
 
 cdef extern from "Python.h":
     ctypedef struct PyHash_FuncDef:
         Py_ssize_t (*hash)(const void *, Py_ssize_t) noexcept
     PyHash_FuncDef *PyHash_GetFuncDef() noexcept
     void prefetch_line "__builtin_prefetch"(const void *) noexcept
+    int count_ones "__builtin_popcount"(uint32_t) noexcept
 
 include "crc32.pxi"
 
-cdef enum:  # the first two as in ``buckets.py``
+cdef enum:  # all but the last as in ``buckets.py``
     TARGET = 64
     SPARSE = 16
+    CROWDED = 512
+    PARTS = 128
     CELL_SIZE = 9  #: bytes of a cell with its tag
 
 cdef double ROOM = 1.4
+cdef uint64_t MARK = hash(b"cursor") & 0x7FFFF | 1
+cdef uint8_t[PARTS] REVERSED = [int(f"{part:07b}"[::-1], 2) for part in range(PARTS)]
 cdef PyHash_FuncDef *KEYED = PyHash_GetFuncDef()
 
 
@@ -146,13 +151,53 @@ cdef inline uint32_t next_split(CompactBuckets held) noexcept:
 
 
 cdef inline uint32_t mask_of(CompactBuckets held, uint64_t crc) noexcept:
-    """The bits of a CRC that name its bucket."""
+    """The bits of a hash that name its bucket."""
     return held.low << 1 | 1 if crc & held.low < next_split(held) else held.low
 
 
+cdef inline uint32_t hash_of(CompactBuckets held, Text key) noexcept:
+    return <uint64_t>digest_of(key) >> 32 if held.keyed else compute_crc32(key.start, key.size)
+
+
 cdef inline Bucket *bucket_for(CompactBuckets held, Text key) noexcept:
-    cdef uint32_t crc = compute_crc32(key.start, key.size)
+    cdef uint32_t crc = hash_of(held, key)
     return &held.buckets[crc & mask_of(held, crc)]
+
+
+cdef Bucket *new_buckets(uint32_t count) noexcept:
+    """Empty buckets, with room for as many as the next power of two."""
+    cdef size_t room = 1
+    while room < count:
+        room *= 2
+    return <Bucket *>PyMem_Calloc(room, sizeof(Bucket))
+
+
+cdef void free_buckets(Bucket *buckets, uint32_t count) noexcept:
+    """Without their elements."""
+    cdef uint32_t index
+    for index in range(count):
+        PyMem_Free(buckets[index].cells)
+    PyMem_Free(buckets)
+
+
+cdef void scatter(CompactBuckets held) noexcept:
+    """Change to the keyed hash."""
+    cdef Bucket *old = held.buckets
+    cdef Bucket *spread = new_buckets(held.bucket_count)
+    cdef Bucket *target
+    cdef uint32_t index, place
+    if spread == NULL:
+        return
+    held.buckets, held.keyed = spread, True
+    for index in range(held.bucket_count):
+        for place in range(old[index].count):
+            target = bucket_for(held, key_of(element_at(&old[index], place)))
+            if target.count == target.capacity and not resize(target, target.count):
+                held.buckets, held.keyed = old, False
+                free_buckets(spread, held.bucket_count)
+                return
+            append(target, old[index].cells[place], tags_of(&old[index])[place])
+    free_buckets(old, held.bucket_count)
 
 
 cdef void split(CompactBuckets held) noexcept:
@@ -171,7 +216,7 @@ cdef void split(CompactBuckets held) noexcept:
     count, old.count = old.count, 0
     for place in range(count):
         key = key_of(element_at(old, place))
-        append(&moved if compute_crc32(key.start, key.size) & bit else old, old.cells[place], tags_of(old)[place])
+        append(&moved if hash_of(held, key) & bit else old, old.cells[place], tags_of(old)[place])
     resize(old, old.count)
     resize(&moved, moved.count)
     held.buckets[held.bucket_count] = moved
@@ -189,6 +234,45 @@ cdef void merge(CompactBuckets held) noexcept:
             append(target, last.cells[place], tags_of(last)[place])
         PyMem_Free(last.cells)
         held.bucket_count, held.low = index, low
+
+
+cdef inline int part_of(uint32_t digest, int bits) noexcept:
+    return REVERSED[<uint64_t>digest >> bits & PARTS - 1]
+
+
+cdef uint32_t gather_bucket(CompactBuckets held, uint32_t *cursor, Py_ssize_t wanted, Element **found) noexcept:
+    """Add to a page from the bucket at a cursor, which is advanced: it counts with its bits reversed, and ends at 0."""
+    cdef uint32_t mask = mask_of(held, cursor[0]), index = cursor[0] & mask, bit = mask + 1 >> 1
+    cdef uint32_t place, count = 0, ahead = 0
+    cdef uint32_t[PARTS] sizes
+    cdef Bucket *bucket = &held.buckets[index]
+    cdef int bits = count_ones(mask), first = part_of(cursor[0], bits), end = PARTS, part
+    cdef bint whole = not first and bucket.count <= wanted
+    prefetch_elements(bucket)
+    if not whole:
+        memset(sizes, 0, sizeof(sizes))
+        for place in range(bucket.count):
+            part = part_of(hash_of(held, key_of(element_at(bucket, place))), bits)
+            sizes[part] += 1
+            ahead += part >= first
+            found[place] = <Element *><uintptr_t>part  # until the loop below has read it
+        if ahead > wanted:
+            end = first
+            while wanted > 0:
+                wanted -= sizes[end]
+                end += 1
+    for place in range(bucket.count):
+        if whole or first <= <int><uintptr_t>found[place] < end:
+            found[count] = element_at(bucket, place)
+            count += 1
+    if end < PARTS:
+        cursor[0] = index | <uint32_t>REVERSED[end] << bits
+        return count
+    while index & bit:
+        index ^= bit
+        bit >>= 1
+    cursor[0] = index | bit
+    return count
 
 
 cdef void prefetch_searches(Search *searches, int count) noexcept:
@@ -214,11 +298,13 @@ cdef void prefetch_searches(Search *searches, int count) noexcept:
 
 cdef class CompactBuckets:
     def __cinit__(self, items):
-        cdef uint32_t count = 1 << max(1, (len(items) // TARGET).bit_length())
-        self.buckets = <Bucket *>PyMem_Calloc(count, sizeof(Bucket))
+        cdef uint32_t count = max(1, (len(items) + TARGET - 1) // TARGET)
+        self.buckets = new_buckets(count)
         if self.buckets == NULL:
             raise MemoryError
-        self.bucket_count, self.low = count, count - 1
+        self.bucket_count = count
+        while 2 * self.low + 1 < count:
+            self.low = self.low << 1 | 1
 
     def __init__(self, items):
         for key, value in items.items():
@@ -257,6 +343,8 @@ cdef class CompactBuckets:
             return element
         append(bucket, cell, digest & 255)
         self.count += 1
+        if bucket.count > CROWDED and not self.keyed:
+            scatter(self)
         if self.count > <Py_ssize_t>self.bucket_count * TARGET:
             split(self)
         return element
@@ -275,7 +363,7 @@ cdef class CompactBuckets:
         memmove(tags_of(bucket) + place, tags_of(bucket) + place + 1, bucket.count - place)
         if bucket.capacity > 2 * bucket.count + 16:
             resize(bucket, bucket.count)
-        if self.bucket_count > 2 and self.count < <Py_ssize_t>self.bucket_count * TARGET // 2:
+        if self.bucket_count > 1 and self.count < <Py_ssize_t>self.bucket_count * TARGET // 2:
             merge(self)
         return True
 
@@ -301,14 +389,25 @@ cdef class CompactBuckets:
                     bucket += 1
                 return element_at(bucket, place)
 
-    cdef Bucket *scan(self, uint64_t *cursor) noexcept:
-        """The bucket at a cursor, which is advanced: it counts with its bits reversed, and ends at 0."""
-        cdef uint32_t mask = mask_of(self, cursor[0]), index = cursor[0] & mask, after = index, bit = mask + 1 >> 1
-        while after & bit:
-            after ^= bit
-            bit >>= 1
-        cursor[0] = after | bit
-        return &self.buckets[index]
+    cdef Element **gather(self, uint64_t *cursor, Py_ssize_t count, Py_ssize_t *size) except NULL:
+        """The elements of a ``page`` and their number, in an array that the caller frees. The cursor is advanced."""
+        cdef uint64_t mark = MARK if self.keyed else 0
+        cdef uint32_t at = <uint32_t>cursor[0] if cursor[0] >> 32 == mark else 0
+        cdef Element **found = NULL
+        cdef Py_ssize_t room = 0, most
+        size[0] = 0
+        while found == NULL or (at and size[0] < count):
+            most = size[0] + self.buckets[at & mask_of(self, at)].count
+            if most >= room:
+                room = 2 * most + 1
+                larger = <Element **>PyMem_Realloc(found, room * sizeof(Element *))
+                if larger == NULL:
+                    PyMem_Free(found)
+                    raise MemoryError
+                found = larger
+            size[0] += gather_bucket(self, &at, count - size[0], found + size[0])
+        cursor[0] = at | mark << 32 if at else 0
+        return found
 
     # ---- as a mapping
 
@@ -354,11 +453,6 @@ cdef class CompactBuckets:
     def choose(self, rng):
         return bytes_of(key_of(self.draw(rng)))
 
-    def pop_random(self, rng):
-        key = bytes_of(key_of(self.draw(rng)))
-        self.discard(text_of(key))
-        return key
-
     # ---- bucket by bucket
 
     def _keys_at(self, uint32_t index):
@@ -389,13 +483,17 @@ cdef class CompactBuckets:
     def take_apart(self):
         return map(self._empty_at, range(self.bucket_count))
 
-    def step(self, cursor):
-        cdef uint64_t after = cursor & 0xFFFFFFFF
-        cdef uint32_t index = self.scan(&after) - self.buckets
-        return after, dict(self._items_at(index))
+    def page(self, cursor, count):
+        cdef uint64_t after = cursor
+        cdef Py_ssize_t size, place
+        cdef Element **found = self.gather(&after, min(count, self.count + 1), &size)
+        try:
+            return after, {bytes_of(key_of(found[place])): value_object(found[place]) for place in range(size)}
+        finally:
+            PyMem_Free(found)
 
     def memory(self, samples):
-        return self.size + self.count * (CELL_SIZE + 1) + self.bucket_count * (sizeof(Bucket) + 16)
+        return 64 + self.size + self.count * (CELL_SIZE + 1) + self.bucket_count * (sizeof(Bucket) + 16)
 
     def check(self):
         cdef uint32_t index, place

@@ -1,36 +1,32 @@
 """The hash value: fields with values and optional expiry times.
 
-A hash has one of four forms. *Packed* is one bytes object (``packing``), used for new small hashes and, through
-``rest``, for idle ones. *Kept* is the undecoded listpack that it was loaded from. *Live* is a dict or, when large,
-``Buckets``. OBJECT ENCODING is tracked separately: ``listpack`` until a limit is exceeded, then always ``hashtable``.
+A small hash is a ``Pack`` in the order of insertion, and a large one is ``Elements``. As in Redis it is a ``listpack``
+until it has too many fields or too long a value, and a ``hashtable`` from then on. A *record*, a ``hashtable`` with few
+fields such as a job or a session, still has the small form.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
-from sys import getsizeof
-from typing import TYPE_CHECKING, ClassVar, Final, Protocol, TypeAlias
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import chain
+from typing import TYPE_CHECKING, ClassVar, Final, Protocol
 
 from .buckets import Elements
-from .corruption import DamagedValue, Malformed
+from .corruption import Malformed
 from .deadlines import Deadlines
-from .listpack import Listpack, elements_of, keep
-from .memory_account import Accounted
-from .packing import TINY, WIDE_MAP, pack_map, pack_wide_map, packed_length, unpack_map
-from .random_picks import LARGE, pick, sample, walk
+from .listpack import EMPTY
+from .packs import HASH, RECORD, TIMED_HASH, Collection, Pack, fits
+from .random_picks import pick, sample
 
 if TYPE_CHECKING:
     from random import Random
 
-Packed: TypeAlias = "bytes | Listpack"
-Fields: TypeAlias = "dict[bytes, bytes] | Elements[bytes]"
-
-#: A ``hashtable`` is packed up to this many fields, and bytes of fields and values: a record with a longer value.
+#: The most fields of a record, and the most bytes that it may have together with the text that is added to it.
 RECORD_FIELDS_MAX: Final = 64
 RECORD_BYTES_MAX: Final = 8192
-
-_OBJECT: Final = 56  #: bytes of the object itself
+#: A hash with more fields is not copied for a search.
+_COPIED_MAX: Final = 1024
+_OBJECT: Final = 64  #: bytes of the object itself
 
 
 class HashLimits(Protocol):
@@ -45,319 +41,272 @@ class HashLimits(Protocol):
         """The longest field or value, in bytes."""
 
 
-def _unpack(data: Packed) -> dict[bytes, bytes]:
-    """Decode a packed or kept hash into a new dict. Raises DamagedValue."""
-    if type(data) is bytes:
-        return unpack_map(data)
-    words = elements_of(data)  # type: ignore[arg-type]  # a Listpack then
-    fields = dict(zip(words[::2], words[1::2], strict=True)) if len(words) % 2 == 0 else {}
-    if 2 * len(fields) != len(words):
-        raise DamagedValue("a field without a value, or a duplicate field")
-    return fields
+def _fits(fields: int, length: int, limits: HashLimits) -> bool:
+    return fits(fields, length, limits.hash_max_listpack_entries, limits.hash_max_listpack_value)
 
 
-def _is_record(fields: dict[bytes, bytes]) -> bool:
-    if len(fields) > RECORD_FIELDS_MAX:
-        return False
-    return sum(map(len, fields)) + sum(map(len, fields.values())) <= RECORD_BYTES_MAX
+def _paired(pairs: Sequence[bytes]) -> Iterator[tuple[bytes, bytes]]:
+    words = iter(pairs)
+    return zip(words, words, strict=True)
 
 
-class HashValue(Accounted):
+class HashValue(Collection):
     """A hash. Methods that change it take the current limits."""
 
-    __slots__ = ("_data", "_table", "times")
+    __slots__ = ("_times",)
 
     type_name: ClassVar[str] = "hash"
 
-    def __init__(self, fields: dict[bytes, bytes] | None = None) -> None:
-        self._data: Packed | Fields = fields if fields is not None else {}
-        self._table = False
-        self.times: Deadlines | None = None  #: None until the first field was given a time
+    def __init__(self, data: Pack | Elements[bytes] | None = None) -> None:
+        self._data: Pack | Elements[bytes] = Pack(HASH) if data is None else data
+        self._times: Deadlines | None = None  #: of a large hash, once a field was given a time
 
     @classmethod
     def of(cls, pairs: Sequence[bytes], limits: HashLimits) -> HashValue:
-        """A new hash from field, value, field, value ..."""
-        made = cls()
-        made.update(pairs, limits)
-        made.rest()  # pack at once, to avoid fragmenting memory
-        return made
+        """A new hash from field, value, field, value ... A later value of a field replaces an earlier one."""
+        fields = dict(_paired(pairs))
+        if _fits(len(pairs) // 2, max(map(len, pairs), default=0), limits):
+            kind = HASH
+        elif len(pairs) <= 2 * RECORD_FIELDS_MAX and EMPTY + sum(map(len, pairs)) <= RECORD_BYTES_MAX:
+            kind = RECORD
+        else:
+            return cls(Elements(fields))
+        return cls(Pack(kind, pairs if 2 * len(fields) == len(pairs) else list(chain.from_iterable(fields.items()))))
 
     @classmethod
-    def resting(cls, pairs: list[bytes], limits: HashLimits) -> HashValue:
-        """A new hash from field, value, field, value ..., packed at once. Raises Malformed if they are invalid."""
-        words = iter(pairs)
-        try:
-            fields = dict(zip(words, words, strict=True))
-        except ValueError:
-            raise Malformed("a field without a value") from None
-        if 2 * len(fields) != len(pairs):
+    def loaded(cls, pairs: list[bytes], limits: HashLimits) -> HashValue:
+        """Like ``of``, for stored data. Raises Malformed."""
+        if len(pairs) % 2:
+            raise Malformed("a field without a value")
+        made = cls.of(pairs, limits)
+        if 2 * len(made) != len(pairs):
             raise Malformed("a duplicate field")
-        if len(fields) > limits.hash_max_listpack_entries or max(map(len, pairs)) > limits.hash_max_listpack_value:
-            return cls.of(pairs, limits)
-        made = cls()
-        made._data = pack_map(fields)
-        return made
-
-    @classmethod
-    def kept(cls, blob: bytes, limits: HashLimits) -> HashValue | None:
-        """A hash that decodes this listpack on first access; None if the listpack is unsuitable."""
-        pack = keep(blob, 2 * limits.hash_max_listpack_entries)
-        if pack is None or pack.elements % 2:
-            return None
-        made = cls.__new__(cls)
-        made._data = pack
-        made._table = False
-        made.times = None
         return made
 
     # ---- reading
 
     @property
-    def listpack(self) -> Listpack | None:
-        """The listpack that it was loaded from, if not yet decoded."""
-        data = self._data
-        return data if type(data) is Listpack else None
-
-    def unfold(self) -> None:
-        """Decode a kept listpack now. Raises DamagedValue."""
-        if self.listpack is not None:
-            self._data = pack_map(self.as_dict())
-
-    @property
     def encoding(self) -> str:
         """The name for OBJECT ENCODING."""
-        if self._table:
+        data = self._data
+        if not isinstance(data, Pack) or data.kind == RECORD:
             return "hashtable"
-        return "listpack" if self.times is None else "listpackex"
-
-    @property
-    def fields(self) -> Fields:
-        """The live mapping; a packed hash is unpacked."""
-        data = self._data
-        if isinstance(data, bytes):
-            data = self._data = _unpack(data)
-        return data
-
-    def __len__(self) -> int:
-        data = self._data
-        if isinstance(data, bytes):
-            return data.elements // 2 if type(data) is Listpack else packed_length(data)
-        return len(data)
+        return "listpack" if data.kind == HASH else "listpackex"
 
     def __contains__(self, field: bytes) -> bool:
-        return self.get(field) is not None
+        return field in self._data
 
     def get(self, field: bytes) -> bytes | None:
         """The value of a field, or None."""
-        data = self._data
-        if isinstance(data, bytes):
-            if type(data) is bytes and packed_length(data) <= TINY:
-                return unpack_map(data).get(field)
-            return self.fields.get(field)
-        return data.get(field)
+        return self._data.get(field)
 
     def get_many(self, fields: Sequence[bytes]) -> list[bytes | None]:
         """The values of some fields, None for each that is not there."""
-        data = self._data
-        if isinstance(data, bytes):
-            tiny = type(data) is bytes and packed_length(data) <= TINY
-            data = unpack_map(data) if tiny else self.fields
-        return [data.get(field) for field in fields]
+        return list(map(self._data.get, fields))
 
     def plain_fields(self) -> dict[bytes, bytes] | None:
-        """All fields, to be read only; None if the hash is large or has field expiry. A packed hash stays packed."""
-        data = self._data
-        if self.times is not None:
-            return None
-        return data if type(data) is dict else _unpack(data) if isinstance(data, bytes) else None
+        """``as_dict``, or None if the hash has very many fields, or field expiry."""
+        return None if self.timed or len(self) > _COPIED_MAX else self.as_dict()
 
     def as_dict(self) -> dict[bytes, bytes]:
         """A new dict with everything."""
-        data = self._data
-        if type(data) is dict:
-            return data.copy()
-        if isinstance(data, bytes):
-            return _unpack(data)
-        return dict(data.items())
+        return dict(self.items())
 
     def items(self) -> Iterable[tuple[bytes, bytes]]:
         """All pairs, without a copy of a large hash. The hash must not change meanwhile."""
         data = self._data
-        return (_unpack(data) if isinstance(data, bytes) else data).items()
+        return zip(data.column(0), data.column(1), strict=True) if isinstance(data, Pack) else data.items()
 
     def pick(self, rng: Random) -> bytes:
         """A random field. The hash must not be empty."""
-        return pick(self.fields, rng)
+        return pick(self._data, rng)
 
     def sample(self, rng: Random, count: int) -> list[bytes]:
         """``count`` different random fields, ``count`` being at most the length."""
-        return sample(self.fields, rng, count)
+        return sample(self._data, rng, count)
 
     def scan(self, cursor: int, count: int) -> tuple[int, dict[bytes, bytes]]:
-        """One scan step: the next cursor (0: the end) and about ``count`` read-only pairs."""
-        return walk(self.fields, cursor, count)
+        """One scan step: the next cursor (0: the end) and about ``count`` pairs. A listpack is returned whole."""
+        data = self._data
+        if not isinstance(data, Pack):
+            return data.page(cursor, count)
+        return Elements(self.as_dict()).page(cursor, count) if data.kind == RECORD else (0, self.as_dict())
 
     # ---- changing
 
     def update(self, pairs: Sequence[bytes], limits: HashLimits, *, keep_times: bool = False) -> int:
         """Set field, value, field, value ...; how many fields are new. They lose their TTLs unless ``keep_times``."""
         data = self._data
-        if type(data) is Elements and self.times is None and self._table and len(pairs) == 2:
-            return int(data.put(pairs[0], pairs[1]))
-        if isinstance(data, bytes):
-            data = self.fields
+        # As in Redis, a long argument list converts to a hashtable even if it repeats fields.
+        if isinstance(data, Pack) and (data.kind == RECORD or not _fits(len(pairs) // 2, max(map(len, pairs)), limits)):
+            data = self._become_table(data, pairs)
         before = len(data)
-        if len(pairs) == 2:
-            field, value = pairs
-            data[field] = value
-            size = max(len(field), len(value))
+        if isinstance(data, Pack):
+            for pair in _paired(pairs):
+                _put(data, pair, keep_times)
+            if data.kind != RECORD and not _fits(len(data), 0, limits):
+                self._become_table(data, ())
         else:
-            size = len(max(pairs, key=len))
-            words = iter(pairs)
-            for field, value in zip(words, words, strict=True):
-                data[field] = value
-        after = len(data)
-        if not self._table:
-            most, longest = limits.hash_max_listpack_entries, limits.hash_max_listpack_value
-            # A long argument list converts to a hashtable even if it repeats fields.
-            self._table = after > most or len(pairs) > 2 * most or size > longest
-        if after > LARGE and type(data) is dict:
-            self._data = Elements(data)
-        if self.times is not None and not keep_times:
-            for field in pairs[::2]:
-                self.times.drop(field)
-        return after - before
+            for field, value in _paired(pairs):
+                data.put(field, value)
+                if self._times is not None and not keep_times:
+                    self._times.drop(field)
+        return len(data) - before
+
+    def _become_table(self, data: Pack, added: Sequence[bytes]) -> Pack | Elements[bytes]:
+        """Take the form of a ``hashtable`` that has room for these pairs."""
+        few = len(data) + len(added) // 2 <= RECORD_FIELDS_MAX
+        if few and data.kind != TIMED_HASH and data.size + sum(map(len, added)) <= RECORD_BYTES_MAX:
+            data.become_record()
+        else:
+            self.enlarge()
+        return self._data
+
+    def enlarge(self) -> None:
+        """Change from the small form to the large one."""
+        self._times = Deadlines(self.expiries()) if self.timed else None
+        self._data = Elements(self.as_dict())
 
     def delete(self, field: bytes) -> bool:
         """Remove a field; whether it existed."""
-        if self.fields.pop(field, None) is None:
-            return False
-        if self.times is not None:
-            self.times.drop(field)
-        return True
-
-    @property
-    def rests(self) -> bool:
-        """Whether it is in the packed form."""
-        return isinstance(self._data, bytes)
-
-    def rest(self) -> bool:
-        """Pack the hash if it is eligible; whether it was packed."""
         data = self._data
-        if type(data) is not dict or not data or (self._table and not _is_record(data)):
-            return False
-        self._data = pack_wide_map(data) if self._table else pack_map(data)
-        return True
+        if isinstance(data, Pack):
+            if (row := data.find(field)) >= 0:
+                data.splice(row, row + 1)
+            return row >= 0
+        if self._times is not None:
+            self._times.drop(field)
+        return data.pop(field) is not None
 
     # ---- field expiration
 
+    @property
+    def timed(self) -> bool:
+        """Whether a field was ever given a time."""
+        data = self._data
+        return data.kind == TIMED_HASH if isinstance(data, Pack) else self._times is not None
+
     def expiry(self, field: bytes) -> int | None:
         """When a field expires, or None."""
-        return None if self.times is None else self.times.get(field)
+        data = self._data
+        if isinstance(data, Pack) and data.kind == TIMED_HASH and (row := data.find(field)) >= 0:
+            return int(data.slice(row, row + 1)[2]) or None
+        return None if self._times is None else self._times.get(field)
+
+    def expiries(self) -> dict[bytes, int]:
+        """The times of all fields that have one."""
+        data = self._data
+        if isinstance(data, Pack) and data.kind == TIMED_HASH:
+            return {field: int(at) for field, at in zip(data.column(0), data.column(2), strict=True) if at != b"0"}
+        return {} if self._times is None else dict(self._times.items())
 
     @property
     def next_expiry(self) -> int | None:
         """When the next field expires, or None."""
-        return None if self.times is None else self.times.next
+        data = self._data
+        if isinstance(data, Pack) and data.kind == TIMED_HASH:
+            return data.soonest() or None
+        return None if self._times is None else self._times.next
 
-    def make_room_for_times(self) -> Deadlines:
-        """Get or create the table of field expiry times."""
-        if self.times is None:
-            self.times = Deadlines()
-        return self.times
+    def make_room_for_times(self) -> None:
+        """Become ``timed``."""
+        data = self._data
+        if isinstance(data, Pack) and data.kind == HASH:
+            self._data = Pack(TIMED_HASH, [word for pair in self.items() for word in (*pair, b"0")])
+        elif not self.timed:
+            if isinstance(data, Pack):
+                self.enlarge()
+            self._times = Deadlines()
 
     def expire_at(self, field: bytes, at: int) -> None:
         """Set the expiry time of an existing field."""
-        self.make_room_for_times().set(field, at)
+        self.make_room_for_times()
+        if self._times is None:
+            self._write_time(field, max(at, 1))  # in a listpack 0 stands for none
+        else:
+            self._times.set(field, at)
 
     def persist(self, field: bytes) -> bool:
         """Remove a field's expiry time; whether it had one."""
-        return self.times is not None and self.times.drop(field)
+        if self._times is not None:
+            return self._times.drop(field)
+        if had := self.expiry(field) is not None:
+            self._write_time(field, 0)
+        return had
+
+    def _write_time(self, field: bytes, at: int) -> None:
+        data = self._data
+        assert isinstance(data, Pack)
+        row = data.find(field)
+        data.splice(row, row + 1, (field, data.slice(row, row + 1)[1], b"%d" % at))
 
     def expire_fields(self, now: int, limit: int) -> list[bytes]:
         """Remove up to ``limit`` fields that expired before ``now``, and return their names, earliest first."""
-        if self.times is None:
-            return []
-        due = self.times.due(now, limit)
-        if due:
-            fields = self.fields
-            for field in due:
-                del fields[field]
-        return due
+        if self._times is None:
+            due = [field for at, field in sorted((at, field) for field, at in self.expiries().items()) if at < now]
+            del due[limit:]
+        else:
+            due = self._times.due(now, limit)
+        return list(filter(self.delete, due))
 
     def expire_among(self, now: int, fields: Iterable[bytes]) -> list[bytes]:
         """Remove those of ``fields`` that expired before ``now``, and return their names."""
-        gone: list[bytes] = []
-        for field in fields:
-            at = self.expiry(field)
-            if at is not None and at < now:
-                self.delete(field)
-                gone.append(field)
-        return gone
+        return [field for field in fields if (at := self.expiry(field)) is not None and at < now and self.delete(field)]
 
     def among(self, now: int, fields: Iterable[bytes]) -> HashValue:
         """A new hash with those of ``fields`` that exist and have not expired at ``now``."""
-        made = HashValue({})
+        found: Elements[bytes] = Elements({})
+        made = HashValue(found)
         for field in fields:
             text, at = self.get(field), self.expiry(field)
             if text is not None and (at is None or at >= now):
-                made.fields[field] = text
+                found.put(field, text)
                 if at is not None:
                     made.expire_at(field, at)
         return made
+
+    def set_expiries(self, times: Mapping[bytes, int]) -> None:
+        """Give times to existing fields."""
+        for field, at in times.items():
+            self.expire_at(field, at)
 
     # ---- for the keyspace
 
     def copy(self) -> HashValue:
         """An independent copy."""
-        made = HashValue()
         data = self._data
-        if isinstance(data, bytes):
-            made._data = data
-        else:
-            made._data = Elements(data) if len(data) > LARGE else self.as_dict()
-        made._table = self._table
-        made.times = None if self.times is None else self.times.copy()
+        made = HashValue(data.copy() if isinstance(data, Pack) else Elements(data))
+        made._times = None if self._times is None else self._times.copy()
         return made
 
     def take_apart(self) -> Iterator[object]:
         """Free the hash incrementally, one batch per iteration. It must not be used afterwards."""
         if isinstance(self._data, Elements):
             yield from self._data.take_apart()
-        if self.times is not None:
-            yield from self.times.take_apart()
-
-    def digest_items(self) -> Iterator[tuple[bytes, bytes]]:
-        """All pairs, for DEBUG DIGEST."""
-        return iter(self.items())
+        if self._times is not None:
+            yield from self._times.take_apart()
 
     def memory(self, samples: int | None = 8) -> int:
-        """The approximate size in bytes. A live hash is estimated from a sample of fields (None: all)."""
-        data = self._data
-        times = 0 if self.times is None else self.times.memory()
-        if isinstance(data, bytes):
-            return _OBJECT + getsizeof(data) + times
-        if isinstance(data, Elements):
-            return _OBJECT + data.memory(samples) + times
-        size = len(data)
-        if not size:
-            return _OBJECT + getsizeof(data) + times
-        pairs = list(islice(data.items(), samples))
-        each = sum(getsizeof(field) + getsizeof(value) for field, value in pairs) / len(pairs)
-        return _OBJECT + getsizeof(data) + int(each * size) + times
+        """The approximate size in bytes, from a sample of fields (None: all)."""
+        return _OBJECT + self._data.memory(samples) + (0 if self._times is None else self._times.memory())
 
     def check(self) -> None:
         """Assert the invariants."""
-        data = self._data
-        if isinstance(data, bytes):
-            assert self._table == (type(data) is bytes and data[0] == WIDE_MAP)
-            assert len(self) == len(_unpack(data))
-        elif isinstance(data, Elements):
-            data.check()
-        else:
-            assert type(data) is dict
-            assert len(data) <= LARGE
-        if self.times is not None:
-            self.times.check()
-            held = self.as_dict()
-            assert all(field in held for field, _ in self.times.items())
+        self._data.check()
+        held = self.as_dict()
+        assert len(held) == len(self)
+        assert self.expiries().keys() <= held.keys()
+        if self._times is not None:
+            assert isinstance(self._data, Elements)
+            self._times.check()
+
+
+def _put(data: Pack, pair: tuple[bytes, bytes], keep_time: bool) -> None:
+    row = data.find(pair[0])
+    words: tuple[bytes, ...] = pair
+    if data.kind == TIMED_HASH:
+        words = (*pair, data.slice(row, row + 1)[2] if keep_time and row >= 0 else b"0")
+    if row < 0:
+        data.splice(len(data), len(data), words)
+    else:
+        data.splice(row, row + 1, words)

@@ -3,7 +3,7 @@
 from cpython.array cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_CheckExact, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.math cimport INFINITY, asin, cos, fabs, floor, isfinite, signbit, sin, sqrt
+from libc.math cimport INFINITY, asin, cos, fabs, floor, isfinite, sin, sqrt
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
@@ -239,11 +239,10 @@ def score_ranges(double longitude, double latitude, double reach, double wide, d
 # ---- HyperLogLog (hyperloglog.py, murmur.py, sparse_registers.py)
 
 
-def pattern(bytes element):
+cdef int register_of(const char *text, Py_ssize_t size, int *rank) noexcept:
     """The register that an element belongs to, and the rank it has there."""
     cdef uint64 factor = 0xC6A4A7935BD1E995ULL, mixed, word
-    cdef Py_ssize_t size = PyBytes_GET_SIZE(element), left = size
-    cdef Text text = <Text>PyBytes_AS_STRING(element)
+    cdef Py_ssize_t left = size
     mixed = <uint64>0xADC83B19ULL ^ (<uint64>size * factor)
     while left >= 8:
         memcpy(&word, text, 8)
@@ -258,7 +257,13 @@ def pattern(bytes element):
         mixed = (mixed ^ word) * factor
     mixed = (mixed ^ mixed >> 47) * factor
     mixed ^= mixed >> 47
-    return mixed & 16383, zeros_at_the_end(mixed >> 14 | <uint64>1 << 50) + 1
+    rank[0] = zeros_at_the_end(mixed >> 14 | <uint64>1 << 50) + 1
+    return mixed & 16383
+
+
+def pattern(bytes element):
+    cdef int rank, index = register_of(element, len(element), &rank)
+    return index, rank
 
 
 def find_opcode(object data, Py_ssize_t at, Py_ssize_t first, Py_ssize_t index):
@@ -388,25 +393,6 @@ def set_field(bytearray data not None, long long offset, int width, object numbe
         text[at >> 3] = text[at >> 3] & ~mark | (mark if bits & 1 else 0)
         bits >>= 1
         at -= 1
-
-
-# ---- sorted sets (zsets.py)
-
-cdef double SHORT = 4294967296.0  #: 2 ** 32
-
-
-def flatten(entries):
-    """Member, score, member ... for packing. Short integral scores become integers, which take fewer bytes."""
-    cdef list flat = []
-    cdef double number
-    for score, member in entries:
-        number = score
-        flat.append(member)
-        if -SHORT < number < SHORT and floor(number) == number and (number or not signbit(number)):
-            flat.append(<long long>number)
-        else:
-            flat.append(score)
-    return flat
 
 
 include "patterns.pxi"

@@ -12,9 +12,11 @@ from struct import Struct
 from struct import error as StructError
 from typing import Any, Final
 
-from .corruption import DamagedValue, Malformed
+from .corruption import Malformed
 
 HEADER: Final = 6
+#: The size of a listpack without elements.
+EMPTY: Final = 7
 END: Final = b"\xff"
 #: This element count means that the real count is unknown.
 UNCOUNTED: Final = 0xFFFF
@@ -31,9 +33,8 @@ _THREE: Final = (1 << 21) - 1
 _FOUR: Final = (1 << 28) - 1
 #: Total lengths of elements of exactly these sizes, whose back-length servers encode differently.
 _DISPUTED: Final = frozenset((_TWO + 3, _THREE + 4, _FOUR + 5))
-_DISPUTED_MIN: Final = min(_DISPUTED)
-#: A kept listpack must be too small to contain such an element.
-_KEPT_MAX: Final = _DISPUTED_MIN
+#: A smaller listpack has no such element.
+DISPUTED_MIN: Final = min(_DISPUTED)
 
 #: Small integers by their value, and how they are written, by their text.
 _NUMBERS: Final = [b"%d" % number for number in range(128)]
@@ -53,7 +54,7 @@ _INTEGERS: Final[tuple[tuple[Callable[[bytes], tuple[Any, ...]], int], ...]] = (
 
 
 class Listpack(bytes):
-    """A listpack that a value keeps undecoded until first access. Only its header has been validated."""
+    """A listpack that a stream keeps undecoded until first access. Only its header has been validated."""
 
     __slots__ = ()
 
@@ -66,7 +67,7 @@ class Listpack(bytes):
 def keep(blob: bytes, most: int) -> Listpack | None:
     """Wrap these bytes if their header and terminator are valid and they have at most ``most`` elements."""
     size = len(blob)
-    if HEADER < size < _KEPT_MAX and blob[-1] == 0xFF:
+    if HEADER < size < DISPUTED_MIN and blob[-1] == 0xFF:
         total, count = _read_head(blob)
         if total == size and 0 < count <= most:
             return Listpack(blob)
@@ -87,14 +88,6 @@ def integer_at(blob: bytes, at: int) -> tuple[int, int]:
     raise Malformed("a counter that is not a small integer")
 
 
-def elements_of(kept: Listpack) -> list[bytes]:
-    """Its elements, integers as their texts. Raises DamagedValue."""
-    try:
-        return decode(kept)
-    except Malformed as malformed:
-        raise DamagedValue(str(malformed)) from None
-
-
 # ---- writing
 
 
@@ -102,7 +95,7 @@ def back_length(size: int) -> bytes:
     """An element's back-length: seven bits per byte, read from right to left.
 
     The largest size that two, three or four bytes could hold takes one more, as in Redis before 8.8. Later ones, and
-    Valkey 9.1, do not read that; ``disputed`` finds such elements, so that they can be written otherwise.
+    Valkey 9.1, do not read that; ``is_disputed`` finds such elements, so that they can be written otherwise.
     """
     if size < 128:
         return bytes((size,))
@@ -154,10 +147,13 @@ def entry(element: bytes) -> bytes:
     return b"\xf0" + _UINT32(length) + element + back_length(length + 5)
 
 
-def float_entry(number: float) -> bytes:
-    """Encode a fractional or very large number as its shortest text."""
-    text = b"%a" % number
-    return _BEFORE[len(text)] + text + _BEHIND[len(text)]
+def entry_size(element: bytes) -> int:
+    """``len(entry(element))``."""
+    length = len(element)
+    if length <= _INT64_DIGITS and element[:1] < b":":
+        return len(entry(element))
+    length += 1 if length < 64 else 2 if length < 4096 else 5
+    return length + (1 if length < 128 else len(back_length(length)))
 
 
 def entries(elements: Iterable[bytes]) -> list[bytes]:
@@ -171,14 +167,14 @@ def entries(elements: Iterable[bytes]) -> list[bytes]:
     ]
 
 
-def disputed(part: bytes) -> bool:
-    """Whether some servers cannot read this encoded element."""
-    return len(part) in _DISPUTED
+def is_disputed(element: bytes) -> bool:
+    """Whether some servers cannot read a listpack with this element."""
+    return entry_size(element) in _DISPUTED
 
 
 def any_disputed(parts: list[bytes], total: int) -> bool:
-    """Whether there is such an element; ``total``: the bytes of all."""
-    return total >= _DISPUTED_MIN and any(map(disputed, parts))
+    """Whether one of these encoded elements is; ``total``: the bytes of all."""
+    return total >= DISPUTED_MIN and any(len(part) in _DISPUTED for part in parts)
 
 
 def wrap(parts: list[bytes], count: int) -> bytes:

@@ -1,322 +1,207 @@
-"""The list value: a quicklist that also tracks Redis's OBJECT ENCODING.
+"""The list value.
 
-As in Redis 7.4 a list begins as a ``listpack`` and becomes a ``quicklist`` when what is added would pass the limit of
-one node (``list-max-listpack-size``: a count, or -1 to -5 for 4 to 64 KiB); it goes back once it is down to half of
-that. The size that counts is that of the listpack which Redis would hold, so it is kept up to date as long as the list
-is short. (To convert back, Redis also requires a single node; here only the size counts.)
+As in Redis a list begins as a ``listpack``, one ``Pack``. It becomes a ``Quicklist`` when what is added would pass the
+limit of one node, and goes back once it is down to one node that is half full.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
+from itertools import chain
 from typing import Final, Self
 
-from ..resp.numbers import integer_of
-from .listpack import Listpack, keep
-from .packing import pack_list
-from .quicklist import EMPTY, LIVE, NODE, PACKED_MAX, Quicklist
+from .packs import LIST, Collection, Pack
+from .quicklist import Quicklist, node_limits
 
-#: A node's largest size by ``list-max-listpack-size`` from -1 to -5.
-SIZES: Final = (4096, 8192, 16384, 32768, 65536)
-#: The largest size of a node that is limited by count.
-SAFETY: Final = 8192
-#: An empty listpack.
-HEADER: Final = 7
-
-#: Longer lists are decoded when they are loaded.
-KEPT_MOST: Final = 4096
-
-_INT64_DIGITS: Final = 20
-_UNKNOWN: Final = -1
+_OBJECT: Final = 48  #: bytes of the object itself
 
 
-def entry_size(element: bytes) -> int:
-    """The bytes that an element takes in a listpack: integers are held as such."""
-    size = len(element)
-    if size <= _INT64_DIGITS and element and element[-1] < 58:
-        number = integer_of(element)
-        if number is not None:
-            if 0 <= number <= 127:
-                return 2
-            if -4096 <= number <= 4095:
-                return 3
-            for width in (2, 3, 4):
-                if -(1 << (8 * width - 1)) <= number < 1 << (8 * width - 1):
-                    return width + 2
-            return 10
-    size += 1 if size < 64 else 2 if size < 4096 else 5
-    if size <= 127:
-        return size + 1
-    return size + (2 if size < 16384 else 3 if size < 2097152 else 4 if size < 268435456 else 5)
+class ListValue(Collection):
+    """A list. Indexes count from 0 and are in range. ``fill`` is the current ``list-max-listpack-size``."""
 
-
-def _positions(items: list[bytes], element: bytes, offset: int) -> Iterator[int]:
-    """The indexes of an element, each plus ``offset``."""
-    place = -1
-    while True:
-        try:
-            place = items.index(element, place + 1)
-        except ValueError:
-            return
-        yield offset + place
-
-
-def _fits(size: int, count: int, fill: int, share: int) -> bool:
-    """Whether this size and count fit in 1/``share`` of a node."""
-    if fill < 0:
-        return size <= SIZES[min(-fill, len(SIZES)) - 1] // share
-    # A count-limited node also has a size limit.
-    return size <= SAFETY and count <= max(1, fill) // share
-
-
-class ListValue(Quicklist):
-    """A list. ``fill`` is the current ``list-max-listpack-size``."""
-
-    __slots__ = ("_size",)
+    __slots__ = ()
 
     type_name: Final = "list"
 
-    def __init__(self) -> None:
-        super().__init__()
-        self._size = HEADER  #: of the listpack, or unknown while there is a middle
+    def __init__(self, data: Pack | Quicklist | None = None) -> None:
+        self._data: Pack | Quicklist = Pack(LIST) if data is None else data
 
     @classmethod
-    def of(cls, elements: Iterable[bytes], fill: int) -> Self:
-        """A list of these elements, in the most compact encoding (RDB, SORT STORE)."""
-        made = cls()
-        made._whole = False
-        made._size = _UNKNOWN
-        held = list(elements)
-        for start in range(0, len(held), NODE):
-            made._push_right(held[start : start + NODE])
-        made._settle(fill, 1)
-        if made._whole:
-            made.rest()
+    def of(cls, elements: Sequence[bytes], fill: int) -> Self:
+        """A list of these elements, in the most compact encoding."""
+        data = Quicklist()
+        data.push(elements, fill, left=False)
+        return cls.of_nodes(data.nodes, fill)
+
+    @classmethod
+    def of_nodes(cls, nodes: Sequence[Pack], fill: int) -> Self:
+        """A list that takes ownership of these nodes."""
+        made = cls(Quicklist(nodes))
+        made.shrink(fill, 1)
         return made
-
-    @classmethod
-    def resting(cls, elements: list[bytes], size: int, fill: int) -> Self:
-        """A list, packed at once if it is a short one. ``size``: of the one listpack that holds all elements, 0 if
-        there is none."""
-        if size and size <= PACKED_MAX:
-            packed = pack_list(elements)
-            if len(packed) <= PACKED_MAX:
-                made = cls._packed_list(packed, len(elements), size, fill)
-                if made is not None:
-                    return made
-        return cls.of(elements, fill)
-
-    @classmethod
-    def kept(cls, blob: bytes, fill: int) -> Self | None:
-        """A list that decodes this listpack on first access; None if the listpack is too long or invalid."""
-        pack = keep(blob, KEPT_MOST)
-        return None if pack is None else cls._packed_list(pack, pack.elements, len(blob), fill)
-
-    @classmethod
-    def _packed_list(cls, packed: bytes, count: int, size: int, fill: int) -> Self | None:
-        """A packed list, or None if it is too long to be a listpack."""
-        if not _fits(size, count, fill, 1):
-            return None
-        made = cls.__new__(cls)
-        made._front = made._back = EMPTY
-        made._inner = count
-        made._nodes = made._counts = made._sums = None
-        made._packed = packed
-        made._whole = True
-        made._size = size
-        return made
-
-    @property
-    def listpack(self) -> Listpack | None:
-        """The listpack that it was loaded from, if not yet decoded."""
-        packed = self._packed
-        return packed if type(packed) is Listpack else None
-
-    def unfold(self) -> None:
-        """Decode a kept listpack now. Raises DamagedValue."""
-        if self.listpack is not None:
-            self._wake()
-            self.rest()
 
     @property
     def encoding(self) -> str:
         """The name for OBJECT ENCODING."""
-        return "listpack" if self._whole else "quicklist"
+        return "listpack" if self.rests else "quicklist"
 
-    # ---- adding
+    @property
+    def nodes(self) -> Sequence[Pack]:
+        """The listpacks, in order."""
+        data = self._data
+        return (data,) if isinstance(data, Pack) else data.nodes
+
+    # ---- the form
 
     def make_room(self, elements: Sequence[bytes], fill: int) -> None:
         """Convert to a quicklist if these would exceed the limit. LINSERT does this even if it adds nothing."""
-        if self._whole:
-            size = self._size
-            for element in elements:
-                size += len(element)
-            if fill < 0:
-                self._whole = size <= SIZES[min(-fill, len(SIZES)) - 1]
-            else:
-                self._whole = size <= SAFETY and len(self) + len(elements) <= max(1, fill)
+        data = self._data
+        if isinstance(data, Pack):
+            size_max, count_max = node_limits(fill)
+            if data.size + sum(map(len, elements)) > size_max or len(data) + len(elements) > count_max:
+                self.enlarge()
 
-    def _grow(self, elements: Sequence[bytes], fill: int) -> None:
-        """Before an addition: update the size, and convert to a quicklist if it would exceed the limit."""
-        if self._size != _UNKNOWN:
-            self.make_room(elements, fill)
-            for element in elements:
-                self._size += entry_size(element)
+    def enlarge(self) -> None:
+        """Change from the small form to the large one."""
+        self._data = Quicklist(self.nodes)
 
-    def push_left(self, elements: tuple[bytes, ...] | list[bytes], fill: int) -> None:
-        """Put each before the first element, so that the last one given ends up first."""
-        if self._nodes is not None:
-            front = self._front
-            front.extend(elements)
-            if len(front) > LIVE:
-                self._give_left(len(front) - NODE)
-            return
-        if self._size != _UNKNOWN:
-            self._grow(elements, fill)
-        self._push_left(elements)
-        if self._nodes is not None:
-            self._size = _UNKNOWN
+    def shrink(self, fill: int, share: int = 2) -> None:
+        """Become a listpack if the list is one node that is at most 1/``share`` full."""
+        data = self._data
+        if isinstance(data, Quicklist) and len(data.nodes) == 1:
+            [node] = data.nodes
+            size_max, count_max = node_limits(fill)
+            # Redis divides only the limit that ``fill`` names.
+            if node.size <= size_max // (share if fill < 0 else 1) and len(node) <= count_max // share:
+                self._data = node
 
-    def push_right(self, elements: tuple[bytes, ...] | list[bytes], fill: int) -> None:
-        """Append each element."""
-        if self._nodes is not None:
-            back = self._back
-            back.extend(elements)
-            if len(back) > LIVE:
-                self._give_right(len(back) - NODE)
-            return
-        if self._size != _UNKNOWN:
-            self._grow(elements, fill)
-        self._push_right(elements)
-        if self._nodes is not None:
-            self._size = _UNKNOWN
+    # ---- adding
+
+    def push(self, elements: Sequence[bytes], fill: int, *, left: bool) -> None:
+        """Add each element in turn to one end. On the left the last one given ends up first."""
+        self.make_room(elements, fill)
+        data = self._data
+        if isinstance(data, Quicklist):
+            data.push(elements, fill, left=left)
+        elif left:
+            data.splice(0, 0, elements[::-1])
+        else:
+            data.splice(len(data), len(data), elements)
 
     def insert(self, index: int, element: bytes, fill: int) -> None:
         """Put an element before the one at ``index``, or last if that is the length."""
-        self._grow((element,), fill)
-        self._insert(index, element)
-        if self._nodes is not None:
-            self._size = _UNKNOWN
+        if index in (0, len(self)):
+            self.push((element,), fill, left=not index)
+        else:
+            self._put(index, element, fill, replace=False)
 
     def replace(self, index: int, element: bytes, fill: int) -> None:
         """Replace the element at ``index``."""
-        gone = (self.get(index),)
-        self._grow((element,), fill)
-        self._replace(index, element)
-        self._shrink(gone, fill)
+        self._put(index, element, fill, replace=True)
+        self.shrink(fill)
+
+    def _put(self, index: int, element: bytes, fill: int, *, replace: bool) -> None:
+        self.make_room((element,), fill)
+        data = self._data
+        if isinstance(data, Pack):
+            data.splice(index, index + replace, (element,))
+        else:
+            data.put(index, element, fill, replace=replace)
 
     # ---- removing
 
-    def _shrink(self, gone: Iterable[bytes], fill: int) -> None:
-        """After a removal: update the size, and convert back if the list fits in half a listpack."""
-        if self._size != _UNKNOWN:
-            for element in gone:
-                self._size -= entry_size(element)
-        if not self._whole and self._nodes is None and len(self):
-            self._settle(fill, 2)
-
-    def _settle(self, fill: int, share: int) -> None:
-        """Become a listpack if the list fits in 1/``share`` of a node."""
-        if self._nodes is not None:
-            return
-        if self._size == _UNKNOWN:
-            self._measure()
-        self._whole = _fits(self._size, len(self), fill, share)
-
-    def _measure(self) -> None:
-        self._size = HEADER + sum(map(entry_size, self))
-
-    def pop_left(self, fill: int) -> bytes:
-        """Take the first element. The list must not be empty."""
-        element = self._front.pop() if self._front else self._pop_left()
-        if self._nodes is None:
-            self._shrink((element,), fill)
-        return element
-
-    def pop_right(self, fill: int) -> bytes:
-        """Take the last element. The list must not be empty."""
-        element = self._back.pop() if self._back else self._pop_right()
-        if self._nodes is None:
-            self._shrink((element,), fill)
-        return element
-
-    def rotate(self, fill: int, *, from_left: bool, to_left: bool) -> bytes:
-        """Pop an element and push it back, checking the encoding only afterwards. The list must not be empty."""
-        whole = self._whole
-        element = self.pop_left(fill) if from_left else self.pop_right(fill)
-        self._whole = whole
-        if to_left:
-            self.push_left((element,), fill)
+    def _drop(self, count: int, *, left: bool) -> None:
+        data = self._data
+        if isinstance(data, Quicklist):
+            data.drop(count, left=left)
+        elif left:
+            data.splice(0, count)
         else:
-            self.push_right((element,), fill)
-        self._shrink((), fill)
-        return element
+            data.splice(len(data) - count, len(data))
 
     def pop(self, count: int, fill: int, *, left: bool) -> list[bytes]:
         """Take up to ``count`` elements from one end, the outermost first."""
-        size = len(self)
+        size = len(self._data)
         count = min(count, size)
-        if left:
-            taken = self.slice(0, count)
-            self._drop_left(count)
-        else:
-            taken = self.slice(size - count, size)
-            taken.reverse()
-            self._drop_right(count)
-        self._shrink(taken, fill)
+        taken = self._data.slice(0, count) if left else self._data.slice(size - count, size)[::-1]
+        self._drop(count, left=left)
+        self.shrink(fill)
         return taken
+
+    def rotate(self, fill: int, *, from_left: bool, to_left: bool) -> bytes:
+        """Pop an element and push it back, checking the encoding only afterwards. The list must not be empty."""
+        element = self.get(0 if from_left else len(self) - 1)
+        self._drop(1, left=from_left)
+        self.push((element,), fill, left=to_left)
+        self.shrink(fill)
+        return element
 
     def trim(self, start: int, end: int, fill: int) -> int:
         """Keep only the range [``start``, ``end``), and return the number of elements removed."""
-        self._wake()
         size = len(self)
-        gone: list[bytes] = []
-        if self._size != _UNKNOWN:
-            gone = self.slice(0, start) + self.slice(end, size)
-        self._drop_left(start)
-        self._drop_right(size - end)
-        self._shrink(gone, fill)
+        self._drop(start, left=True)
+        self._drop(size - end, left=False)
+        self.shrink(fill)
         return size - end + start
 
     def remove(self, element: bytes, count: int, fill: int) -> int:
         """Remove ``count`` equal elements from the left, or -``count`` from the right, or (0) all; returns how many."""
-        removed = self._remove(element, abs(count) or len(self), backwards=count < 0)
-        if removed:
-            self._shrink((element,) * removed, fill)
-        return removed
+        left = most = abs(count) or len(self)
+        for node in reversed(self.nodes) if count < 0 else self.nodes:
+            places = node.positions(element)
+            places = places[-left:] if count < 0 else places[:left]
+            if places:
+                between = node.slice(places[0], places[-1] + 1)
+                node.splice(places[0], places[-1] + 1, [other for other in between if other != element])
+            left -= len(places)
+            if not left:
+                break
+        if left < most and isinstance(self._data, Quicklist):
+            self._data.forget(most - left)
+            self.shrink(fill)
+        return most - left
 
     # ---- reading
 
+    def get(self, index: int) -> bytes:
+        """The element at ``index``."""
+        return self._data[index]
+
+    def slice(self, start: int, end: int) -> list[bytes]:
+        """The elements [``start``, ``end``), as a new list."""
+        return self._data.slice(start, end)
+
     def find(self, element: bytes, *, backwards: bool = False, limit: int = 0) -> Iterator[int]:
         """The indexes of equal elements, from the left or the right; with ``limit``, among that many elements only."""
-        size = len(self)
-        first = max(0, size - limit) if backwards and limit else 0
-        last = min(size, limit) if limit and not backwards else size
-        for start, items in self.chunks(element, backwards=backwards):
-            if start >= last or start + len(items) <= first:
-                if (start < first) if backwards else (start >= last):
-                    return
-                continue
-            places = _positions(items, element, start)
-            for place in reversed(list(places)) if backwards else places:
-                if first <= place < last:
-                    yield place
+        size, passed = len(self), 0
+        limit = limit or size
+        for node in reversed(self.nodes) if backwards else self.nodes:
+            places = node.positions(element)
+            for distance in [len(node) - 1 - place for place in reversed(places)] if backwards else places:
+                if passed + distance < limit:
+                    yield size - 1 - passed - distance if backwards else passed + distance
+            passed += len(node)
+            if passed >= limit:
+                return
 
-    def digest_items(self) -> Iterator[bytes]:
-        """The elements in order, for DEBUG DIGEST."""
-        return iter(self)
+    def __iter__(self) -> Iterator[bytes]:
+        return chain.from_iterable(self.nodes)
+
+    # ---- for the keyspace
 
     def copy(self) -> Self:
         """An independent copy."""
-        other = type(self).__new__(type(self))
-        self._copy_into(other)
-        other._size = self._size
-        return other
+        return type(self)(self._data.copy())
+
+    def take_apart(self) -> Iterator[None]:
+        """Free the list incrementally, one batch per iteration. It must not be used afterwards."""
+        if isinstance(self._data, Quicklist):
+            yield from self._data.take_apart()
+
+    def memory(self, samples: int | None = 16) -> int:
+        """The approximate size in bytes, from a sample of nodes (None: all)."""
+        return _OBJECT + self._data.memory(samples)
 
     def check(self) -> None:
         """Assert the invariants."""
-        super().check()
-        if self._size != _UNKNOWN:
-            assert self._size == HEADER + sum(map(entry_size, self.copy()))
-        else:
-            assert not self._whole
+        self._data.check()

@@ -28,6 +28,7 @@ cdef class Order:
     cdef int insert(self, double score, Element *member) except -1
     cdef bint take_out(self, double score, const char *text, Py_ssize_t length) except -1
     cdef int delete(self, int block, int place) except -1
+    cdef bint has_ranks(self, Py_ssize_t start, Py_ssize_t end) except -1
     cdef int add_block(self, int at, Block *block) except -1
     cdef int drop_block(self, int at) except -1
     cdef void count(self, int block, int more) noexcept

@@ -264,61 +264,41 @@ cdef class Order:
         place = self.find(score, <bytes?>member, len(<bytes>member), &at)
         return self.rank(at, place)
 
-    def pop(self, Py_ssize_t rank):
-        """Remove and return the entry at a rank."""
-        cdef int at, place
-        entry = self[rank]
-        if rank < 0:
-            rank += self.size
-        place = self.place_of(rank, &at)
-        self.delete(at, place)
-        return entry
-
     def __len__(self):
         return self.size
 
-    def __getitem__(self, which):
-        cdef Py_ssize_t rank, start, stop, step
-        cdef int at, place
-        cdef Block *block
-        if type(which) is slice:
-            start, stop, step = which.indices(self.size)
-            if step != 1:
-                return [self[rank] for rank in range(start, stop, step)]
-            found = []
-            if start < stop:
-                place = self.place_of(start, &at)
+    def entries(self, Py_ssize_t start, Py_ssize_t end):
+        """The entries at ranks [``start``, ``end``)."""
+        cdef int at = 0, place = self.place_of(start, &at) if self.has_ranks(start, end) else 0
+        cdef Block *block = self.blocks[at]
+        cdef list found = []
+        for _ in range(end - start):
+            if place == block.count:
+                at += 1
+                place = 0
                 block = self.blocks[at]
-                for rank in range(start, stop):
-                    if place == block.count:
-                        at += 1
-                        place = 0
-                        block = self.blocks[at]
-                    prefetch_line(block.member[min(place + 8, block.count - 1)])
-                    found.append((block.score[place], bytes_of(key_of(block.member[place]))))
-                    place += 1
-            return found
-        rank = which
-        if rank < 0:
-            rank += self.size
-        if not 0 <= rank < self.size:
-            raise IndexError(which)
-        place = self.place_of(rank, &at)
-        return self.blocks[at].score[place], bytes_of(key_of(self.blocks[at].member[place]))
+            prefetch_line(block.member[min(place + 8, block.count - 1)])
+            found.append((block.score[place], bytes_of(key_of(block.member[place]))))
+            place += 1
+        return found
 
-    def __delitem__(self, which):
-        cdef Py_ssize_t rank, start, stop, step
+    def splice(self, Py_ssize_t start, Py_ssize_t end):
+        """Remove the entries at ranks [``start``, ``end``)."""
         cdef int at, place
-        start, stop, step = which.indices(self.size)
-        assert step == 1
-        for rank in range(start, stop):
+        for _ in range(end - start if self.has_ranks(start, end) else 0):
             place = self.place_of(start, &at)
             self.delete(at, place)
+
+    cdef bint has_ranks(self, Py_ssize_t start, Py_ssize_t end) except -1:
+        """Whether a valid range of ranks is not empty."""
+        if not 0 <= start <= end <= self.size:
+            raise IndexError(f"no ranks from {start} to {end}")
+        return start < end
 
     def __iter__(self):
         cdef Py_ssize_t start = 0
         while start < self.size:
-            yield from self[start : start + ROOM]
+            yield from self.entries(start, min(start + <Py_ssize_t>ROOM, self.size))
             start += ROOM
 
     def take_apart(self):

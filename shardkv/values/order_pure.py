@@ -21,6 +21,14 @@ class PlainOrder(SortedList):  # type: ignore[misc]  # sortedcontainers has no t
         """An order of members that are also the keys of a mapping, with which it shares them."""
         return cls(entries)
 
+    def entries(self, start: int, end: int) -> list[tuple[float, bytes]]:
+        """The entries at ranks [``start``, ``end``)."""
+        return list(self.islice(start, end))
+
+    def splice(self, start: int, end: int) -> None:
+        """Remove the entries at ranks [``start``, ``end``)."""
+        del self[start if end - start == 1 else slice(start, end)]  # an index is far cheaper at both ends
+
     def memory(self) -> int:
         """The approximate size in bytes, without the members and scores."""
         return 64 * len(self)

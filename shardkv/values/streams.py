@@ -306,10 +306,6 @@ class StreamValue(Progress):
         producers = 0 if self.producers is None else self.producers.memory()
         return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + self._held + groups + producers
 
-    def rest(self) -> bool:
-        """Release the last node's spare capacity (entries are always packed). False if there was none."""
-        return False
-
     def digest_items(self) -> Iterator[bytes]:
         """What DEBUG DIGEST mixes, in order: each id (with a dot), then its fields and values."""
         for id, words in self.range():

@@ -42,8 +42,8 @@ def string_integer(value: StringValue) -> int:
 
 def string_encoding(value: StringValue) -> str:
     """The OBJECT ENCODING: ``int``, ``embstr`` or ``raw``."""
-    if type(value) is bytearray:
-        return "raw"
+    if type(value) is bytearray or (type(value) is bytes and value.startswith(b"HYLL\1\0\0\0")):
+        return "raw"  # a sparse HyperLogLog is ``bytes``, to be embedded
     if type(value) is bytes and value and not 45 <= value[0] < 58:  # it begins with neither a digit nor a minus
         return "embstr" if len(value) <= EMBEDDED_MAX else "raw"
     try:

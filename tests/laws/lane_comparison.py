@@ -9,11 +9,13 @@ from hypothesis import strategies as st
 from shardkv.config import Config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import key_slot
-from shardkv.keyspace.table import LARGE_SLOT, KeyTable
+from shardkv.keyspace.table import LARGE_SLOT, KeyTable, embedded_size
 from shardkv.persist.rdb.payload import dump
 from shardkv.state.clients.transactions import Transactions
 from shardkv.state.session import Session
+from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
+from shardkv.values.packs import Collection
 from shardkv.values.streams import StreamValue
 from tests.support.engine_client import EngineClient
 
@@ -222,11 +224,19 @@ def state(kv: EngineClient) -> Any:
 
 def content(value: Any) -> Any:
     """A value, the form that it is held in, and what it says of itself."""
-    if isinstance(value, bytes | int | bytearray):
+    if isinstance(value, bytes | int | bytearray | None):
         return type(value), value
     value.check()
     more = stream_state(value) if isinstance(value, StreamValue) else None
-    return type(value), value.encoding, len(value), list(value.digest_items()), more
+    if isinstance(value, HashValue):
+        more, elements = (value.rests, value.expiries()), value.items()
+    elif isinstance(value, ListValue):
+        elements = map(bytes, value.nodes)
+    elif isinstance(value, Collection):
+        more, elements = value.small and bytes(value.small), value
+    else:
+        elements = value.digest_items()
+    return type(value), value.encoding, len(value), list(elements), more
 
 
 def stream_state(held: StreamValue) -> Any:
@@ -255,14 +265,15 @@ def uses(db: Database) -> dict[bytes, int]:
 
 
 def booked_right(kv: EngineClient) -> None:
-    """Assert that what stands in the accounting is what counting finds: of strings exactly, of collections about."""
+    """Assert that what stands in the accounting is what counting finds: exactly for strings and small forms."""
     accounting = kv.engine.keys.memory.accounting
     assert accounting is not None
+    kv.db.check_in(len(kv.db.checked_out))
     accounted = accounting.used
     accounting.recount()
     accounting.count(lambda: False)
-    assert abs(accounted - accounting.used) <= max(30_000, accounted // 3)  # a node of a list may be unpacked, unsaid
-    if all(isinstance(value, bytes | int | bytearray) for _, value in kv.db.items()):
+    assert abs(accounted - accounting.used) <= max(30_000, accounted // 3)
+    if all(isinstance(value, bytes | int | bytearray) or embedded_size(value) for _, value in kv.db.items()):
         assert accounted == accounting.used
 
 

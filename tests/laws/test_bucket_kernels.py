@@ -33,7 +33,7 @@ def a_value(rng: Random) -> Any:
 def pages(held: Any) -> list[tuple[int, list[tuple[bytes, Any]]]]:
     found, cursor = [], 0
     while not found or cursor:
-        cursor, page = held.step(cursor)
+        cursor, page = held.page(cursor, 1 + len(found) ** 2 % 200)
         found.append((cursor, list(page.items())))
     return found
 
@@ -57,17 +57,16 @@ def test_both_kinds_of_buckets_equal_a_dict_and_each_other(
                 assert compiled.pop(name) == plain.pop(name) == model.pop(name, None)
         ours, theirs = Random(seed), Random(seed)
         for _ in range(min(20, len(model))):
-            assert compiled.choose(ours) == plain.choose(theirs)
-            drawn = compiled.pop_random(ours)
-            assert drawn == plain.pop_random(theirs)
-            del model[drawn]
+            drawn = compiled.choose(ours)
+            assert drawn == plain.choose(theirs)
+            del model[drawn], compiled[drawn], plain[drawn]
         compiled.check()
         assert len(compiled) == len(model)
         assert dict(compiled.items()) == model
         assert (list(compiled), list(compiled.values())) == (list(plain), list(plain.values()))
         assert pages(compiled) == pages(plain)
-        cursor = rng.getrandbits(64)
-        assert compiled.step(cursor) == plain.step(cursor)
+        for cursor in rng.getrandbits(64), rng.getrandbits(32):
+            assert compiled.page(cursor, 10) == plain.page(cursor, 10)
 
 
 def test_a_missing_key_is_an_error_as_with_a_dict() -> None:
@@ -79,10 +78,12 @@ def test_a_missing_key_is_an_error_as_with_a_dict() -> None:
             attempt()
 
 
-def test_keys_that_share_a_bucket_are_told_apart() -> None:
-    names = [name for name in map(key, range(40_000)) if not crc32(name) & 31]
-    held = CompactBuckets({name: name for name in names})
-    assert len(held.step(0)[1]) == len(names) > 1000
+def test_keys_that_share_a_bucket_are_scattered() -> None:
+    names = [name for name in map(key, range(1, 40_000)) if not crc32(name) & 31]
+    held, plain = (kind({name: name for name in names}) for kind in (CompactBuckets, Buckets))
+    held.check()
+    assert [(cursor, sorted(page)) for cursor, page in pages(held)] == [(at, sorted(page)) for at, page in pages(plain)]
+    assert held.page(0, 1)[0] >> 32
     assert all(held.pop(name) == name for name in names)
 
 

@@ -16,7 +16,7 @@ from shardkv.errors import NotAnInteger, ReplyError
 from shardkv.keyspace import slots
 from shardkv.resp import longdouble, numbers
 from shardkv.resp.info_text import field_lines
-from shardkv.values import bits, geo, geohash, hyperloglog, lcs, sparse_registers, zsets
+from shardkv.values import bits, geo, geohash, hyperloglog, lcs, sparse_registers
 from shardkv.values.geohash import LATITUDES, LONGITUDES
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
@@ -39,8 +39,8 @@ def plain(module: ModuleType) -> Any:
     return made
 
 
-NUMBERS, BITS, GEO, GEOHASH, SKETCHES, LCS, SPARSE, SLOTS, LONG, ZSETS = map(
-    plain, (numbers, bits, geo, geohash, hyperloglog, lcs, sparse_registers, slots, longdouble, zsets)
+NUMBERS, BITS, GEO, GEOHASH, SKETCHES, LCS, SPARSE, SLOTS, LONG = map(
+    plain, (numbers, bits, geo, geohash, hyperloglog, lcs, sparse_registers, slots, longdouble)
 )
 WORD = st.one_of(
     st.integers(-(2**65), 2**65).map(lambda number: b"%d" % number),
@@ -53,7 +53,6 @@ POINT = st.tuples(st.floats(*LONGITUDES), st.floats(*LATITUDES))
 def test_the_compiled_functions_are_in_use() -> None:
     assert numbers.parse_int is not NUMBERS.parse_int
     assert bits.get_field is not BITS.get_field
-    assert zsets.flatten is not ZSETS.flatten
     assert slots.key_slot is not SLOTS.key_slot
     assert sparse_registers.find_opcode is not SPARSE.find_opcode
     assert None not in (vars(geo)["gather_circle"], vars(geohash)["middle"], vars(lcs)["common_subsequence"])
@@ -184,11 +183,3 @@ def test_each_field_is_one_line_of_name_and_value(fields: list[tuple[str, object
 @given(st.binary(max_size=70), st.integers(0, 9))
 def test_bits_are_counted_at_any_alignment(text: bytes, start: int) -> None:
     assert bits.count_in_bytes(b"x" * start + text + b"x", start, start + len(text)) == int.from_bytes(text).bit_count()
-
-
-_SCORE = st.floats(allow_nan=False) | st.integers(-(2**33), 2**33).map(float) | st.sampled_from([-0.0, 2.0**32])
-
-
-@given(st.lists(st.tuples(_SCORE, st.binary(max_size=3))))
-def test_scores_are_flattened_to_the_same_types(entries: list[tuple[float, bytes]]) -> None:
-    assert repr(zsets.flatten(entries)) == repr(ZSETS.flatten(entries))

@@ -33,7 +33,7 @@ def a_call(rng: Random, keys: int, deleting: float) -> tuple[Any, ...]:
             *[("put", key, rng.choice(values))] * 4,
             ("expire_at", key, rng.choice((None, rng.randrange(1000), rng.choice(NUMBERS)))),
             ("set_stamp", key, rng.choice(NUMBERS)),
-            (rng.choice(("get", "view", "expiry", "stamp", "embed", "__contains__")), key),
+            (rng.choice(("get", "view", "expiry", "stamp", "__contains__")), key),
         ]
     )
 
@@ -107,17 +107,21 @@ def test_a_few_keys_stay_in_insertion_order(make: Any) -> None:
 
 
 def test_a_hash_is_embedded_only_while_it_is_not_referenced() -> None:
-    to_pack: deque[bytes] = deque()
-    table, value = compact.KeyTable(to_pack), HashValue.of([b"a", b"1"], Config())
+    checked_out: deque[bytes] = deque()
+    table, value = compact.KeyTable(checked_out), HashValue.of([b"a", b"1"], Config())
     table.put(b"k", value)
     table.expire_at(b"k", 5)
-    table.embed(b"k")
+    table.embed(b"k", None)
     assert table.view(b"k") is value
     del value
-    table.embed(b"k")
+    table.embed(b"k", None)
     assert table.view(b"k") is not table.view(b"k")
     table.get(b"k").update([b"b", b"2"], Config())
-    assert (table.view(b"k").as_dict(), table.expiry(b"k"), list(to_pack)) == ({b"a": b"1", b"b": b"2"}, 5, [b"k"])
+    assert (table.view(b"k").as_dict(), table.expiry(b"k"), list(checked_out)) == (
+        {b"a": b"1", b"b": b"2"},
+        5,
+        [b"k"] * 3,
+    )
 
 
 def test_no_reference_and_no_block_is_leaked() -> None:

@@ -324,7 +324,7 @@ def test_new_collections_are_packed_alike_with_and_without_the_lane(
         client.pipeline(limits, *requests)
     for name in (b"set", b"right", b"left", b"hash", b"zset"):
         ours, theirs = (client.db.view(name) for client in clients)
-        assert _parts(ours) == _parts(theirs)
+        assert common.content(ours) == common.content(theirs)
 
 
 def test_new_keys_count_as_used_alike() -> None:
@@ -342,9 +342,3 @@ def test_new_keys_count_as_used_alike() -> None:
         client.engine.keys.memory.tick()
         client.pipeline(*creations, [b"HSET", b"h", *pair])
     assert common.uses(clients[0].db) == common.uses(clients[1].db)
-
-
-def _parts(value: Any) -> dict[str, Any]:
-    """Everything that a collection consists of."""
-    names = [name for kind in type(value).__mro__ for name in getattr(kind, "__slots__", ())]
-    return {name: getattr(value, name, None) for name in names}

@@ -31,10 +31,11 @@ def test_both_orders_are_one_sequence(begin: list[tuple[float, bytes]], steps: l
         if isinstance(step, int):  # take some out in the middle
             if known:
                 start = step % len(known)
-                gone = compiled[start : start + 60]
-                assert gone == plain[start : start + 60]
-                del compiled[start : start + 60]
-                del plain[start : start + 60]
+                end = min(start + 60, len(known))
+                gone = compiled.entries(start, end)
+                assert gone == plain.entries(start, end)
+                compiled.splice(start, end)
+                plain.splice(start, end)
                 for _, member in gone:
                     del known[member]
         elif len(step) == 2:
@@ -47,15 +48,10 @@ def test_both_orders_are_one_sequence(begin: list[tuple[float, bytes]], steps: l
         assert len(compiled) == len(plain) == len(known)
     entries = list(plain)
     assert list(compiled) == entries
-    assert compiled[::-3] == plain[::-3]
     for place, entry in list(enumerate(entries))[::7]:
-        assert compiled[place] == entry
-        assert compiled[place - len(entries)] == entry
+        assert compiled.entries(place, place + 1) == [entry]
         assert compiled.bisect_left(entry) == place
         assert compiled.bisect_left((entry[0], entry[1] + b"\0")) == place + 1
-    while known and len(known) % 5:
-        assert compiled.pop(len(known) // 2) == plain.pop(len(known) // 2)
-        known.popitem()
     for _ in compiled.take_apart():
         pass
     assert len(compiled) == 0

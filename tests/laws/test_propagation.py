@@ -98,7 +98,7 @@ def _more(value: Any) -> Any:
     nothing.
     """
     if isinstance(value, HashValue):
-        return dict(value.times.items()) if value.times else None
+        return value.expiries() or None
     if isinstance(value, StreamValue):
         groups = {
             name: (group.last_id, group.entries_read, {id: held.owner.name for id, held in group.pending.items()})

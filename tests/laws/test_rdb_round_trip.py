@@ -134,7 +134,7 @@ def digest(value: Any) -> bytes:
 def state(value: Any) -> Any:
     """State that the digest omits: field TTLs, consumer groups and encodings."""
     if isinstance(value, HashValue):
-        return encoding(value), sorted(value.times.items()) if value.times is not None else []
+        return encoding(value), sorted(value.expiries().items())
     if isinstance(value, StreamValue):
         groups = [
             (
@@ -160,10 +160,8 @@ def checked(value: Any) -> Any:
     return value
 
 
-@given(VALUE, st.booleans())
-def test_a_value_comes_back_from_its_payload(value: Any, rests: bool) -> None:
-    if rests and hasattr(value, "rest"):
-        value.rest()
+@given(VALUE)
+def test_a_value_comes_back_from_its_payload(value: Any) -> None:
     payload = dump(value, CONFIG)
     opened = unsealed(payload)
     assert opened is not None
@@ -181,7 +179,7 @@ def test_a_database_comes_back_from_a_file_in_chunks(values: dict[bytes, Any], s
         database.put(key, value)
         if place % 2:
             database.expire_at(key, NOW + place)
-        if isinstance(value, HashValue) and value.times is not None and value.next_expiry is not None:
+        if isinstance(value, HashValue) and value.next_expiry is not None:
             database.hash_times.set(key, value.next_expiry)
     data = b"".join(Snapshot([database], CONFIG, NOW))
     loader = RdbLoader(CONFIG, lambda index: copy, NOW, size=len(data))

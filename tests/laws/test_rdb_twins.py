@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from array import array
 from typing import Any
 from unittest.mock import patch
 
@@ -22,6 +21,7 @@ from shardkv.persist.rdb.writer import Snapshot
 from shardkv.values.buckets import Elements
 from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
+from shardkv.values.packs import Collection, IntSet, Pack
 from shardkv.values.sets import SetValue
 from shardkv.values.zsets import ZSetValue
 
@@ -49,19 +49,12 @@ def a_database() -> Database:
     return Database(0, bytearray(SLOT_COUNT))
 
 
-def filled(values: dict[bytes, Any], awake: bool) -> Database:
+def filled(values: dict[bytes, Any], embedded: bool) -> Database:
     """A database with these values. Every third has a TTL, and about half of those have expired."""
     database = a_database()
     for place, (key, value) in enumerate(values.items()):
-        if awake and isinstance(value, HashValue):
-            assert value.fields
-        elif awake and isinstance(value, ZSetValue):
-            assert value.order
-        elif awake and isinstance(value, ListValue):
-            value.rotate(-2, from_left=True, to_left=True)
-        elif awake and isinstance(value, SetValue):
-            value.probe()
-        database.put(key, value)
+        database.put(key, value.copy() if isinstance(value, Collection) else value)
+        database.check_in(embedded)
         if place % 3 == 0:
             database.expire_at(key, NOW + (place % 2 * 2 - 1) * 1000)
     return database
@@ -71,13 +64,13 @@ def anatomy(value: Any) -> Any:
     """A value's internal state, field by field."""
     if type(value) in PLAIN or isinstance(value, bytes | int):
         return type(value), value
-    if isinstance(value, array):
-        return value.typecode, value.tolist()
+    if isinstance(value, Pack | IntSet):
+        return value.kind, bytes(value)
     if isinstance(value, dict | Elements):
         return [(anatomy(key), anatomy(held)) for key, held in value.items()]
     slots = [name for kind in type(value).__mro__ for name in getattr(kind, "__slots__", ())]
     if slots:
-        return type(value), [(name, anatomy(getattr(value, name, None))) for name in slots]
+        return type(value), [(name, anatomy(getattr(value, name, None))) for name in slots if name != "account"]
     return type(value), [anatomy(part) for part in value]
 
 
@@ -101,11 +94,11 @@ def loaded(data: bytes, config: Config, step: int) -> Any:
 
 
 @given(KEYS, st.booleans(), st.booleans(), POLICY)
-def test_a_slot_is_written_the_same(values: dict[bytes, Any], awake: bool, compressed: bool, policy: bytes) -> None:
+def test_a_slot_is_written_the_same(values: dict[bytes, Any], embedded: bool, compressed: bool, policy: bytes) -> None:
     config = load_config()
     config.rdbcompression = compressed
     config.set([(b"maxmemory-policy", policy)])
-    database = filled(values, awake)
+    database = filled(values, embedded)
     written = b"".join(Snapshot([database], config, NOW))
     with patch.object(writing, "write_slot", write_slot):
         assert b"".join(Snapshot([database], config, NOW)) == written

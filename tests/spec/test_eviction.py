@@ -8,7 +8,6 @@ from random import Random
 import pytest
 
 from shardkv.config import Config
-from shardkv.engine.packing import NewCollections
 from shardkv.extensions import PURE
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
@@ -423,21 +422,6 @@ def test_a_pipeline_is_booked_as_its_requests_would_be(counted: EngineClient) ->
     assert used(counted) == 2 * before
     counted.pipeline(*(("INCR", f"n:{number}") for number in range(10)))
     counted.pipeline(*(("RPUSH", "l", VALUE) for _ in range(100)))
-    assert books_are_true(counted)
-
-
-@pytest.mark.python_only("the lane edits a packed hash without unpacking it")
-def test_a_collection_that_is_packed_weighs_less(counted: EngineClient) -> None:
-    counted("HSET", "h", *(word for number in range(100) for word in (f"field:{number}", f"value:{number}")))
-    counted("HSET", "h", "field:1", "another")
-    live = used(counted)
-    new_collections = NewCollections(counted.engine)
-    new_collections.step(lambda: False)
-    new_collections.step(lambda: False)
-    assert used(counted) < live // 2
-    counted("HGET", "h", "field:1")
-    counted("HGET", "h", "field:1")
-    assert used(counted) > live // 2
     assert books_are_true(counted)
 
 

@@ -24,7 +24,7 @@ def never() -> bool:
 
 def fill_list(kv: EngineClient) -> None:
     """A large list at ``big``."""
-    kv("RPUSH", "big", *range(MANY))
+    kv("RPUSH", "big", *(f"{number:0100}" for number in range(MANY)))
 
 
 def fill_hash(kv: EngineClient) -> None:

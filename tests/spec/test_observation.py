@@ -235,8 +235,8 @@ def test_memory_usage_grows_with_what_a_key_holds(kv: EngineClient) -> None:
 
 
 def test_memory_usage_looks_at_as_many_elements_as_asked_for(kv: EngineClient) -> None:
-    kv("HSET", "hash", "first", "x", *[word for number in range(100) for word in (number, "y" * 1000)])
-    assert kv("MEMORY", "USAGE", "hash", "SAMPLES", 1) < 50_000 < kv("MEMORY", "USAGE", "hash", "SAMPLES", 0)
+    kv("RPUSH", "list", *["x"] * 3000, *["y" * 1000] * 100)
+    assert kv("MEMORY", "USAGE", "list", "SAMPLES", 1) < 50_000 < kv("MEMORY", "USAGE", "list", "SAMPLES", 0)
 
 
 def test_memory_stats_names_each_database(kv: EngineClient) -> None:

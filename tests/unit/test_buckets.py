@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from random import Random
+from zlib import crc32
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from shardkv.values.buckets import Buckets, portion
+from shardkv.values.buckets import Buckets, Elements
 
 NUMBERS = st.integers(0, 3000)
 
@@ -93,30 +94,29 @@ def test_a_walk_of_a_still_mapping_meets_each_key_once() -> None:
 
 
 @pytest.mark.parametrize("count", [1, 10, 200, 1000])
-def test_a_walk_of_a_plain_dict_meets_each_key_once_too(count: int) -> None:
-    held = {key(number): number for number in range(900)}
-    met: list[bytes] = []
-    cursor = 0
-    while True:
-        cursor, page = portion(held, cursor, count)
-        assert len(page) < 3 * max(count, 64)
-        met.extend(page)
-        if not cursor:
-            break
-    assert sorted(met) == sorted(held)
+@pytest.mark.parametrize("crowded", [False, True])
+def test_pages_have_the_size_that_is_asked_for_and_each_key_once(count: int, crowded: bool) -> None:
+    """Keys that end with their own CRC all have the same one."""
+    names = [key(number) + (crc32(key(number)).to_bytes(4, "little") if crowded else b"") for number in range(3000)]
+    for held in Buckets(dict.fromkeys(names, True)), Elements(dict.fromkeys(names, True)):
+        met: list[bytes] = []
+        cursor = 0
+        while not met or cursor:
+            cursor, page = held.page(cursor, count)
+            assert (count if cursor else 0) <= len(page) <= count + 12
+            met.extend(page)
+        assert sorted(met) == sorted(names)
 
 
-@given(others=st.lists(st.integers(0, 900), max_size=30), turns=st.booleans(), count=st.sampled_from([1, 100, 300]))
-def test_a_walk_goes_on_when_a_dict_becomes_buckets_and_when_they_become_a_dict(
-    others: list[int], turns: bool, count: int
-) -> None:
-    lasting = {key(number): number for number in range(200)}
+@given(others=st.lists(st.integers(0, 900), max_size=30), count=st.sampled_from([1, 30, 300]), crowded=st.booleans())
+def test_pages_go_on_in_other_buckets_of_any_size_and_hash(others: list[int], count: int, crowded: bool) -> None:
+    lasting = {key(number): True for number in range(100)}
     met: set[bytes] = set()
     cursor, sizes = 0, iter(others)
     while True:
-        held = lasting | {b"other:%d" % number: 0 for number in range(next(sizes, 0))}
-        turns = not turns
-        cursor, page = Buckets(held).step(cursor) if turns else portion(held, cursor, count)
+        names = [b"other:%d" % number for number in range(next(sizes, 0))]
+        held = lasting | {name + crc32(name).to_bytes(4, "little") * crowded: True for name in names}
+        cursor, page = Elements(held).page(cursor, count)
         met.update(page)
         if not cursor:
             break

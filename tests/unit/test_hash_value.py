@@ -9,7 +9,6 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from shardkv.values.buckets import Elements
 from shardkv.values.hashes import HashValue
 
 
@@ -78,10 +77,6 @@ class HashMachine(RuleBasedStateMachine):
         assert all(self.times.get(field, now) >= now for field in fields)
 
     @rule()
-    def rest(self) -> None:
-        assert self.held.rest() in (True, False)
-
-    @rule()
     def copy(self) -> None:
         self.held = self.held.copy()
 
@@ -110,21 +105,11 @@ TestHashMachine = HashMachine.TestCase
 TestHashMachine.settings = settings(max_examples=25, stateful_step_count=30, deadline=None)
 
 
-def test_a_tiny_hash_is_born_packed_and_reads_without_unpacking() -> None:
-    held = HashValue.of([b"a", b"1", b"b", b"2"], Limits())
-    assert type(held._data) is bytes
-    assert held.get(b"b") == b"2"
-    assert type(held._data) is bytes
-    held.update([b"c", b"3"], Limits())
-    assert not isinstance(held._data, bytes)
-    assert held.rest()
-    assert held.as_dict() == {b"a": b"1", b"b": b"2", b"c": b"3"}
-
-
-def test_a_table_does_not_pack_itself() -> None:
+def test_a_table_with_few_fields_keeps_the_small_form() -> None:
     held = HashValue.of([b"a", b"x" * 11], Limits())
-    assert held.encoding == "hashtable"
-    assert not held.rest()
+    assert (held.encoding, held.rests) == ("hashtable", True)
+    held.update([b"b", b"x" * 9000], Limits())
+    assert (held.encoding, held.rests) == ("hashtable", False)
 
 
 def test_many_words_at_once_make_a_table_even_for_one_field() -> None:
@@ -142,7 +127,6 @@ def test_a_field_with_a_time_makes_a_listpackex_for_good() -> None:
 @settings(max_examples=5, deadline=None)
 def test_a_walk_in_steps_meets_every_field_that_stays(size: int, count: int) -> None:
     held = HashValue.of([b"%d" % number for number in range(2 * size)], Limits())
-    assert isinstance(held.fields, Elements)
     seen: dict[bytes, bytes] = {}
     cursor, step = 0, 0
     while True:
@@ -162,5 +146,4 @@ def test_a_large_hash_shrinks_back_and_stays_cheap_to_pick_from() -> None:
     while len(held) > 3:
         assert held.delete(held.pick(rng))
     held.check()
-    assert isinstance(held.fields, Elements)
-    assert held.fields.step(held.fields.step(0)[0])[0] == 0  # two buckets
+    assert held.memory() < 1000

@@ -8,7 +8,8 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from shardkv.values.lists import ListValue, entry_size
+from shardkv.values.listpack import entry_size
+from shardkv.values.lists import ListValue
 
 ELEMENTS = st.sampled_from([b"", b"a", b"b", b"127", b"-4097", b"x" * 70, b"y" * 3000])
 MANY = st.lists(ELEMENTS, min_size=1, max_size=400)
@@ -25,12 +26,12 @@ class AgainstAList(RuleBasedStateMachine):
 
     @rule(elements=MANY)
     def push_left(self, elements: list[bytes]) -> None:
-        self.value.push_left(elements, self.fill)
+        self.value.push(elements, self.fill, left=True)
         self.model[:0] = elements[::-1]
 
     @rule(elements=MANY)
     def push_right(self, elements: list[bytes]) -> None:
-        self.value.push_right(elements, self.fill)
+        self.value.push(elements, self.fill, left=False)
         self.model.extend(elements)
 
     @precondition(lambda self: self.model)
@@ -39,12 +40,6 @@ class AgainstAList(RuleBasedStateMachine):
         element = self.value.rotate(self.fill, from_left=from_left, to_left=to_left)
         assert element == self.model.pop(0 if from_left else -1)
         self.model.insert(0 if to_left else len(self.model), element)
-
-    @precondition(lambda self: self.model)
-    @rule(left=st.booleans())
-    def pop_one(self, left: bool) -> None:
-        taken = self.value.pop_left(self.fill) if left else self.value.pop_right(self.fill)
-        assert taken == self.model.pop(0 if left else -1)
 
     @rule(count=st.integers(0, 500), left=st.booleans())
     def pop_some(self, count: int, left: bool) -> None:
@@ -90,14 +85,9 @@ class AgainstAList(RuleBasedStateMachine):
         self.model = self.model[start:end]
 
     @rule()
-    def rest(self) -> None:
-        self.value.rest()
-        assert not self.value.rest() or self.model
-
-    @rule()
     def copy(self) -> None:
         old, self.value = self.value, self.value.copy()
-        old.push_left((b"only in the old one",), self.fill)
+        old.push((b"only in the old one",), self.fill, left=True)
 
     @rule(element=ELEMENTS, backwards=st.booleans(), limit=st.integers(0, 300))
     def find(self, element: bytes, backwards: bool, limit: int) -> None:
@@ -158,34 +148,25 @@ def test_an_entry_takes_what_it_would_take_in_a_listpack(element: bytes, size: i
 
 def test_a_list_leaves_the_listpack_with_the_element_that_is_too_much() -> None:
     held = ListValue()
-    held.push_right([b"x" * 61] * 129, -2)  # 129 entries of 63 bytes
+    held.push([b"x" * 61] * 129, -2, left=False)  # 129 entries of 63 bytes
     assert held.encoding == "listpack"
-    held.push_right([b"x" * 61], -2)
+    held.push([b"x" * 61], -2, left=False)
     assert held.encoding == "quicklist"
-    held.pop(65, -2, left=True)
+    held.pop(65, -2, left=False)
     assert held.encoding == "quicklist"
-    held.pop_left(-2)  # half of 8192
+    held.pop(1, -2, left=True)  # one node, and half of 8192
     assert held.encoding == "listpack"
 
 
 def test_a_quicklist_that_is_rotated_goes_back_only_if_it_is_short_enough_afterwards() -> None:
     value = ListValue()
-    value.push_right([b"a", b"b", b"c", b"d"], 3)
+    value.push([b"a", b"b", b"c", b"d"], 3, left=False)
     value.pop(2, 3, left=True)
     assert value.rotate(3, from_left=False, to_left=True) == b"d"
     assert value.encoding == "quicklist"
-    value.pop_left(3)
+    value.pop(1, 3, left=True)
     assert value.rotate(3, from_left=True, to_left=True) == b"c"
     assert value.encoding == "listpack"
-
-
-def test_a_resting_list_of_small_elements_is_small() -> None:
-    held = ListValue()
-    held.push_right([b"e%d" % number for number in range(100)], -2)
-    live = held.memory()
-    assert held.rest()
-    assert held.memory() < 800 < live
-    assert not held.rest()
 
 
 def test_a_long_list_is_reachable_everywhere() -> None:

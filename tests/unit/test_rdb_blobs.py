@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from shardkv.persist.rdb import intset, ziplist, zipmap
 from shardkv.values import listpack
 from shardkv.values.corruption import Malformed
-from shardkv.values.lists import HEADER, entry_size
 from tests.support.old_rdb import make_ziplist, make_zipmap
 
 EDGES = [0, 1, 12, 13, 127, 128, 4095, 4096, 32767, 32768, 8388607, 8388608, 2**31 - 1, 2**31, 2**63 - 1, 2**63]
@@ -27,11 +26,6 @@ ELEMENT = st.binary(max_size=80) | st.sampled_from(NUMBERS + TEXTS)
 def test_any_element_comes_back_from_a_listpack(element: bytes) -> None:
     blob = listpack.encode([element, b"end"])
     assert listpack.decode(blob) == [element, b"end"]
-
-
-@pytest.mark.parametrize("element", [*NUMBERS, *TEXTS], ids=lambda element: repr(element[:12]))
-def test_a_listpack_is_as_long_as_lists_reckon(element: bytes) -> None:
-    assert len(listpack.encode([element])) == HEADER + entry_size(element)
 
 
 def test_a_listpack_is_written_as_redis_writes_it() -> None:
@@ -85,8 +79,8 @@ def test_a_damaged_ziplist_is_refused_or_is_another_one(elements: list[bytes], d
 
 @given(st.lists(st.integers(-(2**63), 2**63 - 1), min_size=1, unique=True))
 def test_a_set_of_integers_comes_back(numbers: list[int]) -> None:
-    held = array("q", sorted(numbers))
-    assert intset.decode(intset.encode(held)) == held
+    blob = array("I", [8, len(numbers)]).tobytes() + array("q", sorted(numbers)).tobytes()
+    assert list(intset.decode(blob)) == [b"%d" % number for number in sorted(numbers)]
 
 
 @pytest.mark.parametrize(

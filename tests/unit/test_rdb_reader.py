@@ -48,7 +48,7 @@ def read(data: bytes, step: int = 0, config: Config | None = None) -> list[Event
 
 def shown(value: Any) -> Any:
     """A value as plain elements."""
-    return value if isinstance(value, bytes) else list(value.digest_items())
+    return value if isinstance(value, bytes) else list(value.items() if hasattr(value, "items") else value)
 
 
 def one_value(kind: int, body: bytes, version: int = 10) -> Any:

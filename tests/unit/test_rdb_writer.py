@@ -12,9 +12,7 @@ from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.reader import RdbReader
 from shardkv.persist.rdb.writer import RdbWriter, Snapshot
-from shardkv.values.deadlines import Deadlines
 from shardkv.values.hashes import HashValue
-from shardkv.values.lists import ListValue
 from tests.support.old_rdb import make_file
 
 NOW = 1_700_000_000_000
@@ -77,16 +75,6 @@ def test_the_bytes_of_a_slot_depend_on_nothing_else() -> None:
     assert RdbWriter(Config(), NOW).slot_bytes(database, slot) == before == b"\x00\x01a\xc0\x01"
 
 
-def test_writing_leaves_values_at_rest() -> None:
-    database = a_database()
-    value = ListValue.of([b"element"] * 100, -2)
-    value.rest()
-    database.put(b"l", value)
-    for _ in Snapshot([database], Config(), NOW):
-        pass
-    assert not value.rest()
-
-
 def test_keys_whose_time_has_passed_are_left_out_unless_a_primary_decides() -> None:
     database = a_database()
     for key, at in ((b"past", NOW - 1), (b"now", NOW), (b"future", NOW + 1)):
@@ -131,7 +119,7 @@ def test_times_of_fields_take_the_version_that_has_them(fields: int) -> None:
     again = copy.get(b"h")
     assert isinstance(again, HashValue)
     assert again.as_dict() == value.as_dict()
-    assert sorted(again.times.items() if again.times else []) == [(b"f0", NOW + 7000), (b"f1", NOW + 5000)]
+    assert sorted(again.expiries().items()) == [(b"f0", NOW + 7000), (b"f1", NOW + 5000)]
     assert copy.hash_times.next == NOW + 5000
 
 
@@ -169,8 +157,8 @@ def test_a_database_that_is_not_there_is_refused() -> None:
 
 def test_times_of_fields_are_written_for_redis_or_for_valkey() -> None:
     source = a_database()
-    hash = HashValue.resting([b"a", b"1", b"b", b"2"], Config())
-    hash.times = Deadlines({b"a": NOW + 5})
+    hash = HashValue.of([b"a", b"1", b"b", b"2"], Config())
+    hash.expire_at(b"a", NOW + 5)
     source.put(b"h", hash)
     source.note_fields(b"h", NOW + 5)
     for valkey, beginning in [(False, b"REDIS0012"), (True, b"VALKEY080")]:

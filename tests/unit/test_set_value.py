@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from array import array
 from dataclasses import dataclass
 from random import Random
+from struct import pack
 
 import pytest
 from hypothesis import settings
@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
 from shardkv.resp.numbers import integer_of
-from shardkv.values.intset import intset_of
 from shardkv.values.sets import SetValue
 
 
@@ -61,12 +60,6 @@ class SetMachine(RuleBasedStateMachine):
             del self.model[self.held.pop(self.rng)]
 
     @rule()
-    def rest(self) -> None:
-        encoding = self.held.encoding
-        self.held.rest()
-        assert self.held.encoding == encoding
-
-    @rule()
     def copy(self) -> None:
         self.held = self.held.copy()
 
@@ -83,7 +76,7 @@ class SetMachine(RuleBasedStateMachine):
         self.held.check()
         assert len(self.held) == len(self.model)
         assert set(self.held) == set(self.model)
-        assert set(self.held.scan(0, 10)[1]) == set(self.model)
+        assert set(self.held.scan(0, 100)[1]) == set(self.model)
         assert all(member in self.held for member in self.model)
         assert all((member in self.held) == (member in self.model) for member in (b"a", b"01", b"7", b"nope"))
         if self.held.encoding == "intset":
@@ -128,19 +121,11 @@ def test_an_intset_that_grows_too_large_becomes_a_table() -> None:
 
 def test_an_intset_is_as_wide_as_its_widest_member() -> None:
     held = made(b"1", b"2")
-    assert held.numbers == array("h", [1, 2])
+    assert bytes(held.small) == pack("<II2h", 2, 2, 1, 2)
     held.add(b"40000", Limits())
-    assert held.numbers == array("i", [1, 2, 40_000])
+    assert bytes(held.small) == pack("<II3i", 4, 3, 1, 2, 40_000)
     held.add(b"-3000000000", Limits())
-    assert held.numbers == array("q", [-3_000_000_000, 1, 2, 40_000])
-    assert intset_of([2**40, 1]).typecode == "q"
-
-
-def test_a_tiny_set_is_born_packed_and_answers_without_unpacking() -> None:
-    held = made(b"a", b"b")
-    assert b"b" in held
-    assert b"c" not in held
-    assert type(held._data) is bytes
+    assert bytes(held.small) == pack("<II4q", 8, 4, -3_000_000_000, 1, 2, 40_000)
 
 
 @pytest.mark.parametrize(

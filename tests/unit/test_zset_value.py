@@ -46,10 +46,6 @@ class AgainstADict(RuleBasedStateMachine):
             del self.model[member]
 
     @rule()
-    def rest(self) -> None:
-        self.value.rest()
-
-    @rule()
     def copy(self) -> None:
         old, self.value = self.value, self.value.copy()
         old.add(b"only in the old one", 1.0, CONFIG)
@@ -75,7 +71,7 @@ class AgainstADict(RuleBasedStateMachine):
         seen: dict[bytes, float] = {}
         cursor = 0
         while True:
-            cursor, met = self.value.step(cursor, count)
+            cursor, met = self.value.scan(cursor, count)
             seen.update(met)
             if not cursor:
                 break
@@ -123,14 +119,4 @@ def test_a_listpack_forgets_the_sign_of_zero_and_a_skiplist_does_not() -> None:
     long = ZSetValue()
     long.add(b"x" * 65, 1.0, CONFIG)
     long.add(b"a", -0.0, CONFIG)
-    long.rest()
     assert str(long.score(b"a")) == "-0.0"
-
-
-def test_a_resting_set_of_small_members_is_small() -> None:
-    held = ZSetValue.of({b"e%d" % number: float(number) for number in range(100)}, CONFIG)
-    held.add(b"e0", 0.5, CONFIG)
-    live = held.memory()
-    assert held.rest()
-    assert held.memory() < 1000 < live
-    assert not held.rest()

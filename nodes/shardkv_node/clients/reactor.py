@@ -67,7 +67,6 @@ class Reactor:
         self.has_forwarded = False  #: there are such requests
         self.transactions: Machine | None = None  #: is told of the ends of rounds
         self._nobody = Session(id=0, db=engine.context.db, created=0)  #: is woken to have a round ended
-        self.after_rounds: Callable[[], None] | None = None  #: called before other tasks get their turn
         self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
@@ -148,11 +147,6 @@ class Reactor:
             self._serving, commands = True, stats.commands
             busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
             self._serving = False
-            if self.after_rounds is not None:
-                try:
-                    self.after_rounds()
-                except FAULTS as error:
-                    self._faults.report("Packing new values", error)
             still_idle()
             if engine.deadline is not None and unix_ms() >= engine.deadline:
                 self.tick()

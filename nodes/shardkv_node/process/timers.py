@@ -8,7 +8,7 @@ from typing import Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.packing import IdlePacking, NewCollections
+from shardkv.engine.modules.idle_values import IdleValues
 
 from ..clients.reactor import Reactor
 from . import clock
@@ -48,6 +48,7 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 TIDY_STEP_SECONDS: Final = 0.001
 #: Seconds between checks for idle collections to pack.
 REST_SECONDS: Final = 0.5
+CHECKED_IN_AT_ONCE: Final = 1024
 #: Seconds between checks of the databases' layouts.
 LAYOUT_SECONDS: Final = 1.0
 
@@ -58,19 +59,13 @@ def _spent_in(seconds: float) -> Callable[[], bool]:
     return lambda: clock.stopwatch() >= until
 
 
-async def free_values(engine: Engine, reactor: Reactor) -> None:
-    """Incrementally free large deleted values and the spare memory of new collections."""
-    new_collections = NewCollections(engine)
-
-    def pack_overflow() -> None:
-        if new_collections.overflowing:
-            new_collections.pack_overflow(_spent_in(TIDY_STEP_SECONDS))
-
-    reactor.after_rounds = pack_overflow
+async def free_values(engine: Engine) -> None:
+    """Incrementally free large deleted values, and the objects of small collections that Python has used."""
 
     def step() -> bool:
-        more = new_collections.step(_spent_in(TIDY_STEP_SECONDS))
-        return engine.keys.databases.free(_spent_in(TIDY_STEP_SECONDS)) or more
+        for database in engine.keys.databases.opened:
+            database.check_in(CHECKED_IN_AT_ONCE)
+        return engine.keys.databases.free(_spent_in(TIDY_STEP_SECONDS))
 
     while True:
         if not step():
@@ -79,8 +74,8 @@ async def free_values(engine: Engine, reactor: Reactor) -> None:
 
 
 async def pack_values(engine: Engine) -> None:
-    """Incrementally pack idle collections."""
-    resting = IdlePacking(engine)
+    """Incrementally pack the idle values of modules."""
+    resting = IdleValues(engine)
 
     def step() -> bool:
         return resting.step(clock.unix_ms(), _spent_in(TIDY_STEP_SECONDS))

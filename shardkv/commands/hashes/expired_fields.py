@@ -26,7 +26,7 @@ def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) 
     Raises WrongType.
     """
     held = ctx.read(name, HashValue)
-    if held is not None and held.times is not None:
+    if held is not None and held.timed:
         return without_expired(ctx, name, held, fields)
     return held
 
@@ -34,7 +34,7 @@ def read_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) 
 def find_hash(ctx: Context, name: bytes, fields: Sequence[bytes] | None = None) -> HashValue | None:
     """Like ``read_hash``, for a write command that does not create the key."""
     held = ctx.lookup_write(name, HashValue)
-    if held is not None and held.times is not None:
+    if held is not None and held.timed:
         return without_expired(ctx, name, held, fields)
     return held
 
@@ -44,7 +44,7 @@ def peek_hash(ctx: Context, name: bytes) -> HashValue | None:
     ``is_due``). Raises WrongType.
     """
     held = ctx.read(name, HashValue)
-    if held is None or held.times is None:
+    if held is None or not held.timed:
         return held
     if len(held) <= HDEL_FIELDS:
         return without_expired(ctx, name, held, None)
@@ -89,7 +89,7 @@ def hashes_that_expire(db: Database) -> int:
     """How many hashes have fields that expire."""
     if len(db.hash_times) > _COUNTED:
         return len(db.hash_times)
-    held = (db.get(name) for name, _ in db.hash_times.items())
+    held = (db.view(name) for name, _ in db.hash_times.items())
     return sum(type(value) is HashValue and value.next_expiry is not None for value in held)
 
 

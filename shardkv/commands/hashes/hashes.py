@@ -37,15 +37,13 @@ def _set(ctx: Context, name: bytes, pairs: tuple[bytes, ...]) -> int:
     if len(pairs) & 1:
         raise ctx.command.arity_error()
     held = ctx.lookup_write(name, HashValue)
-    if held is not None and held.times is not None:
+    if held is not None and held.timed:
         held = without_expired(ctx, name, held, pairs[::2])
     if held is None:
         held = HashValue.of(pairs, ctx.config)
         created = len(held)
         ctx.create(name, held)
     else:
-        if held.rests:
-            ctx.db.to_pack.append(name)  # so that it is packed again
         created = held.update(pairs, ctx.config)
     touch_fields(ctx, name, "hset", pairs[::2])
     return created

@@ -239,6 +239,7 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
         raise WrongType
     if isinstance(held, ZSetValue):
         held.expect(INT64_MAX, 0, ctx.config)  # Redis converts a listpack here; OBJECT ENCODING shows it
+        ctx.db.put(words[1], held)
     found: list[bytes | None] = list(_chosen(ctx, held, options))
     if options.gets:
         lookups = [_lookup(ctx, template) for template in options.gets]

@@ -55,7 +55,7 @@ class _Move:
         elements = held.pop(self.count, fill, left=self.from_left)
         if self.bulk and self.from_left == self.to_left:
             elements.reverse()
-        (target.push_left if self.to_left else target.push_right)(elements, fill)
+        target.push(elements, fill, left=self.to_left)
         ctx.touch(self.destination, "lpush" if self.to_left else "rpush", len(elements))
         taken(ctx, self.source, held, "lpop" if self.from_left else "rpop", len(elements))
         self._replicate(ctx, elements)

@@ -18,7 +18,7 @@ from .moves import DESTINATION, SOURCE, is_left, move, multi_pop, side
 
 def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
     def pop(ctx: Context, name: bytes, held: ListValue) -> list[Any]:
-        element = held.pop_left(fill_of(ctx)) if left else held.pop_right(fill_of(ctx))
+        element = held.pop(1, fill_of(ctx), left=left)[0]
         taken(ctx, name, held, "lpop" if left else "rpop")
         ctx.replicate(b"LPOP" if left else b"RPOP", name)
         return [name, element]

@@ -33,25 +33,18 @@ def taken(ctx: Context, name: bytes, held: ListValue, event: str, count: int = 1
     if not len(held):
         ctx.db.remove(name)
         ctx.touch(name, "del", 0)
+    elif held.rests:
+        ctx.db.checked_out.append(name)  # it may just have become small
 
 
 @digests(ListValue, 1)
 def _digest(digest: bytes, held: ListValue) -> bytes:
-    for element in held.digest_items():
+    for element in held:
         digest = mix(digest, element)
     return digest
 
 
 # ---- adding
-
-
-def _pushed(ctx: Context, name: bytes, held: ListValue, event: str, count: int) -> int:
-    """Record a push of ``count`` elements and return the new length."""
-    size = len(held)
-    if size == count > 1:
-        held.rest()  # pack a new list at once, to avoid fragmenting memory
-    ctx.touch(name, event, count)
-    return size
 
 
 @command(
@@ -67,8 +60,9 @@ def _pushed(ctx: Context, name: bytes, held: ListValue, event: str, count: int) 
 def lpush(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Prepends elements to a list (its head), one after the other. Creates the key if it does not exist."""
     held = ctx.write(name, ListValue, ListValue)
-    held.push_left(elements, ctx.config.list_max_listpack_size)
-    return _pushed(ctx, name, held, "lpush", len(elements))
+    held.push(elements, ctx.config.list_max_listpack_size, left=True)
+    ctx.touch(name, "lpush", len(elements))
+    return len(held)
 
 
 @command(
@@ -84,8 +78,9 @@ def lpush(ctx: Context, name: bytes, *elements: bytes) -> int:
 def rpush(ctx: Context, name: bytes, *elements: bytes) -> int:
     """Appends elements to a list (its tail). Creates the key if it does not exist."""
     held = ctx.write(name, ListValue, ListValue)
-    held.push_right(elements, ctx.config.list_max_listpack_size)
-    return _pushed(ctx, name, held, "rpush", len(elements))
+    held.push(elements, ctx.config.list_max_listpack_size, left=False)
+    ctx.touch(name, "rpush", len(elements))
+    return len(held)
 
 
 @command(
@@ -103,7 +98,7 @@ def lpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     held = ctx.lookup_write(name, ListValue)
     if held is None:
         return 0
-    held.push_left(elements, fill_of(ctx))
+    held.push(elements, fill_of(ctx), left=True)
     ctx.touch(name, "lpush", len(elements))
     return len(held)
 
@@ -123,7 +118,7 @@ def rpushx(ctx: Context, name: bytes, *elements: bytes) -> int:
     held = ctx.lookup_write(name, ListValue)
     if held is None:
         return 0
-    held.push_right(elements, fill_of(ctx))
+    held.push(elements, fill_of(ctx), left=False)
     ctx.touch(name, "rpush", len(elements))
     return len(held)
 
@@ -198,7 +193,7 @@ def _pop(ctx: Context, words: list[bytes], *, left: bool) -> Any:
         if held is None:
             return None
         fill = ctx.config.list_max_listpack_size
-        element = held.pop_left(fill) if left else held.pop_right(fill)
+        element = held.pop(1, fill, left=left)[0]
         taken(ctx, words[1], held, "lpop" if left else "rpop")
         return element
     if len(words) > 3:

@@ -44,12 +44,8 @@ def move(ctx: Context, source: bytes, destination: bytes, *, from_left: bool, to
     if source == destination:
         element = held.rotate(fill, from_left=from_left, to_left=to_left)
     else:
-        element = held.pop_left(fill) if from_left else held.pop_right(fill)
-        target = ctx.write(destination, ListValue, ListValue)
-        if to_left:
-            target.push_left((element,), fill)
-        else:
-            target.push_right((element,), fill)
+        element = held.pop(1, fill, left=from_left)[0]
+        ctx.write(destination, ListValue, ListValue).push((element,), fill, left=to_left)
     ctx.touch(destination, "lpush" if to_left else "rpush", 0)  # the move counts once, with the pop
     taken(ctx, source, held, "lpop" if from_left else "rpop")
     return element

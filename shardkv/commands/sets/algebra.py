@@ -11,7 +11,6 @@ from ...declaration.grammar import key
 from ...declaration.spec import command
 from ...resp.replies import SetReply
 from ...state.context import Context
-from ...values.intset import holds
 from ...values.sets import SetValue
 
 _KEYS: Final = key("key", READ, many=True)
@@ -38,12 +37,6 @@ def intersection(sets: Sequence[SetValue | None], limit: int = 0) -> list[bytes]
     first, *others = sorted(present, key=len)
     if limit:
         return _first_common(first, others, limit)
-    numbers = first.numbers
-    if numbers is not None:
-        arrays = [other.numbers for other in others]
-        whole = [array for array in arrays if array is not None]
-        if len(whole) == len(arrays):
-            return [b"%d" % number for number in numbers if all(holds(array, number) for array in whole)]
     probes = [other.probe() for other in others]
     if len(probes) == 1:
         probe = probes[0]

@@ -175,7 +175,7 @@ def _keep_few(ctx: Context, name: bytes, held: SetValue, left: int) -> list[byte
     """Replace the set with ``left`` random members of it, and return the rest."""
     kept = dict.fromkeys(held.sample(ctx.rng, left))
     members = [member for member in held if member not in kept]
-    make = SetValue.packed if held.numbers is None else SetValue.collected
+    make = SetValue.collected if held.encoding == "intset" else SetValue.packed
     ctx.db.put(name, make(kept, ctx.config))
     return members
 

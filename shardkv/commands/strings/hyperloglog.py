@@ -44,6 +44,11 @@ def _checked(text: Text) -> Text:
     return text
 
 
+def _stored(data: bytearray) -> Text:
+    """A dense one is changed in place. A sparse one is short, and takes the least memory as ``bytes``."""
+    return bytes(data) if is_sparse(data) else data
+
+
 def _read(ctx: Context, name: bytes) -> Text | None:
     """The HyperLogLog at a key for a reading command. Raises ReplyError for any other value."""
     held = held_string(ctx, name)
@@ -75,11 +80,11 @@ def pfadd(ctx: Context, name: bytes, *elements: bytes) -> int:
         data = new_sketch()
         changes = 1 + add(data, elements, ctx.config.hll_sparse_max_bytes)
         forget_cardinality(data)
-        ctx.create(name, data)
+        ctx.create(name, _stored(data))
     else:
         changes = add(data, elements, ctx.config.hll_sparse_max_bytes)
         if changes:
-            ctx.db.put(name, data)
+            ctx.db.put(name, _stored(data))
     if changes:
         ctx.touch(name, "pfadd", changes)
     return 1 if changes else 0
@@ -107,7 +112,7 @@ def pfcount(ctx: Context, name: bytes, *names: bytes) -> int:
     # The count is cached in the string itself, so this is a write and must be replicated.
     data = grown(text, 0)
     keep_cardinality(data, count)
-    ctx.db.put(name, data)
+    ctx.db.put(name, _stored(data))
     ctx.touch(name, None)
     ctx.replicate(*ctx.words)
     return count
@@ -145,9 +150,9 @@ def pfmerge(ctx: Context, target: bytes, *names: bytes) -> Any:
         become_dense(data)
     merge(data, registers, ctx.config.hll_sparse_max_bytes)
     if made:
-        ctx.create(target, data)
+        ctx.create(target, _stored(data))
     else:
-        ctx.db.put(target, data)
+        ctx.db.put(target, _stored(data))
     ctx.touch(target, "pfadd")
     return OK
 

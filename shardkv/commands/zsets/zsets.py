@@ -39,7 +39,7 @@ _WHOLE_IN_DIGEST: Final = float(2**53)
 
 @digests(ZSetValue, 3)
 def _digest(digest: bytes, held: ZSetValue) -> bytes:
-    for member, score in held.digest_items():
+    for member, score in held.items():
         digest = xor(digest, mix(mix(ZERO, member), format_double(score, _WHOLE_IN_DIGEST)))
     return digest
 
@@ -111,8 +111,6 @@ def _add(ctx: Context, name: bytes, scores: list[float], members: list[bytes], o
             held.add(member, score, config)
             updated += 1
     if added or updated:
-        if added == len(held) > 1:
-            held.rest()  # pack a new list at once, to avoid fragmenting memory
         ctx.touch(name, "zadd", added + updated)
     return added + updated if options & _CH else added
 
@@ -310,8 +308,7 @@ def zrandmember(ctx: Context, words: list[bytes]) -> Any:
     elif count >= len(held):
         entries = held.entries(0, len(held))[::-1]  # all of them come in Redis's order
     else:
-        order = held.order
-        entries = [order[place] for place in distinct_indexes(len(held), rng, count)]
+        entries = list(map(held.entry, distinct_indexes(len(held), rng, count)))
     if with_scores:
         return Pairs([(member, score) for score, member in entries])
     return [member for _, member in entries]
@@ -338,7 +335,7 @@ def zscan(ctx: Context, words: list[bytes]) -> list[Any]:
         return [b"0", []]
     options = scan_options(words)
     matches = options.matches
-    after, met = held.step(cursor, options.count)
+    after, met = held.scan(cursor, options.count)
     # As in Redis, the skiplist encoding returns scores with 17 digits.
     shown = b"%.17g".__mod__ if held.encoding == "skiplist" else format_double
     page: list[bytes] = []

@@ -1,25 +1,19 @@
 """Prefetches the elements of large collections for a whole window of requests."""
 
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
 
 from ...commands import TABLE
-from ...values.compact_buckets cimport Search, prefetch_searches
-from ...values.hashes import HashValue
-from ...values.sets import SetValue
-from ...values.zsets import ZSetValue
+from ...values.compact_buckets cimport CompactBuckets, Search, prefetch_searches
+from ...values.packs import Collection
 from ...keyspace.table.compact cimport AS_OBJECT, Entry, KeyTable, find_entry, object_of
 from .borrowed cimport field_get, field_offset, type_of
-from .buckets cimport as_text, is_buckets
 from .core cimport CommandEntry, Lane
+from .elements cimport as_text
 from .keyspace cimport first_key
 from .requests cimport Request
 
-cdef PyObject *HASH = <PyObject *>HashValue
-cdef PyObject *SET = <PyObject *>SetValue
-cdef PyObject *ZSET = <PyObject *>ZSetValue
-cdef Py_ssize_t FIELDS = field_offset(HashValue, b"_data")
-cdef Py_ssize_t MEMBERS = field_offset(SetValue, b"_data")
-cdef Py_ssize_t SCORES = field_offset(ZSetValue, b"_scores")
+cdef PyTypeObject *COLLECTION = <PyTypeObject *>Collection
+cdef Py_ssize_t DATA = field_offset(Collection, b"_data")
 
 cdef enum:
     WINDOW = 32  #: requests that the lane parses at once
@@ -33,23 +27,11 @@ ELEMENTS = {
 
 cdef PyObject *buckets_at(Request *request) except? NULL:
     """The elements of a large collection, NULL for anything else."""
-    cdef PyObject *value
-    cdef PyObject *data
-    cdef PyObject *kind
     cdef Entry *entry = find_entry(<KeyTable>request.table, first_key(request))
-    if entry == NULL or entry.kind != AS_OBJECT:
+    if entry == NULL or entry.kind != AS_OBJECT or not PyObject_TypeCheck(<object>object_of(entry), COLLECTION):
         return NULL
-    value = object_of(entry)
-    kind = type_of(value)
-    if kind == SET:
-        data = field_get(value, MEMBERS)
-    elif kind == HASH:
-        data = field_get(value, FIELDS)
-    elif kind == ZSET:
-        data = field_get(value, SCORES)
-    else:
-        return NULL
-    return data if is_buckets(data) else NULL
+    cdef PyObject *data = field_get(object_of(entry), DATA)
+    return data if type_of(data) == <PyObject *>CompactBuckets else NULL
 
 
 cdef int fetch_elements(Lane lane, Request *requests, int count) except -1:

@@ -9,13 +9,12 @@ from libc.string cimport memcmp
 
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, field_get, field_offset, type_of
+from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, type_of
 from .core cimport Lane
-from .doubles cimport add_reply_double, parse_short_double
-from .elements cimport THERE, UNKNOWN, Found, count_of, find_element
+from .doubles cimport add_reply_double, parse_double
 from .keyspace cimport used
-from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number, digits
-from .requests cimport Request, Word, integer, is_word, word
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
+from .requests cimport Request, Word, integer, is_word
 
 cdef enum:
     MAX_OPERANDS = 8
@@ -45,7 +44,6 @@ cdef struct Entry:
 
 cdef PyObject *SET = <PyObject *>SetValue
 cdef PyObject *ZSET = <PyObject *>ZSetValue
-cdef Py_ssize_t DATA = field_offset(SetValue, b"_data")
 
 
 cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1:
@@ -63,7 +61,7 @@ cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1
             value = query.operands[i].value = keys[i].value
             if value == NULL or type_of(value) != kind:
                 return FALLBACK
-            query.operands[i].size = count_of(field_get(value, DATA)) if kind == SET else len(<object>value)
+            query.operands[i].size = len(<object>value)
             walked += query.operands[i].size
         if query.operation != DIFFERENCE and (kind == ZSET or query.operation != UNION):
             sort_by_size(query)
@@ -104,38 +102,18 @@ cdef bint parse_key_count(Request *request, Query *query) noexcept:
 
 # ---- sets
 
-cdef bytes decimal(long long number):
-    cdef char[24] text
-    text[0] = c"-"
-    cdef char *end = digits(text + (number < 0), -<unsigned long long>number if number < 0 else number)
-    return text[: end - text]
-
-
-cdef list members_of(object held):
-    numbers = held.numbers
-    return list(held) if numbers is None else [decimal(number) for number in numbers]
-
-
-cdef bint contains(PyObject *held, object probe, bytes member) except -1:
-    if type(probe) is dict:
-        return member in <dict>probe
-    cdef Word text = word(member, len(member))
-    cdef Found found = find_element(field_get(held, DATA), &text, NULL, False)
-    return member in probe if found == UNKNOWN else found == THERE
-
-
 cdef int add_reply_set(Lane lane, Query *query) except -1:
-    cdef list members = members_of(<object>query.operands[0].value)
+    cdef list members = list(<object>query.operands[0].value)
     cdef bint wanted = query.operation != DIFFERENCE
     cdef PyObject *other
     cdef int i
     for i in range(1, query.count):
         other = query.operands[i].value
         if query.operation == UNION:
-            members += members_of(<object>other)
+            members.extend(<object>other)
         else:
             probe = (<object>other).probe()
-            members = [member for member in members if contains(other, probe, member) == wanted]
+            members = [member for member in members if (member in probe) == wanted]
     if query.operation == INTERSECTION_SIZE:
         return add_reply_integer(lane, len(members))
     if query.operation == UNION:
@@ -196,7 +174,7 @@ cdef dict combined_scores(Query *query):
     cdef double new
     cdef int i
     for i in range(query.count):
-        scores = (<object>query.operands[i].value).scores
+        scores = (<object>query.operands[i].value).scores()
         if i == 0 or query.operation == UNION:
             for member, score in scores.items():
                 new = nan_to_zero(weighted(query, i, score))
@@ -276,7 +254,7 @@ cdef int combine_sorted_sets(Lane lane, Request *request, Operation operation) e
         elif is_word(&request.word[at], b"WEIGHTS", 7) and at + query.count < request.count:
             for i in range(query.count):
                 at += 1
-                if not parse_short_double(&request.word[at], &query.operands[i].weight):
+                if not parse_double(&request.word[at], &query.operands[i].weight):
                     return FALLBACK
         elif is_word(&request.word[at], b"AGGREGATE", 9) and at + 1 < request.count:
             at += 1

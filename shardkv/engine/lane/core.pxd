@@ -64,7 +64,8 @@ cdef class Lane(Keyspace):
     cdef object slot_counts
     cdef Py_ssize_t tracked_most  #: keys in the table of client-side caching
     # limits of small collections
-    cdef long hash_most, hash_longest, list_fill, intset_most, set_most, set_longest, zset_most, zset_longest
+    cdef long hash_most, hash_longest, intset_most, set_most, set_longest, zset_most, zset_longest
+    cdef long list_fill, node_size_most, node_count_most, sparse_most
     cdef object host, stopwatch, context, look_up, stats, observer, messages, waiting, watches
     cdef dict entries
     cdef Names names

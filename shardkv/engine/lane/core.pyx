@@ -47,6 +47,9 @@ from ...resp.encoder import encode, respond
 from ...resp.replies import NO_REPLY, OK, Encoded
 from ...scripting.failure import ScriptError
 from ...values.corruption import DamagedValue
+from ...values.packs import LONGEST_MAX, ROWS_MAX
+from ...values.quicklist import node_limits
+from ...values.sets import INTSET_MAX
 from ...state.observers.blocking import BlockedClients
 from ...state.observers.interests import Interest
 from ...state.observers.push_messages import Messages
@@ -238,14 +241,16 @@ cdef class Lane(Keyspace):
         self.tracks = engine.statistics.instruments.tracks
         config = engine.config
         self.tracked_most = config.tracking_table_max_keys
-        self.hash_most = config.hash_max_listpack_entries
-        self.hash_longest = config.hash_max_listpack_value
+        self.hash_most = min(config.hash_max_listpack_entries, ROWS_MAX)
+        self.hash_longest = min(config.hash_max_listpack_value, LONGEST_MAX)
         self.list_fill = config.list_max_listpack_size
-        self.intset_most = config.set_max_intset_entries
-        self.set_most = config.set_max_listpack_entries
-        self.set_longest = config.set_max_listpack_value
-        self.zset_most = config.zset_max_listpack_entries
-        self.zset_longest = config.zset_max_listpack_value
+        self.node_size_most, self.node_count_most = node_limits(self.list_fill)
+        self.sparse_most = config.hll_sparse_max_bytes
+        self.intset_most = min(config.set_max_intset_entries, INTSET_MAX)
+        self.set_most = min(config.set_max_listpack_entries, ROWS_MAX)
+        self.set_longest = min(config.set_max_listpack_value, LONGEST_MAX)
+        self.zset_most = min(config.zset_max_listpack_entries, ROWS_MAX)
+        self.zset_longest = min(config.zset_max_listpack_value, LONGEST_MAX)
         self.stale = True
 
     # ---- a round

@@ -20,7 +20,7 @@ cdef inline bint read_counter(Entry *entry, long long *number) noexcept:
     if entry == NULL or entry.kind == AS_INTEGER:
         number[0] = 0 if entry == NULL else integer_of(entry)
         return True
-    cdef Word text = word(value_of(entry), entry.value_size)
+    cdef Word text = word(value_of(entry), entry.short_size)
     return entry.kind == AS_TEXT and integer(&text, number)
 
 

@@ -4,7 +4,5 @@ from .output cimport Output
 from .requests cimport Word
 
 
-cdef bint parse_short_double(Word *text, double *number) noexcept
 cdef bint parse_double(Word *text, double *number) noexcept
-cdef char *shortest_decimal(char *at, double number) noexcept
 cdef int add_reply_double(Output output, double number) except -1

@@ -1,22 +1,70 @@
-"""Elements of collections, in whichever form a collection is held: a dict, ``Buckets``, or packed by msgpack."""
+"""A list, set, sorted set or hash as a path sees it: a small form, embedded or not, or a large one."""
 
 from cpython.object cimport PyObject
+from libc.stdint cimport uint8_t
 
-from ...values.compact_buckets cimport Bucket
+from ...keyspace.table.compact cimport AS_OBJECT
+from ...values.compact_buckets cimport Text
+from ...values.pack_format cimport DIGITS_MAX, Encoded, Packed, element_text, encode_element
 from .core cimport Lane
-from .requests cimport Word
+from .output cimport add_reply_bulk
+from .requests cimport Request, Word
 
 
-cdef enum Found:
-    MISSING = 0
-    THERE = 1
-    UNKNOWN = 2  #: a form that only Python reads
+cdef enum:
+    MANY = 4096  #: maximum elements per request; more are left to Python, which is timed for the slow log
 
 
-cdef Py_ssize_t count_of(PyObject *data) except -1
-cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) except *
-cdef const unsigned char *packed_elements(PyObject *data, Py_ssize_t *count) noexcept
-cdef const unsigned char *next_element(const unsigned char *at, Word *element) noexcept
-cdef int add_reply_bucket(Lane lane, Bucket *bucket, bint keys, bint values) except -1
-cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint values) except -1
-cdef int add_reply_random(Lane lane, PyObject *data, Word *wanted) except -1
+cdef struct Held:
+    int kind  #: of its small form, or AS_OBJECT
+    Packed small
+    Py_ssize_t weighed  #: the bytes of an embedded small form that are accounted; otherwise 0
+    PyObject *value  #: NULL if it is embedded
+    PyObject *data  #: ``value._data``
+
+
+cdef struct Spelled:  #: an element as text
+    Word word
+    char[DIGITS_MAX] digits
+
+
+cdef bint hold(Request *request, int family, Held *held) noexcept
+cdef bint hold_to_edit(Request *request, int family, Held *held) noexcept
+cdef int create(Lane lane, Request *request, int family, int kind, Held *held) except -1
+cdef int edited(Lane lane, Request *request, Held *held) except -1
+cdef int record_changes(Lane lane, Request *request, Held *held, Py_ssize_t changes) except -1
+cdef Py_ssize_t count_of(Held *held) noexcept
+cdef bint find_key(Held *held, Word *key, Spelled *value) noexcept
+cdef bint delete_key(Held *held, Word *key) except -1
+cdef int remove_keys(Lane lane, Request *request, Held *held) except -1
+cdef bint are_distinct(Word *words, int count, int step) noexcept
+cdef int insert_words(Packed *small, uint8_t *at, Word *words, int count, bint backwards) except -1
+cdef bytes random_key(Lane lane, Held *held)
+cdef int add_reply_rows(Lane lane, Held *held, bint keys, bint values) except -1
+cdef int add_reply_random(Lane lane, Request *request, Held *held) except -1
+
+
+cdef inline bint is_large(Held *held) noexcept:
+    return held.kind == AS_OBJECT
+
+
+cdef inline Text as_text(Word *word) noexcept:
+    return Text(word.text, word.size)
+
+
+cdef inline void encode(Encoded *made, Word *word) noexcept:
+    encode_element(made, word.text, word.size)
+
+
+cdef inline void spell(uint8_t *at, Spelled *spelled) noexcept:
+    spelled.word.text = element_text(at, spelled.digits, &spelled.word.size)
+
+
+cdef inline int add_reply_element(Lane lane, uint8_t *at) except -1:
+    cdef Spelled spelled
+    spell(at, &spelled)
+    return add_reply_bulk(lane, spelled.word.text, spelled.word.size)
+
+
+cdef inline int add_reply_text(Lane lane, Text text) except -1:
+    return add_reply_bulk(lane, text.start, text.size)

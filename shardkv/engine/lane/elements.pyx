@@ -1,213 +1,257 @@
-"""Elements of collections, in whichever form a collection is held: a dict, ``Buckets``, or packed by msgpack."""
+"""What the paths of lists, sets, sorted sets and hashes share. A type is named by the first kind of its *family*.
 
-from cpython cimport array
-from cpython.bytes cimport PyBytes_FromStringAndSize
+A path changes a collection within its form. A change of form is left to the plain command.
+"""
+
+from libc.stdint cimport int64_t
 from libc.string cimport memcmp
 
+from ...keyspace.table.compact cimport Entry, KeyTable, find_cell
+from ...keyspace.table.compact cimport value_of as embedded_value
 from ...values import random_picks
 from ...values.compact_buckets cimport (
-    Bucket, CompactBuckets, Element, Text, bytes_of, element_at, key_of, prefetch_elements, value_of,
+    Bucket, CompactBuckets, Element, bytes_of, element_at, key_of, prefetch_elements, value_of,
 )
-from .borrowed cimport (
-    PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact, PyDict_GET_SIZE,
-    PyDict_GetItemWithError, PyDict_Next,
-)
-from .buckets cimport as_text, is_buckets
-from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_number
-from .requests cimport integer
+from ...values.hashes import HashValue
+from ...values.lists import ListValue
+from ...values.pack_format cimport *
+from ...values.pack_kernels cimport Small, packed_of
+from ...values.packs import Collection
+from ...values.quicklist import Quicklist
+from ...values.sets import SetValue
+from ...values.zsets import ZSetValue
+from .borrowed cimport field_get, field_int, field_offset, type_of
+from .keyspace cimport first_key, hit, used
+from .output cimport DONE, FALLBACK, add_reply_integer, add_reply_number
+from .requests cimport integer, word
 
-cdef long LARGE = random_picks.LARGE
-cdef long SPARSE = random_picks._SPARSE
+cdef extern from *:
+    void prefetch_line "__builtin_prefetch"(const void *) noexcept
 
 cdef enum:
-    DRAWN = 4096  #: maximum random elements; larger replies are left to Python
+    PREFETCHED = 2048  #: bytes of a small form
+    COMPARED = 64  #: words that are compared with each other
 
-# ---- packed
-
-cdef const unsigned char *packed_elements(PyObject *data, Py_ssize_t *count) noexcept:
-    """The first element of what msgpack has packed, and how many there are (pairs of a map)."""
-    cdef const unsigned char *at = <const unsigned char *>PyBytes_AS_STRING(data)
-    cdef unsigned char head = at[0]
-    if 0x80 <= head < 0xA0:
-        count[0] = head & 15
-        return at + 1
-    if head & 1:  # 32 bits after 0xDD and 0xDF, 16 after 0xDC and 0xDE
-        count[0] = <Py_ssize_t>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
-        return at + 5
-    count[0] = at[1] << 8 | at[2]
-    return at + 3
+cdef PyObject *CLASSES[AS_TIMED_HASH + 1]
+CLASSES[<int>AS_LIST] = <PyObject *>ListValue
+CLASSES[<int>AS_SET] = CLASSES[<int>AS_INTSET] = <PyObject *>SetValue
+CLASSES[<int>AS_ZSET] = <PyObject *>ZSetValue
+CLASSES[<int>AS_HASH] = CLASSES[<int>AS_RECORD] = CLASSES[<int>AS_TIMED_HASH] = <PyObject *>HashValue
+cdef Py_ssize_t DATA = field_offset(Collection, b"_data"), COUNT = field_offset(Quicklist, b"count")
+cdef long SPARSE = random_picks.SPARSE
 
 
-cdef const unsigned char *next_element(const unsigned char *at, Word *element) noexcept:
-    """Reads a string and returns the position after it; NULL if it is not a string."""
-    cdef unsigned char head = at[0]
-    if (head & 0xE0) == 0xA0:
-        element.size = head & 31
-        at += 1
-    elif head == 0xDA:
-        element.size = at[1] << 8 | at[2]
-        at += 3
-    elif head == 0xDB:
-        element.size = <Py_ssize_t>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
-        at += 5
-    else:
-        return NULL
-    element.text = <const char *>at
-    return at + element.size
+# ---- a collection
+
+cdef void hold_object(PyObject *value, Held *held) noexcept:
+    held.value, held.data, held.weighed, held.kind = value, field_get(value, DATA), 0, AS_OBJECT
+    if type_of(held.data) != <PyObject *>CompactBuckets and isinstance(<object>held.data, Small):
+        held.kind, held.small = (<Small>held.data).kind, packed_of(<Small>held.data)
 
 
-# ---- integers
-
-cdef Found find_number(PyObject *data, Word *member) except *:
-    """Look for a member of an intset: a sorted array of numbers."""
-    cdef array.array numbers = <array.array>data
-    cdef Py_ssize_t low = 0, high = len(numbers), middle
-    cdef long long number, at
-    cdef char code = numbers.ob_descr.typecode
-    if not integer(member, &number):
-        return UNKNOWN if member.size > 18 else MISSING
-    while low < high:
-        middle = (low + high) // 2
-        if code == c"h":
-            at = numbers.data.as_shorts[middle]
-        elif code == c"i":
-            at = numbers.data.as_ints[middle]
-        else:
-            at = numbers.data.as_longlongs[middle]
-        if at == number:
-            return THERE
-        if at < number:
-            low = middle + 1
-        else:
-            high = middle
-    return MISSING
-
-
-# ---- any form
-
-cdef Py_ssize_t count_of(PyObject *data) except -1:
-    """The number of elements (pairs of a map). -1 is returned only with an exception."""
-    cdef Py_ssize_t count
-    if PyDict_CheckExact(data):
-        return PyDict_GET_SIZE(data)
-    if PyBytes_CheckExact(data):
-        packed_elements(data, &count)
-        return count
-    return (<CompactBuckets>data).count if is_buckets(data) else len(<object>data)
-
-
-cdef Found find_element(PyObject *data, Word *key, Word *value, bint pairs) except *:
-    """Look for a key, and for its value in a map of ``pairs``."""
-    cdef const unsigned char *at
-    cdef Word one
-    cdef Py_ssize_t i, count
-    cdef PyObject *held
-    cdef Element *element
-    if PyBytes_CheckExact(data):
-        at = packed_elements(data, &count)
-        for i in range(count):
-            at = next_element(at, &one)
-            if pairs and at != NULL:
-                at = next_element(at, value)
-            if at == NULL:
-                return UNKNOWN
-            if one.size == key.size and memcmp(one.text, key.text, one.size) == 0:
-                return THERE
-        return MISSING
-    if is_buckets(data):
-        element = (<CompactBuckets>data).find(as_text(key))
-        if element != NULL and pairs:
-            value.text, value.size = value_of(element).start, value_of(element).size
-        return MISSING if element == NULL else THERE
-    if not PyDict_CheckExact(data):
-        return find_number(data, key) if isinstance(<object>data, array.array) else UNKNOWN
-    text = PyBytes_FromStringAndSize(key.text, key.size)
-    held = PyDict_GetItemWithError(data, <PyObject *>text)
-    if held == NULL:
-        return MISSING
-    if pairs:
-        value.text = PyBytes_AS_STRING(held)
-        value.size = PyBytes_GET_SIZE(held)
-    return THERE
-
-
-cdef inline int add_reply_text(Lane lane, Text text) except -1:
-    return add_reply_bulk(lane, text.start, text.size)
-
-
-cdef int add_reply_bucket(Lane lane, Bucket *bucket, bint keys, bint values) except -1:
-    cdef unsigned int place
-    prefetch_elements(bucket)
-    for place in range(bucket.count):
-        if keys:
-            add_reply_text(lane, key_of(element_at(bucket, place)))
-        if values:
-            add_reply_text(lane, value_of(element_at(bucket, place)))
-    return DONE
-
-
-cdef bint add_reply_elements(Lane lane, PyObject *data, bint pairs, bint keys, bint values) except -1:
-    """Write all keys, all values, or both, without a header; a map is packed as ``pairs``.
-
-    False, with nothing written, if Python must handle it.
-    """
-    cdef const unsigned char *at
-    cdef Word key, value
-    cdef Py_ssize_t i, count, place
-    cdef PyObject *name
-    cdef PyObject *text
-    cdef size_t before = lane.size
-    if PyBytes_CheckExact(data):
-        at = packed_elements(data, &count)
-        for i in range(count):
-            at = next_element(at, &key)
-            if at != NULL and pairs:
-                at = next_element(at, &value)
-            if at == NULL:
-                lane.size = before
-                return False
-            if keys:
-                add_reply_bulk(lane, key.text, key.size)
-            if values:
-                add_reply_bulk(lane, value.text, value.size)
+cdef bint hold(Request *request, int family, Held *held) noexcept:
+    """Open the value of a key that exists, for reading. False if it has another type."""
+    cdef Entry *entry = request.entry
+    cdef Py_ssize_t offset = 64
+    if entry.kind == AS_OBJECT and type_of(request.value) == CLASSES[family]:
+        hold_object(request.value, held)
         return True
-    if is_buckets(data):
-        for i in range((<CompactBuckets>data).bucket_count):
-            add_reply_bucket(lane, &(<CompactBuckets>data).buckets[i], keys, values)
-        return True
-    if not PyDict_CheckExact(data):
+    if CLASSES[entry.kind] != CLASSES[family]:
         return False
-    place = 0
-    while PyDict_Next(data, &place, &name, &text):
-        if keys:
-            add_reply_bulk(lane, PyBytes_AS_STRING(name), PyBytes_GET_SIZE(name))
-        if values:
-            add_reply_bulk(lane, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+    held.kind, held.value = entry.kind, NULL
+    held.small.start = <uint8_t *>embedded_value(entry)
+    held.weighed = small_size(held.kind, held.small.start)
+    while offset < min(held.weighed + 63, <Py_ssize_t>PREFETCHED):  # a walk would wait for one line after the other
+        prefetch_line(<char *>entry + offset)
+        offset += 64
     return True
 
 
-cdef int add_reply_random(Lane lane, PyObject *data, Word *wanted) except -1:
-    """Write a random key, or ``wanted`` distinct ones if they are a small part of the collection."""
-    cdef PyObject *key = NULL
-    cdef PyObject *value
-    cdef Py_ssize_t at = 0
-    cdef long long count
-    cdef dict found = {}
-    rng = lane.engine.rng
-    if wanted == NULL and PyDict_CheckExact(data):
-        for _ in range(<Py_ssize_t>(<double>rng.random() * PyDict_GET_SIZE(data)) + 1):
-            PyDict_Next(data, &at, &key, &value)
-        return add_reply_bulk(lane, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
-    if not is_buckets(data):
-        return FALLBACK
-    cdef CompactBuckets held = <CompactBuckets>data
-    if wanted == NULL:
-        return add_reply_text(lane, key_of(held.draw(rng)))
-    if not integer(wanted, &count) or not 0 < count <= DRAWN or held.count <= LARGE or count * SPARSE > held.count:
-        return FALLBACK
-    while len(found) < count:
-        found[bytes_of(key_of(held.draw(rng)))] = None
-    add_reply_number(lane, c"*", count)
-    for name in found:
-        add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>name), PyBytes_GET_SIZE(<PyObject *>name))
+cdef bint hold_to_edit(Request *request, int family, Held *held) noexcept:
+    """``hold``, for changes that end with ``edited`` before any key is added or removed."""
+    if not hold(request, family, held):
+        return False
+    if held.value == NULL:
+        held.small.before = held.small.start - <uint8_t *>request.entry
+        held.small.owner = find_cell(<KeyTable>request.table, first_key(request))
+    return True
+
+
+cdef int create(Lane lane, Request *request, int family, int kind, Held *held) except -1:
+    """Store an empty collection at a new key, and hold it to edit. The caller must add to it."""
+    cdef uint8_t[INTSET_HEADER] empty
+    if kind == AS_OBJECT:
+        made = (<object>CLASSES[family])()
+        made.enlarge()
+        lane.put(request, made)
+        hold_object(<PyObject *>made, held)
+    else:
+        write_empty(empty, kind)
+        lane.embed(request, kind, empty, small_size(kind, empty), 0)
+        hold_to_edit(request, family, held)
+    return 0
+
+
+cdef int edited(Lane lane, Request *request, Held *held) except -1:
+    """Follow the entry of an embedded collection, which may have moved, and account its new size."""
+    if held.value == NULL:
+        request.entry = <Entry *>(held.small.start - held.small.before)
+        lane.weigh(small_size(held.kind, held.small.start) - held.weighed)
+        held.weighed = small_size(held.kind, held.small.start)
+    return 0
+
+
+cdef int record_changes(Lane lane, Request *request, Held *held, Py_ssize_t changes) except -1:
+    """End a request that has changed so many elements, and is propagated as it is. An empty collection is deleted."""
+    if not changes:
+        return used(lane, request)
+    edited(lane, request, held)
+    lane.changed(request, changes)
+    return 0 if count_of(held) else lane.remove(request)
+
+
+cdef Py_ssize_t count_of(Held *held) noexcept:
+    if not is_large(held):
+        return small_rows(held.kind, held.small.start)
+    return (<CompactBuckets>held.data).count if type_of(held.data) == <PyObject *>CompactBuckets else field_int(held.data, COUNT)
+
+
+# ---- the members of a set, or the fields of a hash
+
+cdef bint find_key(Held *held, Word *key, Spelled *value) noexcept:
+    """Whether there is a member or a field. ``value``, unless NULL, gets the value of a field."""
+    cdef Encoded wanted
+    cdef Element *element
+    cdef int64_t number
+    cdef Py_ssize_t row
+    if is_large(held):
+        element = (<CompactBuckets>held.data).find(as_text(key))
+        if element != NULL and value != NULL:
+            value.word = word(value_of(element).start, value_of(element).size)
+        return element != NULL
+    if held.kind == AS_INTSET:
+        return is_integer(key.text, key.size, &number) and find_number(held.small.start, number, &row)
+    encode(&wanted, key)
+    cdef uint8_t *at = find_row(held.small.start, width_of(held.kind), &wanted, &row)
+    if at != NULL and value != NULL:
+        spell(next_element(at), value)
+    return at != NULL
+
+
+cdef bint delete_key(Held *held, Word *key) except -1:
+    """Returns whether it existed."""
+    cdef Encoded wanted
+    cdef int64_t number
+    cdef Py_ssize_t row
+    if is_large(held):
+        return (<CompactBuckets>held.data).discard(as_text(key))
+    if held.kind == AS_INTSET:
+        if not (is_integer(key.text, key.size, &number) and find_number(held.small.start, number, &row)):
+            return False
+        delete_number(&held.small, row)
+        return True
+    encode(&wanted, key)
+    cdef uint8_t *at = find_row(held.small.start, width_of(held.kind), &wanted, &row)
+    if at != NULL:
+        replace_elements(&held.small, at, width_of(held.kind), NULL, 0)
+    return at != NULL
+
+
+cdef int remove_keys(Lane lane, Request *request, Held *held) except -1:
+    """SREM or HDEL."""
+    cdef int i, removed = 0
+    for i in range(2, request.count):
+        removed += delete_key(held, &request.word[i])
+    record_changes(lane, request, held, removed)
+    return add_reply_integer(lane, removed)
+
+
+cdef bint are_distinct(Word *words, int count, int step) noexcept:
+    """Whether the words at every ``step``-th position are distinct. False if there are too many to tell."""
+    cdef int i, j
+    if count > COMPARED * step:
+        return False
+    for i in range(step, count, step):
+        for j in range(0, i, step):
+            if words[i].size == words[j].size and memcmp(words[i].text, words[j].text, words[i].size) == 0:
+                return False
+    return True
+
+
+cdef int insert_words(Packed *small, uint8_t *at, Word *words, int count, bint backwards) except -1:
+    """Add elements to a listpack in one step."""
+    cdef Encoded encoded
+    cdef Py_ssize_t size = 0
+    cdef int i
+    for i in range(count):
+        encode(&encoded, &words[i])
+        size += encoded.size
+    at = splice(small, at, at, size, count)
+    for i in range(count):
+        if count > 1:
+            encode(&encoded, &words[count - 1 - i if backwards else i])
+        at = write_element(at, &encoded)
+    return 0
+
+
+cdef Word key_at(Held *held, Py_ssize_t row, Spelled *spelled) noexcept:
+    """Of a small form."""
+    if held.kind == AS_INTSET:
+        spelled.word.text = spell_integer(intset_member(held.small.start, row), spelled.digits, &spelled.word.size)
+    else:
+        spell(seek_element(held.small.start, row * width_of(held.kind)), spelled)
+    return spelled.word
+
+
+cdef bytes random_key(Lane lane, Held *held):
+    """As ``random_picks.pick``."""
+    cdef Spelled spelled
+    if is_large(held):
+        return bytes_of(key_of((<CompactBuckets>held.data).draw(lane.engine.rng)))
+    cdef Word key = key_at(held, <Py_ssize_t>(<double>lane.engine.rng.random() * count_of(held)), &spelled)
+    return key.text[: key.size]
+
+
+cdef int add_reply_rows(Lane lane, Held *held, bint keys, bint values) except -1:
+    """Write all keys, all values, or both, without a header."""
+    cdef Spelled spelled
+    cdef Bucket *bucket
+    cdef uint8_t *at
+    cdef Py_ssize_t i, place
+    if is_large(held):
+        for i in range((<CompactBuckets>held.data).bucket_count):
+            bucket = &(<CompactBuckets>held.data).buckets[i]
+            prefetch_elements(bucket)
+            for place in range(bucket.count):
+                if keys:
+                    add_reply_text(lane, key_of(element_at(bucket, place)))
+                if values:
+                    add_reply_text(lane, value_of(element_at(bucket, place)))
+    elif held.kind == AS_INTSET:
+        for i in range(count_of(held)):
+            key_at(held, i, &spelled)
+            add_reply_bulk(lane, spelled.word.text, spelled.word.size)
+    else:
+        at = pack_first(held.small.start)
+        while at[0] != PACK_END:
+            if keys:
+                add_reply_element(lane, at)
+            if values:
+                add_reply_element(lane, next_element(at))
+            at = skip_elements(at, width_of(held.kind))
     return DONE
+
+
+cdef int add_reply_random(Lane lane, Request *request, Held *held) except -1:
+    """SRANDMEMBER or HRANDFIELD, of one key or of a small part of all, as ``random_picks.sample`` draws them."""
+    cdef long long count = 1
+    cdef dict found = {}
+    if request.count > 2:
+        if request.count > 3 or not integer(&request.word[2], &count) or not 0 < count <= MANY or count * SPARSE > count_of(held):
+            return FALLBACK
+        add_reply_number(lane, c"*", count)
+    while len(found) < count:
+        found[random_key(lane, held)] = None
+    for key in found:
+        add_reply_bulk(lane, <bytes>key, len(<bytes>key))
+    return hit(lane, request)

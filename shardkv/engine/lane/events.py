@@ -24,6 +24,7 @@ _COMMANDS: Final = {
     "lrem": "lrem",
     "lset": "lset",
     "persist": "persist",
+    "pfadd": "pfadd",
     "rpop": "rpop",
     "rpush": "rpush",
     "sadd": "sadd",

@@ -13,8 +13,8 @@ from ...values.kernels import score_ranges
 from ...values.zsets import ZSetValue
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_double
-from .keyspace cimport used
-from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
+from .keyspace cimport hit
+from .output cimport FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
 from .requests cimport Request, Word, integer, is_word
 
 cdef enum:
@@ -40,12 +40,6 @@ cdef inline bint is_sorted_set(Request *request) except -1:
     return request.value != NULL and type(<object>request.value) is ZSetValue
 
 
-cdef inline int hit(Lane lane, Request *request) except -1:
-    lane.hits += 1
-    used(lane, request)
-    return DONE
-
-
 cdef bint decode(object score, Point *point) except -1:
     """False for a missing score, or one that is not a geohash."""
     if score is None or not 0 <= <double>score < HASH_END:
@@ -55,7 +49,7 @@ cdef bint decode(object score, Point *point) except -1:
 
 
 cdef bint find_member(Request *request, Word *member, Point *point) except -1:
-    return decode((<object>request.value).scores.get(member.text[: member.size]), point)
+    return decode((<object>request.value).score(member.text[: member.size]), point)
 
 
 cdef double parse_unit(Word *name) noexcept:
@@ -161,19 +155,6 @@ cdef int parse_option(Request *request, int at, Search *search) except -1:
 
 # ---- searching
 
-cdef Py_ssize_t count_below(object order, double score) except -1:
-    if type(order) is not list:
-        return order.bisect_left((score, b""))
-    cdef Py_ssize_t low = 0, high = len(<list>order), middle
-    while low < high:
-        middle = (low + high) >> 1
-        if <double>(<tuple>(<list>order)[middle])[0] < score:
-            low = middle + 1
-        else:
-            high = middle
-    return low
-
-
 cdef inline bint is_in_box(Search *search, Point point) noexcept:
     return (
         distance(point.x, point.y, point.x, search.center.y) <= search.half_height
@@ -189,11 +170,11 @@ cdef list matches(object order, Search *search):
     cdef Point point
     cdef list candidates = [], found = []
     for low, high in score_ranges(search.center.x, search.center.y, reach, width, height):
-        start, end = count_below(order, low), count_below(order, high)
+        start, end = order.bisect_left((low, b"")), order.bisect_left((high, b""))
         if len(candidates) + end - start > MAX_CANDIDATES:
             return None
         if start < end:
-            candidates += order[start:end]
+            candidates += order.entries(start, end)
     for score, member in candidates:
         if not decode(score, &point):
             return None
@@ -216,7 +197,7 @@ cdef int geosearch(Lane lane, Request *request) except -1:
         if not taken:
             return FALLBACK
         at += taken
-    cdef list found = matches((<object>request.value).order, &search) if search.has_center and search.unit else None
+    cdef list found = matches((<object>request.value)._order, &search) if search.has_center and search.unit else None
     if found is None:
         return FALLBACK
     if search.order or search.count:

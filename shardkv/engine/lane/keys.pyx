@@ -11,19 +11,25 @@ from ...keyspace.table.compact cimport (
     AS_OBJECT, CELL_EXPIRES, Bucket, Entry, KeyTable, entry_of, expiry_of, key_of, key_size_of, prefetch_bucket,
 )
 from ...persist.rdb.payload import SHORT_STRING, dump_short_string
+from ...values import packs
 from ...values.stored import type_name
 from ..cluster.restore_asking import ordinary_value
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, field_get, field_offset
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, is_reported, table_at, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
-from .packing cimport add_collection
 from .requests cimport Request, Word, integer, is_word, word
 
 cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
 cdef long long LATEST = LLONG_MAX // 4
 cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied")
 cdef Py_ssize_t HIDDEN = field_offset(Database, b"hidden")
+cdef dict TYPES = {
+    packs.LIST: b"+list\r\n",
+    packs.ZSET: b"+zset\r\n",
+    **dict.fromkeys((packs.SET, packs.INTSET), b"+set\r\n"),
+    **dict.fromkeys((packs.HASH, packs.RECORD, packs.TIMED_HASH), b"+hash\r\n"),
+}
 
 cdef enum:
     SLOTS = 16384
@@ -63,9 +69,7 @@ cdef int type_(Lane lane, Request *request) except -1:
         return add_reply(lane, b"+none\r\n", 7)
     if request.entry.kind < AS_OBJECT:
         return add_reply(lane, b"+string\r\n", 9)
-    if request.entry.kind > AS_OBJECT:
-        return add_reply(lane, b"+hash\r\n", 7)
-    text = b"+%b\r\n" % type_name(<object>request.value).encode()
+    cdef bytes text = TYPES.get(request.entry.kind) or b"+%b\r\n" % type_name(<object>request.value).encode()
     return add_reply(lane, text, len(text))
 
 
@@ -194,10 +198,7 @@ cdef int restore_asking(Lane lane, Request *request) except -1:
     value = restored_value(lane, request.word[3].text[: request.word[3].size])
     if value is None:
         return FALLBACK
-    if type(value) is bytes or type(value) is int:
-        lane.put(request, value)
-    else:
-        add_collection(lane, request, value)
+    lane.put(request, value)
     lane.changed(request, 1)
     return add_reply(lane, b"+OK\r\n", 5)
 

@@ -96,6 +96,13 @@ cdef inline int used(Keyspace keys, Request *request) except -1:
         keys.use(request)
 
 
+cdef inline int hit(Keyspace keys, Request *request) except -1:
+    """Count a keyspace hit, and record the access."""
+    keys.hits += 1
+    used(keys, request)
+    return DONE
+
+
 cdef inline int miss(Keyspace keys) except -1:
     """Count a keyspace miss."""
     if keys.inspected:

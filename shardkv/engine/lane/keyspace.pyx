@@ -7,11 +7,11 @@ from libc.string cimport memcmp, memcpy
 
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport (
-    AS_OBJECT, Entry, KeyTable, Lookup, delete_entry, expiry_of, find_entry, load_value, object_of, prefetch_keys,
-    set_expiry, store_bytes, store_value, value_of,
+    AS_OBJECT, Entry, KeyTable, Lookup, delete_entry, expiry_of, find_entry, object_of, prefetch_keys,
+    set_expiry, store_bytes, store_embedded, value_of, value_size_of, view_value,
 )
 from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, PyLong_CheckExact, field_add,
+    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, field_add,
     field_get, field_int, field_offset, field_set,
 )
 
@@ -22,10 +22,7 @@ from ...keyspace.memory_accounting import MemoryAccounting
 from ...keyspace.size_estimate import ENTRY, EXPIRY, TEXT
 from ...keyspace.slot_tables import NO_SLOTS
 from ...keyspace.table.compact_pure import STAMP_MAX
-from ...values.hashes import HashValue
-from ...values.lists import ListValue
-from ...values.sets import SetValue
-from ...values.zsets import ZSetValue
+from ...values.packs import Collection
 
 VALUES = field_offset(Database, b"values")
 DIRTY = field_offset(Database, b"dirty")
@@ -49,7 +46,6 @@ cdef Py_ssize_t UNCOUNTED = field_offset(MemoryAccounting, b"_uncounted")
 
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, TEXT_WEIGHT = TEXT
-cdef frozenset COLLECTIONS = frozenset((HashValue, ListValue, SetValue, ZSetValue))
 cdef Py_ssize_t SMALL_COLLECTION = SMALL
 
 
@@ -57,14 +53,14 @@ cdef inline long long entry_weight(Request *request, Entry *entry) noexcept:
     """The size of a key whose value is embedded or ``bytes``, without its expiry (see ``keyspace.size_estimate``)."""
     if entry == NULL:
         return 0
-    cdef long long value = PyBytes_GET_SIZE(object_of(entry)) + TEXT_WEIGHT if entry.kind == AS_OBJECT else entry.value_size
+    cdef long long value = PyBytes_GET_SIZE(object_of(entry)) + TEXT_WEIGHT if entry.kind == AS_OBJECT else value_size_of(entry)
     return ENTRY_WEIGHT + PyBytes_GET_SIZE(request.key) + value
 
 
 cdef bint is_freed_at_once(Entry *entry) except -1:
     """Whether an object is a collection that ``keyspace.lazy_free`` would leave to reference counting."""
     value = <object>object_of(entry)
-    return type(value) in COLLECTIONS and len(value) <= SMALL_COLLECTION
+    return isinstance(value, Collection) and len(value) <= SMALL_COLLECTION
 
 
 cdef inline Entry *current_entry(Request *request) noexcept:
@@ -148,15 +144,9 @@ cdef class Keyspace(Output):
         return <PyObject *>value
 
     cdef int load(self, Request *request) except -1:
-        """After ``locate``: make an object of an embedded value."""
-        if request.value != Py_None:
-            return 0
-        cdef bint is_string = request.entry.kind < AS_OBJECT
-        value = load_value(<KeyTable>request.table, first_key(request), request.entry)
-        if is_string:
-            request.value = self.keep_alive(value)
-        else:
-            self.locate(request)  # the table holds it now
+        """After ``locate``: make an object of an embedded value. It is a copy, to be read only."""
+        if request.value == Py_None:
+            request.value = self.keep_alive(view_value(request.entry))
         return 0
 
     cdef bint find(self, Request *request) except -1:
@@ -197,15 +187,14 @@ cdef class Keyspace(Output):
 
     cdef int put(self, Request *request, object value) except -1:
         """Store a string in place of ``bytes``, an embedded value or nothing; or any other value at a new key."""
-        cdef bint is_string = PyBytes_CheckExact(<PyObject *>value) or PyLong_CheckExact(<PyObject *>value)
         cdef long long before = entry_weight(request, current_entry(request)) if self.accounting != NULL else 0
         cdef Py_ssize_t count = (<KeyTable>request.table).count
-        request.entry = store_value(<KeyTable>request.table, first_key(request), value, NULL)
+        request.entry = store_embedded(<KeyTable>request.table, first_key(request), value, NULL)
         if (<KeyTable>request.table).count != count:
             self.grown(request)
         if self.accounting == NULL:
             return 0
-        if is_string:
+        if request.entry.kind != AS_OBJECT or type(value) is bytes:
             return self.weigh(entry_weight(request, request.entry) - before)
         (<object>self.accounting).put(<object>self.db, request.slot, <object>request.key, None, value)
         return 0
@@ -217,7 +206,7 @@ cdef class Keyspace(Output):
         cdef int64_t expiry = at
         if at and self.reports_changes:
             self.next_event = "expire"
-        if old != NULL and old.kind == kind and old.value_size == size and not at:
+        if old != NULL and old.kind == kind and kind < AS_OBJECT and old.short_size == size and not at:
             memcpy(value_of(old), value, size)
             return 0
         cdef long long before = entry_weight(request, old)

@@ -1,252 +1,137 @@
-"""Paths of the lane for lists: at their ends, and ranges."""
+"""Paths of the lane for lists. The small form is edited like a node of the large one."""
 
-from cpython.bytes cimport PyBytes_FromStringAndSize
-from cpython.object cimport PyObject
-from libc.string cimport memcmp
+from libc.stdint cimport uint8_t
 
-from ...values.lists import HEADER, SAFETY, SIZES, ListValue
-from ...values.quicklist import EMPTY, LIVE, NODE, PACKED_MAX
-from .borrowed cimport (
-    Py_None, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_CheckExact, PyList_GET_ITEM,
-    PyList_GET_SIZE, field_add, field_get, field_int, field_offset, field_set, type_of,
-)
+from ...keyspace.table.compact cimport AS_OBJECT
+from ...values import quicklist
+from ...values.pack_format cimport *
+from ...values.pack_kernels cimport Small, copy_of, packed_of, start_of
+from .borrowed cimport Py_XDECREF, field_add, field_get, field_offset
 from .core cimport Lane
-from .keyspace cimport miss, used
+from .elements cimport (
+    MANY, Held, Spelled, add_reply_element, count_of, create, edited, encode, hold, hold_to_edit, insert_words, is_large,
+    record_changes, spell,
+)
+from .keyspace cimport hit, miss, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
-from .requests cimport Request, Word, integer, is_word, word
-from .elements cimport next_element, packed_elements
-from .packing cimport AT_ONCE, add_collection, pack_words
+from .requests cimport Request, Word, integer, is_word
 
-cdef PyObject *LIST = <PyObject *>ListValue
-cdef Py_ssize_t FRONT = field_offset(ListValue, b"_front")
-cdef Py_ssize_t BACK = field_offset(ListValue, b"_back")
-cdef Py_ssize_t INNER = field_offset(ListValue, b"_inner")
-cdef Py_ssize_t NODES = field_offset(ListValue, b"_nodes")
-cdef Py_ssize_t COUNTS = field_offset(ListValue, b"_counts")
-cdef Py_ssize_t SUMS = field_offset(ListValue, b"_sums")
-cdef Py_ssize_t PACKED = field_offset(ListValue, b"_packed")
-cdef Py_ssize_t WHOLE = field_offset(ListValue, b"_whole")
-cdef Py_ssize_t SIZE = field_offset(ListValue, b"_size")
-
-cdef enum:
-    MANY = 4096  #: maximum elements per reply; larger ones are left to Python
-    FEW = 64  #: up to this length, moving all elements is cheaper than dividing them between the ends
-
-cdef long LIVE_MOST = LIVE
-cdef long HEAD = HEADER, PACKED_MOST = PACKED_MAX
-cdef object NO_ELEMENTS = EMPTY
-cdef long NODE_SIZE = NODE
-cdef long SAFE = SAFETY
-cdef long[6] SIZE_MOST
-SIZE_MOST[0] = 0
-for _place in range(5):
-    SIZE_MOST[_place + 1] = SIZES[_place]
+cdef Py_ssize_t NODES = field_offset(quicklist.Quicklist, b"nodes"), COUNT = field_offset(quicklist.Quicklist, b"count")
+cdef long OVERHEAD = quicklist.OVERHEAD
 
 
-cdef inline bint is_list(PyObject *value) noexcept:
-    return type_of(value) == LIST
+# ---- the ends
+
+cdef inline bint fits(Lane lane, Py_ssize_t size, Py_ssize_t count) noexcept:
+    return size <= lane.node_size_most and count <= lane.node_count_most
 
 
-cdef object new_list():
-    """``ListValue()``."""
-    made = ListValue.__new__(ListValue)
-    cdef PyObject *held = <PyObject *>made
-    field_set(held, FRONT, [])
-    field_set(held, BACK, [])
-    field_set(held, INNER, 0)
-    field_set(held, NODES, None)
-    field_set(held, COUNTS, None)
-    field_set(held, SUMS, None)
-    field_set(held, PACKED, None)
-    field_set(held, WHOLE, True)
-    field_set(held, SIZE, HEAD)
-    return made
+cdef bint stays(Lane lane, Held *held, Word *words, int count) noexcept:
+    """Whether a list, or with ``held`` NULL a new one, keeps its form with these elements (``ListValue.make_room``)."""
+    if held != NULL and is_large(held):
+        return True
+    cdef Py_ssize_t size = EMPTY_PACK if held == NULL else pack_size(held.small.start)
+    cdef int i
+    for i in range(count):
+        size += words[i].size
+    return fits(lane, size, count + (0 if held == NULL else count_of(held)))
 
 
-cdef int wake(PyObject *held) except -1:
-    """``Quicklist._wake``. Raises DamagedValue."""
-    cdef PyObject *packed = field_get(held, PACKED)
-    cdef Py_ssize_t count
-    cdef Word element
-    if packed == Py_None:
-        return 0
-    if not PyBytes_CheckExact(packed):
-        (<object>held)._wake()
-        return 0
-    cdef const unsigned char *at = packed_elements(packed, &count)
-    cdef list elements = []
-    for _ in range(count):
-        at = next_element(at, &element)
-        elements.append(element.text[: element.size])
-    field_set(held, FRONT, [])
-    field_set(held, BACK, elements)
-    field_set(held, INNER, 0)
-    field_set(held, PACKED, None)
+cdef inline object nodes_of(Held *held):
+    return <object>field_get(held.data, NODES)
+
+
+cdef inline int hold_end(Held *held, bint left) except -1:
+    """Let ``held.small`` be the first or last node of a list that is not empty."""
+    if is_large(held):
+        held.small = packed_of(<Small>nodes_of(held)[0 if left else len(nodes_of(held)) - 1])
     return 0
 
 
-cdef inline long length(PyObject *value) noexcept:
-    return (
-        PyList_GET_SIZE(field_get(value, FRONT)) + field_int(value, INNER) + PyList_GET_SIZE(field_get(value, BACK))
-    )
-
-
-cdef long entry_size(const char *text, Py_ssize_t size) noexcept:
-    """An element's size in a listpack, where integers are stored as numbers. -1 if Python must measure it."""
-    cdef long long number
-    cdef Word element
-    if 0 < size <= 20 and text[size - 1] < 58:
-        element = word(text, size)
-        if integer(&element, &number):
-            if 0 <= number <= 127:
-                return 2
-            if -4096 <= number <= 4095:
-                return 3
-            if -(1 << 15) <= number < 1 << 15:
-                return 4
-            if -(1 << 23) <= number < 1 << 23:
-                return 5
-            if -(1LL << 31) <= number < 1LL << 31:
-                return 6
-            return 10
-        if size > 18:
-            return -1  # a 19-digit number may or may not fit in 64 bits
-    size += 1 if size < 64 else 2 if size < 4096 else 5
-    if size <= 127:
-        return size + 1
-    return size + (2 if size < 16384 else 3 if size < 2097152 else 4 if size < 268435456 else 5)
-
-
-# ---- adding and removing
-
-cdef bint measure(Request *request, long *entries, long *added) noexcept:
-    """The listpack size and raw length of the new elements. False if Python must measure them."""
-    cdef long entry
+cdef int push_words(Lane lane, Held *held, Word *words, int count, bint left) except -1:
+    cdef Packed *end = &held.small
     cdef int i
-    entries[0] = added[0] = 0
-    for i in range(2, request.count):
-        entry = entry_size(request.word[i].text, request.word[i].size)
-        if entry < 0:
-            return False
-        entries[0] += entry
-        added[0] += request.word[i].size
-    return True
+    if not is_large(held):
+        return insert_words(end, pack_first(end.start) if left else pack_end(end.start), words, count, left)
+    cdef bint has_end = count_of(held) > 0
+    if has_end:
+        hold_end(held, left)
+    for i in range(count):  # as ``Quicklist.push``
+        if has_end and fits(lane, pack_size(end.start) + words[i].size + OVERHEAD, pack_count(end.start) + 1):
+            insert_words(end, pack_first(end.start) if left else pack_end(end.start), words + i, 1, False)
+        else:
+            node = copy_of(AS_LIST, NULL)
+            held.small, has_end = packed_of(node), True
+            insert_words(end, pack_first(end.start), words + i, 1, False)
+            if left:
+                nodes_of(held).appendleft(node)
+            else:
+                nodes_of(held).append(node)
+        field_add(held.data, COUNT, 1)
+    return 0
+
+
+cdef int drop(Held *held, Py_ssize_t count, bint left) except -1:
+    """Remove elements from one end."""
+    cdef Packed *end = &held.small
+    cdef Py_ssize_t size, gone
+    cdef uint8_t *border
+    if is_large(held):
+        field_add(held.data, COUNT, -count)
+    while count:
+        hold_end(held, left)
+        size = pack_count(end.start)
+        gone = min(size, count)
+        count -= gone
+        if is_large(held) and gone == size:
+            nodes_of(held).popleft() if left else nodes_of(held).pop()
+        else:
+            border = seek_element(end.start, gone if left else size - gone)
+            splice(end, pack_first(end.start) if left else border, border if left else pack_end(end.start), 0, -gone)
+    return 0
+
+
+cdef int shrink(Lane lane, Request *request, Held *held) except -1:
+    """After a removal: ``ListValue.shrink``. ``held`` is then only good for its count."""
+    if is_large(held) and len(nodes_of(held)) == 1:
+        hold_end(held, True)
+        if pack_size(held.small.start) <= lane.node_size_most // (2 if lane.list_fill < 0 else 1):
+            (<object>held.value).shrink(lane.list_fill)
+            hold_to_edit(request, AS_LIST, held)
+            if not is_large(held):
+                (<object>lane.db).checked_out.append(<object>request.key)
+    return 0
+
+
+cdef inline uint8_t *end_element(Held *held, bint left) except NULL:
+    hold_end(held, left)
+    return pack_first(held.small.start) if left else previous_element(pack_end(held.small.start))
 
 
 cdef int push(Lane lane, Request *request, bint left) except -1:
-    cdef PyObject *held = request.value
-    cdef PyObject *end
-    cdef int i
-    cdef long size, added, entries
-    cdef bint new = held == NULL
-    if new and request.count > 3:
-        return push_many(lane, request, left)
-    if new:
-        made = new_list()
-        held = <PyObject *>made
-    elif not is_list(held):
-        return FALLBACK
-    if not measure(request, &entries, &added):
-        return FALLBACK
-    if new:
-        add_collection(lane, request, made)
-    wake(held)
-    size = field_int(held, SIZE)
-    if field_get(held, NODES) == Py_None and size >= 0:
-        if field_get(held, WHOLE) == Py_True and not fits(lane, size + added, length(held) + request.count - 2):
-            field_set(held, WHOLE, False)
-        field_add(held, SIZE, entries)
-    end = field_get(held, FRONT if left else BACK)
-    for i in range(2, request.count):
-        (<list>end).append(PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size))
-    size = PyList_GET_SIZE(end)
-    if size > LIVE_MOST and field_get(held, WHOLE) != Py_True:
-        if left:
-            (<object>held)._give_left(size - NODE_SIZE)
-        else:
-            (<object>held)._give_right(size - NODE_SIZE)
-        field_set(held, SIZE, -1)
-    lane.changed(request, request.count - 2)
-    return add_reply_integer(lane, length(held))
-
-
-cdef int push_many(Lane lane, Request *request, bint left) except -1:
-    """Create a packed list of several elements."""
+    cdef Held held
     cdef int count = request.count - 2
-    cdef long entries, added
-    if count > AT_ONCE or not measure(request, &entries, &added) or added > PACKED_MOST - 5 * (AT_ONCE + 1):
+    if request.value == NULL:
+        create(lane, request, AS_LIST, AS_LIST if stays(lane, NULL, &request.word[2], count) else AS_OBJECT, &held)
+    elif not hold_to_edit(request, AS_LIST, &held) or not stays(lane, &held, &request.word[2], count):
         return FALLBACK
-    made = new_list()
-    field_set(<PyObject *>made, PACKED, pack_words(&request.word[2], count, False, left))
-    field_set(<PyObject *>made, FRONT, NO_ELEMENTS)
-    field_set(<PyObject *>made, BACK, NO_ELEMENTS)
-    field_set(<PyObject *>made, INNER, count)
-    field_set(<PyObject *>made, WHOLE, fits(lane, HEAD + added, count))
-    field_set(<PyObject *>made, SIZE, HEAD + entries)
-    add_collection(lane, request, made)
-    lane.changed(request, count)
-    return add_reply_integer(lane, count)
-
-
-cdef inline bint fits(Lane lane, long size, long count) noexcept:
-    """Whether this size still fits a listpack (``ListValue.make_room``)."""
-    cdef long fill = lane.list_fill
-    if fill < 0:
-        return size <= SIZE_MOST[min(-fill, 5)]
-    return size <= SAFE and count <= max(1, fill)
-
-
-cdef bytes take_end(Lane lane, PyObject *held, bint left):
-    """Remove and return the first or last element."""
-    cdef PyObject *end
-    cdef long entry
-    wake(held)
-    end = field_get(held, FRONT if left else BACK)
-    if PyList_GET_SIZE(end):
-        element = (<list>end).pop()
-    elif not field_int(held, INNER) and length(held) <= FEW:
-        element = (<list>field_get(held, BACK if left else FRONT)).pop(0)
-    else:
-        element = (<object>held)._pop_left() if left else (<object>held)._pop_right()
-    if field_get(held, NODES) == Py_None:
-        entry = entry_size(PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
-        if field_get(held, WHOLE) == Py_True and field_int(held, SIZE) >= 0 and entry > 0:
-            field_add(held, SIZE, -entry)
-        else:
-            (<object>held)._shrink((element,), lane.list_fill)
-    return element
-
-
-cdef inline bint is_live_listpack(PyObject *held) noexcept:
-    """Whether all elements are in the two ends, and their size is known."""
-    return field_get(held, WHOLE) == Py_True and field_get(held, PACKED) == Py_None
-
-
-cdef int add_end(Lane lane, PyObject *held, bytes element, bint left) except -1:
-    cdef long entry = entry_size(element, len(element))
-    if entry > 0 and is_live_listpack(held) and fits(lane, field_int(held, SIZE) + len(element), length(held) + 1):
-        field_add(held, SIZE, entry)
-        (<list>field_get(held, FRONT if left else BACK)).append(element)
-    elif left:
-        (<object>held).push_left((element,), lane.list_fill)
-    else:
-        (<object>held).push_right((element,), lane.list_fill)
-    return 0
+    push_words(lane, &held, &request.word[2], count, left)
+    record_changes(lane, request, &held, count)
+    return add_reply_integer(lane, count_of(&held))
 
 
 cdef int pop(Lane lane, Request *request, bint left) except -1:
-    cdef PyObject *held = request.value
+    cdef Held held
     if request.count != 2:
         return FALLBACK
-    if held == NULL:
+    if request.value == NULL:
         return add_reply_nil(lane)
-    if not is_list(held):
+    if not hold_to_edit(request, AS_LIST, &held):
         return FALLBACK
-    element = take_end(lane, held, left)
-    add_reply_bulk(lane, element, len(element))
-    lane.changed(request, 1)
-    if not length(held):
-        lane.remove(request)
+    add_reply_element(lane, end_element(&held, left))
+    drop(&held, 1, left)
+    shrink(lane, request, &held)
+    record_changes(lane, request, &held, 1)
     return DONE
 
 
@@ -267,44 +152,44 @@ cdef int rpop(Lane lane, Request *request) except -1:
 
 
 cdef int shift(Lane lane, Request *request, bint from_left, bint to_left) except -1:
-    """Take an element from one list and add it to another, or the same, in whichever form they are."""
     cdef Request other = request[0]
-    cdef bint made = False
     other.key = NULL
     try:
-        if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
+        if not lane.seek_entry(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
             return FALLBACK
-        if request.value == NULL:
-            return add_reply_nil(lane)
-        if not is_list(request.value):
-            return FALLBACK
-        source = <object>request.value
-        if other.value == request.value and not (
-            is_live_listpack(request.value) and fits(lane, field_int(request.value, SIZE) + 20, length(request.value))
-        ):  # its encoding may change: an integer is measured by its up to 20 digits
-            element = source.rotate(lane.list_fill, from_left=from_left, to_left=to_left)
-        else:
-            if other.value == NULL:
-                target = new_list()
-                made = True
-            elif is_list(other.value):
-                target = <object>other.value
-                wake(other.value)  # a damaged one raises before the source changes
-            else:
-                return FALLBACK
-            element = take_end(lane, request.value, from_left)
-            if made:
-                add_collection(lane, &other, target)
-            add_end(lane, <PyObject *>target, element, to_left)
-        used(lane, &other)
-        if lane.accounting != NULL:
-            lane.settle(&other)
-        lane.changed(request, 1)
-        if not length(request.value):
-            lane.remove(request)
-        return add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>element), PyBytes_GET_SIZE(<PyObject *>element))
+        return add_reply_nil(lane) if request.value == NULL else move(lane, request, &other, from_left, to_left)
     finally:
         Py_XDECREF(other.key)
+
+
+cdef int move(Lane lane, Request *request, Request *other, bint from_left, bint to_left) except -1:
+    """Take an element from one list and add it to another, or the same."""
+    cdef Held source, target
+    cdef Spelled element
+    cdef bint is_new = other.value == NULL, is_same = other.entry == request.entry
+    if not hold_to_edit(request, AS_LIST, &source) or not (is_new or hold_to_edit(other, AS_LIST, &target)):
+        return FALLBACK
+    spell(end_element(&source, from_left), &element)
+    if not stays(lane, NULL if is_new else &target, &element.word, 1):
+        return FALLBACK
+    add_reply_bulk(lane, element.word.text, element.word.size)
+    element.word.text = lane.out + lane.size - 2 - element.word.size  # the copy in the reply outlives the changes
+    if is_same:
+        drop(&source, 1, from_left)
+        push_words(lane, &source, &element.word, 1, to_left)
+    else:
+        if is_new:
+            create(lane, other, AS_LIST, AS_LIST, &target)
+            hold_to_edit(request, AS_LIST, &source)  # its cell may have moved
+        push_words(lane, &target, &element.word, 1, to_left)
+        edited(lane, other, &target)
+        drop(&source, 1, from_left)
+        if lane.accounting != NULL:
+            lane.settle(other)
+    shrink(lane, request, &source)
+    record_changes(lane, request, &source, 1)
+    used(lane, other)
+    return DONE
 
 
 cdef int lmove(Lane lane, Request *request) except -1:
@@ -320,238 +205,187 @@ cdef int rpoplpush(Lane lane, Request *request) except -1:
     return shift(lane, request, False, True)
 
 
-# ---- reading
+# ---- by index
+
+cdef bint read_range(Request *request, long long *start, long long *end) noexcept:
+    return integer(&request.word[2], start) and integer(&request.word[3], end)
+
+
+cdef void clamp_range(Py_ssize_t size, long long *start, long long *end) noexcept:
+    """From two inclusive indexes to [``start``, ``end``), which is [0, 0) if it is empty."""
+    if start[0] < 0:
+        start[0] = max(0, start[0] + size)
+    end[0] = min(end[0] + size if end[0] < 0 else end[0], size - 1) + 1
+    if start[0] >= end[0]:
+        start[0] = end[0] = 0
+
+
+cdef uint8_t *locate(Held *held, Py_ssize_t index, Py_ssize_t *number) except NULL:
+    """An element, and the number of its node, which becomes ``held.small``. It walks from the nearer end."""
+    cdef Py_ssize_t size, behind = count_of(held) - index
+    number[0] = 0
+    if is_large(held):
+        for node in nodes_of(held) if index < behind else reversed(nodes_of(held)):
+            held.small = packed_of(<Small>node)
+            size = pack_count(held.small.start)
+            if index < behind:
+                if index < size:
+                    break
+                index -= size
+            else:
+                if behind <= size:
+                    index, number[0] = size - behind, len(nodes_of(held)) - 1 - number[0]
+                    break
+                behind -= size
+            number[0] += 1
+    return seek_element(held.small.start, index)
+
+
+cdef int add_reply_range(Lane lane, Held *held, Py_ssize_t start, Py_ssize_t end) except -1:
+    cdef Py_ssize_t number
+    cdef uint8_t *at = locate(held, start, &number)
+    for _ in range(end - start):
+        if at[0] == PACK_END:
+            number += 1
+            at = pack_first(start_of(<Small>nodes_of(held)[number]))
+        add_reply_element(lane, at)
+        at = next_element(at)
+    return DONE
+
 
 cdef int llen(Lane lane, Request *request) except -1:
+    cdef Held held
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
-    if not is_list(request.value):
-        return FALLBACK
-    lane.hits += 1
-    used(lane, request)
-    return add_reply_integer(lane, length(request.value))
-
-
-cdef bint add_reply_node(Lane lane, PyObject *node, long first, long count) except -1:
-    """Write elements of a node. False if only Python can read its form."""
-    cdef const unsigned char *at
-    cdef Word element
-    cdef Py_ssize_t size
-    cdef long i
-    cdef PyObject *item
-    if PyList_CheckExact(node):
-        for i in range(first, first + count):
-            item = PyList_GET_ITEM(node, i)
-            add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
-        return True
-    if not PyBytes_CheckExact(node):
-        return False
-    at = packed_elements(node, &size)
-    for i in range(first + count):
-        at = next_element(at, &element)
-        if at == NULL:
-            return False
-        if i >= first:
-            add_reply_bulk(lane, element.text, element.size)
-    return True
-
-
-cdef bint add_reply_range(Lane lane, PyObject *held, long start, long end) except -1:
-    """Write the elements from ``start`` to before ``end``."""
-    cdef PyObject *front = field_get(held, FRONT)
-    cdef PyObject *back = field_get(held, BACK)
-    cdef PyObject *item
-    cdef long size = PyList_GET_SIZE(front), inner = field_int(held, INNER), at = start, first, last, count
-    if field_get(held, PACKED) != Py_None:
-        return add_reply_node(lane, field_get(held, PACKED), start, end - start)
-    while at < end and at < size:
-        item = PyList_GET_ITEM(front, size - 1 - at)
-        add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
-        at += 1
-    if at < end and at < size + inner:
-        first = size
-        for node, many in zip(<object>field_get(held, NODES), <object>field_get(held, COUNTS)):
-            count = many
-            if at < first + count:
-                last = min(end, first + count)
-                if not add_reply_node(lane, <PyObject *>node, at - first, last - at):
-                    return False
-                at = last
-                if at == end:
-                    break
-            first += count
-    while at < end:
-        item = PyList_GET_ITEM(back, at - size - inner)
-        add_reply_bulk(lane, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
-        at += 1
-    return True
+        return miss(lane) and add_reply_integer(lane, 0)
+    return hold(request, AS_LIST, &held) and hit(lane, request) and add_reply_integer(lane, count_of(&held))
 
 
 cdef int lrange(Lane lane, Request *request) except -1:
-    cdef long long start, stop
-    cdef long size
-    cdef size_t before = lane.size
-    if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
+    cdef Held held
+    cdef long long start, end
+    if not read_range(request, &start, &end):
         return FALLBACK
     if request.value == NULL:
-        return add_reply(lane, b"*0\r\n", 4) if miss(lane) else FALLBACK
-    if not is_list(request.value):
+        return miss(lane) and add_reply(lane, b"*0\r\n", 4)
+    if not hold(request, AS_LIST, &held):
         return FALLBACK
-    size = length(request.value)
-    if start < 0:
-        start = max(0, start + size)
-    stop = min(stop + size if stop < 0 else stop, size - 1) + 1
-    if stop - start > MANY or start > NODE_SIZE * 64:  # Python has an index for deep offsets
+    clamp_range(count_of(&held), &start, &end)
+    if end - start > MANY:
         return FALLBACK
-    add_reply_number(lane, c"*", max(0, stop - start))
-    if start < stop and not add_reply_range(lane, request.value, start, stop):
-        lane.size = before
-        return FALLBACK
-    lane.hits += 1
-    used(lane, request)
-    return DONE
+    add_reply_number(lane, c"*", end - start)
+    add_reply_range(lane, &held, start, end)
+    return hit(lane, request)
 
 
 cdef int lindex(Lane lane, Request *request) except -1:
+    cdef Held held
     cdef long long index
-    cdef long size
-    cdef size_t before = lane.size
     if not integer(&request.word[2], &index):
         return FALLBACK
     if request.value == NULL:
-        return add_reply_nil(lane) if miss(lane) else FALLBACK
-    if not is_list(request.value):
+        return miss(lane) and add_reply_nil(lane)
+    if not hold(request, AS_LIST, &held):
         return FALLBACK
-    size = length(request.value)
     if index < 0:
-        index += size
-    if index > NODE_SIZE * 64:
-        return FALLBACK
-    if not 0 <= index < size:
-        add_reply_nil(lane)
-    elif not add_reply_range(lane, request.value, index, index + 1):
-        lane.size = before
-        return FALLBACK
-    lane.hits += 1
-    used(lane, request)
-    return DONE
+        index += count_of(&held)
+    add_reply_range(lane, &held, index, index + 1) if 0 <= index < count_of(&held) else add_reply_nil(lane)
+    return hit(lane, request)
 
 
 cdef int ltrim(Lane lane, Request *request) except -1:
-    """LTRIM that removes nothing, the usual case for a capped list."""
-    cdef long long start, stop
-    cdef long size
-    if not integer(&request.word[2], &start) or not integer(&request.word[3], &stop):
+    cdef Held held
+    cdef long long start, end, size
+    if not read_range(request, &start, &end):
         return FALLBACK
-    if request.value == NULL:
-        return add_reply(lane, b"+OK\r\n", 5)
-    if not is_list(request.value) or (
-        field_get(request.value, NODES) == Py_None and field_get(request.value, WHOLE) != Py_True
-    ):
-        return FALLBACK
-    size = length(request.value)
-    if (start and start + size > 0) or (stop + size if stop < 0 else stop) < size - 1:
-        return FALLBACK
-    used(lane, request)
+    if request.value != NULL:
+        if not hold_to_edit(request, AS_LIST, &held):
+            return FALLBACK
+        size = count_of(&held)
+        clamp_range(size, &start, &end)
+        if size - end + start > MANY:
+            return FALLBACK
+        drop(&held, start, True)
+        drop(&held, size - end, False)
+        shrink(lane, request, &held)
+        record_changes(lane, request, &held, size - end + start)
     return add_reply(lane, b"+OK\r\n", 5)
-
-
-cdef inline list end_holding(PyObject *held, long long *index):
-    """The end of a live listpack that has this index, which becomes the position there."""
-    cdef list front = <list>field_get(held, FRONT)
-    if index[0] < len(front):
-        index[0] = len(front) - 1 - index[0]
-        return front
-    index[0] -= len(front)
-    return <list>field_get(held, BACK)
 
 
 cdef int lset(Lane lane, Request *request) except -1:
-    """In a listpack that stays one."""
-    cdef PyObject *held = request.value
-    cdef Word *new = &request.word[3]
+    """In a node that has room."""
+    cdef Held held
+    cdef Encoded element
+    cdef Py_ssize_t number
     cdef long long index
-    if held == NULL or not is_list(held) or not is_live_listpack(held) or not integer(&request.word[2], &index):
+    if request.value == NULL or not hold_to_edit(request, AS_LIST, &held) or not integer(&request.word[2], &index):
         return FALLBACK
     if index < 0:
-        index += length(held)
-    if not 0 <= index < length(held) or not fits(lane, field_int(held, SIZE) + new.size, length(held) + 1):
+        index += count_of(&held)
+    if not 0 <= index < count_of(&held) or not stays(lane, &held, &request.word[3], 1):
         return FALLBACK
-    end = end_holding(held, &index)
-    cdef bytes old = end[index]
-    cdef long added = entry_size(new.text, new.size), removed = entry_size(old, len(old))
-    if added < 0 or removed < 0:
+    cdef uint8_t *at = locate(&held, index, &number)
+    encode(&element, &request.word[3])
+    cdef Py_ssize_t size = pack_size(held.small.start) + element.size - (next_element(at) - at)
+    if is_large(&held) and not fits(lane, size, pack_count(held.small.start)):
         return FALLBACK
-    end[index] = new.text[: new.size]
-    field_add(held, SIZE, added - removed)
-    lane.changed(request, 1)
+    replace_elements(&held.small, at, 1, &element, 1)
+    shrink(lane, request, &held)
+    record_changes(lane, request, &held, 1)
     return add_reply(lane, b"+OK\r\n", 5)
 
 
-cdef inline bint is_equal(bytes element, Word *wanted) noexcept:
-    return len(element) == wanted.size and memcmp(<char *>element, wanted.text, wanted.size) == 0
-
+# ---- by element, in a small list
 
 cdef int lrem(Lane lane, Request *request) except -1:
-    """In a listpack."""
-    cdef PyObject *held = request.value
-    cdef Word *wanted = &request.word[3]
-    cdef long long count, place
-    cdef long passed = 0, removed = 0, entry = entry_size(wanted.text, wanted.size)
-    if entry < 0 or not integer(&request.word[2], &count):
+    cdef Held held
+    cdef Encoded wanted
+    cdef long long count, removed = 0
+    if not integer(&request.word[2], &count):
         return FALLBACK
-    if held == NULL:
+    if request.value == NULL:
         return add_reply_integer(lane, 0)
-    if not is_list(held) or field_get(held, WHOLE) != Py_True:
+    if not hold_to_edit(request, AS_LIST, &held) or is_large(&held):
         return FALLBACK
-    wake(held)
-    while passed < length(held) and (not count or removed < max(count, -count)):
-        place = length(held) - 1 - passed if count < 0 else passed
-        end = end_holding(held, &place)
-        if is_equal(end[place], wanted):
-            del end[place]
+    encode(&wanted, &request.word[3])
+    cdef uint8_t *at = pack_end(held.small.start) if count < 0 else pack_first(held.small.start)
+    for _ in range(count_of(&held)):
+        if count < 0:
+            at = previous_element(at)
+        if is_element(at, &wanted):
+            at = replace_elements(&held.small, at, 1, NULL, 0)
             removed += 1
-        else:
-            passed += 1
-    if not removed:
-        used(lane, request)
-        return add_reply_integer(lane, 0)
-    field_add(held, SIZE, -entry * removed)
-    lane.changed(request, removed)
-    if not length(held):
-        lane.remove(request)
+            if removed == max(count, -count):
+                break
+        elif count >= 0:
+            at = next_element(at)
+    record_changes(lane, request, &held, removed)
     return add_reply_integer(lane, removed)
 
 
 cdef int lpos(Lane lane, Request *request) except -1:
-    """In a listpack, without options."""
-    cdef PyObject *held = request.value
-    cdef Word *wanted = &request.word[2]
-    cdef long long index, place
-    if request.count != 3 or held == NULL or not is_list(held) or not is_live_listpack(held):
+    """Without options."""
+    cdef Held held
+    cdef Encoded wanted
+    cdef Py_ssize_t index
+    if request.count != 3 or request.value == NULL or not hold(request, AS_LIST, &held) or is_large(&held):
         return FALLBACK
-    lane.hits += 1
-    used(lane, request)
-    for index in range(length(held)):
-        place = index
-        end = end_holding(held, &place)
-        if is_equal(end[place], wanted):
-            return add_reply_integer(lane, index)
-    return add_reply_nil(lane)
+    encode(&wanted, &request.word[2])
+    add_reply_nil(lane) if find_row(held.small.start, 1, &wanted, &index) == NULL else add_reply_integer(lane, index)
+    return hit(lane, request)
 
 
 def install(Lane lane):
     """Register the paths."""
-    lane.add_path("lpush", lpush)
-    lane.add_path("rpush", rpush)
-    lane.add_path("lpop", lpop)
-    lane.add_path("rpop", rpop)
-    lane.add_path("lmove", lmove)
-    lane.add_path("rpoplpush", rpoplpush)
-    lane.add_path("llen", llen)
-    lane.add_path("lrange", lrange)
-    lane.add_path("lindex", lindex)
-    lane.add_path("ltrim", ltrim)
-    lane.add_path("lset", lset)
-    lane.add_path("lrem", lrem)
-    lane.add_path("lpos", lpos)
+    lane.add_entry_path("lpush", lpush)
+    lane.add_entry_path("rpush", rpush)
+    lane.add_entry_path("lpop", lpop)
+    lane.add_entry_path("rpop", rpop)
+    lane.add_entry_path("lmove", lmove)
+    lane.add_entry_path("rpoplpush", rpoplpush)
+    lane.add_entry_path("llen", llen)
+    lane.add_entry_path("lrange", lrange)
+    lane.add_entry_path("lindex", lindex)
+    lane.add_entry_path("ltrim", ltrim)
+    lane.add_entry_path("lset", lset)
+    lane.add_entry_path("lrem", lrem)
+    lane.add_entry_path("lpos", lpos)

@@ -1,38 +1,21 @@
 """Paths of SSCAN, HSCAN and ZSCAN, without MATCH."""
 
-from libc.stdint cimport uint32_t, uint64_t
+from cpython.mem cimport PyMem_Free
+from libc.stdint cimport uint8_t, uint64_t
 
 from ...resp.numbers import format_double
-from ...values.compact_buckets cimport Bucket, CompactBuckets, Text, element_at, float_of, key_of, prefetch_elements
-from ...values import random_picks
-from ...values.hashes import HashValue
-from ...values.sets import SetValue
-from ...values.zsets import ZSetValue
+from ...values.compact_buckets cimport CompactBuckets, Element, float_of, key_of, value_of
+from ...values.pack_format cimport (
+    AS_HASH, AS_RECORD, AS_SET, AS_TIMED_HASH, AS_ZSET, PACK_END, element_score, next_element, pack_first, skip_elements,
+)
 from .core cimport Lane
-from .elements cimport add_reply_bucket
-from .keyspace cimport used
+from .elements cimport MANY, Held, add_reply_element, add_reply_rows, add_reply_text, count_of, hold, is_large
+from .keyspace cimport hit
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_number, digits
 from .requests cimport Request, integer, is_word
 
 cdef enum:
     DEFAULT_COUNT = 10
-    MAX_COUNT = 4096  #: larger pages are timed for the slow log
-
-cdef long FEW = random_picks.FEW
-
-
-cdef bint parse(Request *request, object kind, long long *cursor, long long *count) noexcept:
-    count[0] = DEFAULT_COUNT
-    if request.value == NULL or type(<object>request.value) is not kind:
-        return False
-    if request.count != 3:
-        if request.count != 5 or not is_word(&request.word[3], b"COUNT", 5) or not integer(&request.word[4], count):
-            return False
-    return integer(&request.word[2], cursor) and cursor[0] >= 0 and 0 < count[0] <= MAX_COUNT
-
-
-cdef inline int add_reply_text(Lane lane, bytes text) except -1:
-    return add_reply_bulk(lane, text, len(text))
 
 
 cdef int add_reply_digits(Lane lane, unsigned long long number) except -1:
@@ -40,101 +23,82 @@ cdef int add_reply_digits(Lane lane, unsigned long long number) except -1:
     return add_reply_bulk(lane, text, digits(text, number) - text)
 
 
-cdef int begin_page(Lane lane, Request *request, unsigned long long cursor, Py_ssize_t size) except -1:
-    lane.hits += 1
-    used(lane, request)
-    add_reply(lane, b"*2\r\n", 4)
-    add_reply_digits(lane, cursor)
-    return add_reply_number(lane, c"*", size)
-
-
-cdef int begin_buckets(
-    Lane lane, Request *request, CompactBuckets held, uint64_t cursor, long long count, int width
-) except -1:
-    """``begin_page`` for the buckets that ``random_picks.walk`` takes, with ``width`` replies for each element. Returns
-    their number."""
-    cdef Py_ssize_t found = 0
-    cdef int buckets = 0
-    while not buckets or (cursor and found < count):
-        found += held.scan(&cursor).count
-        buckets += 1
-    begin_page(lane, request, cursor, width * found)
-    return buckets
-
-
-cdef int add_reply_buckets(
-    Lane lane, Request *request, CompactBuckets held, uint64_t cursor, long long count, bint values
-) except -1:
-    for _ in range(begin_buckets(lane, request, held, cursor, count, 1 + values)):
-        add_reply_bucket(lane, held.scan(&cursor), True, values)
-    return DONE
-
-
-cdef int sscan(Lane lane, Request *request) except -1:
-    cdef long long cursor = 0, count = 0
-    if not parse(request, SetValue, &cursor, &count):
-        return FALLBACK
-    data = (<object>request.value)._data
-    if type(data) is CompactBuckets:
-        return add_reply_buckets(lane, request, data, cursor, count, False)
-    after, members = (<object>request.value).scan(cursor, count)
-    begin_page(lane, request, after, len(members))
-    for member in members:
-        add_reply_text(lane, member)
-    return DONE
-
-
-cdef int hscan(Lane lane, Request *request) except -1:
-    cdef long long cursor = 0, count = 0
-    if not parse(request, HashValue, &cursor, &count) or (<object>request.value).times is not None:
-        return FALLBACK
-    data = (<object>request.value)._data
-    if type(data) is CompactBuckets:
-        return add_reply_buckets(lane, request, data, cursor, count, True)
-    after, fields = (<object>request.value).scan(cursor, count)
-    begin_page(lane, request, after, 2 * len(fields))
-    for field, value in fields.items():
-        add_reply_text(lane, field)
-        add_reply_text(lane, value)
-    return DONE
-
-
 cdef int add_reply_score(Lane lane, double score, bint skiplist) except -1:
     if 0 < score < 1e15 and score == <long long>score:
         return add_reply_digits(lane, <long long>score)
-    return add_reply_text(lane, b"%.17g" % score if skiplist else format_double(score))
+    cdef bytes text = b"%.17g" % score if skiplist else format_double(score)
+    return add_reply_bulk(lane, text, len(text))
+
+
+cdef int begin_page(Lane lane, int family, unsigned long long cursor, Py_ssize_t rows) except -1:
+    add_reply(lane, b"*2\r\n", 4)
+    add_reply_digits(lane, cursor)
+    return add_reply_number(lane, c"*", rows if family == AS_SET else 2 * rows)
+
+
+cdef int add_reply_page(Lane lane, int family, CompactBuckets held, uint64_t cursor, Py_ssize_t count) except -1:
+    cdef Py_ssize_t size, place
+    cdef Element **found = held.gather(&cursor, count, &size)
+    try:
+        begin_page(lane, family, cursor, size)
+        for place in range(size):
+            add_reply_text(lane, key_of(found[place]))
+            if family == AS_HASH:
+                add_reply_text(lane, value_of(found[place]))
+            elif family == AS_ZSET:
+                add_reply_score(lane, float_of(found[place]), True)
+    finally:
+        PyMem_Free(found)
+    return DONE
+
+
+cdef int add_reply_whole(Lane lane, int family, Held *held) except -1:
+    begin_page(lane, family, 0, count_of(held))
+    if family != AS_ZSET:
+        return add_reply_rows(lane, held, True, family == AS_HASH)
+    cdef uint8_t *at = pack_first(held.small.start)
+    while at[0] != PACK_END:
+        add_reply_element(lane, at)
+        add_reply_score(lane, element_score(next_element(at)), False)
+        at = skip_elements(at, 2)
+    return DONE
+
+
+cdef int scan(Lane lane, Request *request, int family) except -1:
+    cdef Held held
+    cdef long long cursor, count = DEFAULT_COUNT
+    if request.count != 3:
+        if request.count != 5 or not is_word(&request.word[3], b"COUNT", 5) or not integer(&request.word[4], &count):
+            return FALLBACK
+    if not integer(&request.word[2], &cursor) or cursor < 0 or not 0 < count <= MANY:
+        return FALLBACK
+    if request.value == NULL or not hold(request, family, &held) or held.kind == AS_TIMED_HASH:
+        return FALLBACK
+    if is_large(&held):
+        if family == AS_HASH and (<object>held.value).timed:
+            return FALLBACK
+        add_reply_page(lane, family, <CompactBuckets>held.data, cursor, count)
+    elif held.kind == AS_RECORD and (cursor or count < count_of(&held)):
+        return FALLBACK
+    else:
+        add_reply_whole(lane, family, &held)
+    return hit(lane, request)
+
+
+cdef int sscan(Lane lane, Request *request) except -1:
+    return scan(lane, request, AS_SET)
+
+
+cdef int hscan(Lane lane, Request *request) except -1:
+    return scan(lane, request, AS_HASH)
 
 
 cdef int zscan(Lane lane, Request *request) except -1:
-    cdef long long cursor = 0, count = 0
-    cdef uint64_t after
-    cdef uint32_t place
-    cdef Bucket *bucket
-    cdef Text key
-    if not parse(request, ZSetValue, &cursor, &count):
-        return FALLBACK
-    cdef bint skiplist = (<object>request.value).encoding == "skiplist"
-    data = (<object>request.value)._scores
-    if type(data) is CompactBuckets and len(data) > FEW:
-        after = cursor
-        for _ in range(begin_buckets(lane, request, data, cursor, count, 2)):
-            bucket = (<CompactBuckets>data).scan(&after)
-            prefetch_elements(bucket)
-            for place in range(bucket.count):
-                key = key_of(element_at(bucket, place))
-                add_reply_bulk(lane, key.start, key.size)
-                add_reply_score(lane, float_of(element_at(bucket, place)), skiplist)
-        return DONE
-    after, scores = (<object>request.value).step(cursor, count)
-    begin_page(lane, request, after, 2 * len(scores))
-    for member, score in scores.items():
-        add_reply_text(lane, member)
-        add_reply_score(lane, score, skiplist)
-    return DONE
+    return scan(lane, request, AS_ZSET)
 
 
 def install(Lane lane):
     """Register the paths."""
-    lane.add_path("sscan", sscan)
-    lane.add_path("hscan", hscan)
-    lane.add_path("zscan", zscan)
+    lane.add_entry_path("sscan", sscan)
+    lane.add_entry_path("hscan", hscan)
+    lane.add_entry_path("zscan", zscan)

@@ -1,287 +1,192 @@
 """Paths of the lane for sets."""
 
-from cpython.bytes cimport PyBytes_FromStringAndSize
-from cpython.object cimport PyObject
+from libc.stdint cimport int64_t
 
-from ...values.intset import intset_of
-from ...values.sets import SetValue
-from .borrowed cimport (
-    Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_CheckExact,
-    PyDict_GET_SIZE, field_get, field_offset, field_set, type_of,
-)
-from .buckets cimport as_text, is_buckets, put_element, take_element
+from ...keyspace.table.compact cimport AS_OBJECT
+from ...values.compact_buckets cimport AS_TRUE, CompactBuckets, Text
+from ...values.pack_format cimport AS_INTSET, AS_SET, add_number, is_integer, pack_end
+from .borrowed cimport Py_XDECREF
 from .core cimport Lane
-from .keyspace cimport miss, used
+from .elements cimport (
+    MANY, Held, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, delete_key, edited, find_key,
+    hold, hold_to_edit, insert_words, is_large, random_key, record_changes, remove_keys,
+)
+from .keyspace cimport hit, miss, used
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
-from .requests cimport Request, Word, integer, word
-from .packing cimport AT_ONCE, add_collection, distinct, pack_words
-from .elements cimport Found, MISSING, THERE, UNKNOWN, add_reply_elements, add_reply_random, count_of, find_element
-
-cdef PyObject *SET = <PyObject *>SetValue
-cdef Py_ssize_t DATA = field_offset(SetValue, b"_data")
-cdef Py_ssize_t TABLE = field_offset(SetValue, b"_table")
-
-cdef enum:
-    MANY = 4096  #: maximum members per reply; larger ones are left to Python
-    FEW = 64  #: maximum members checked per request
-    LIVE = 960  #: from this size on, one request may turn a dict into Buckets
+from .requests cimport Request, Word, word
 
 
-cdef inline Found has(Request *request, Word *member) except *:
-    """Whether a set has a member. Some integer cases are left to Python."""
-    return find_element(field_get(request.value, DATA), member, NULL, False)
-
+# ---- reading
 
 cdef int sismember(Lane lane, Request *request) except -1:
-    cdef Found found
+    cdef Held held
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
-    if type_of(request.value) != SET:
+        return miss(lane) and add_reply_integer(lane, 0)
+    if not hold(request, AS_SET, &held):
         return FALLBACK
-    found = has(request, &request.word[2])
-    if found == UNKNOWN:
-        found = THERE if PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size) in <object>request.value else MISSING
-    lane.hits += 1
-    used(lane, request)
-    return add_reply_integer(lane, found == THERE)
+    add_reply_integer(lane, find_key(&held, &request.word[2], NULL))
+    return hit(lane, request)
 
 
 cdef int smismember(Lane lane, Request *request) except -1:
-    cdef Found found
-    cdef Found[FEW] results
-    cdef int i, count = request.count - 2
-    if request.value == NULL or type_of(request.value) != SET or count > FEW:
+    cdef Held held
+    cdef int i
+    if request.value == NULL or not hold(request, AS_SET, &held):
         return FALLBACK
-    for i in range(count):
-        found = has(request, &request.word[i + 2])
-        if found == UNKNOWN:
-            return FALLBACK
-        results[i] = found
-    lane.hits += 1
-    used(lane, request)
-    add_reply_number(lane, c"*", count)
-    for i in range(count):
-        add_reply_integer(lane, results[i] == THERE)
-    return DONE
+    add_reply_number(lane, c"*", request.count - 2)
+    for i in range(2, request.count):
+        add_reply_integer(lane, find_key(&held, &request.word[i], NULL))
+    return hit(lane, request)
 
 
 cdef int scard(Lane lane, Request *request) except -1:
+    cdef Held held
     if request.value == NULL:
-        return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
-    if type_of(request.value) != SET:
-        return FALLBACK
-    lane.hits += 1
-    used(lane, request)
-    return add_reply_integer(lane, count_of(field_get(request.value, DATA)))
+        return miss(lane) and add_reply_integer(lane, 0)
+    return hold(request, AS_SET, &held) and hit(lane, request) and add_reply_integer(lane, count_of(&held))
 
 
 cdef int smembers(Lane lane, Request *request) except -1:
-    cdef PyObject *data
-    cdef Py_ssize_t count
-    cdef size_t before = lane.size
+    cdef Held held
     if request.value == NULL:
-        return add_reply_number(lane, c"~" if lane.resp3 else c"*", 0) if miss(lane) else FALLBACK
-    if type_of(request.value) != SET:
+        return miss(lane) and add_reply_number(lane, c"~" if lane.resp3 else c"*", 0)
+    if not hold(request, AS_SET, &held) or count_of(&held) > MANY:
         return FALLBACK
-    data = field_get(request.value, DATA)
-    count = count_of(data)
-    if count > MANY:
-        return FALLBACK
-    add_reply_number(lane, c"~" if lane.resp3 else c"*", count)
-    if not add_reply_elements(lane, data, False, True, False):
-        for number in <object>data:  # integers
-            text = b"%d" % number
-            add_reply_bulk(lane, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
-    lane.hits += 1
-    used(lane, request)
-    return DONE
+    add_reply_number(lane, c"~" if lane.resp3 else c"*", count_of(&held))
+    add_reply_rows(lane, &held, True, False)
+    return hit(lane, request)
 
 
-cdef int make(Lane lane, Request *request) except -1:
-    """Create a small set: an intset, a packed set of strings, or a dict if one of them is long."""
-    cdef long long[AT_ONCE] numbers
-    cdef int i, count = request.count - 2
-    cdef bint table = False
-    if count > AT_ONCE:
-        return FALLBACK
-    if count <= lane.intset_most and integer(&request.word[2], &numbers[0]):
-        for i in range(1, count):
-            if not integer(&request.word[i + 2], &numbers[i]):
-                return FALLBACK
-        data = intset_of({number for number in numbers[:count]})
-        count = len(data)
-    else:
-        if count > lane.set_most or may_be_long_integer(&request.word[2]) or not distinct(&request.word[2], count, 1):
-            return FALLBACK
-        for i in range(2, request.count):
-            table |= request.word[i].size > lane.set_longest
-        if table:
-            data = {request.word[i].text[: request.word[i].size]: True for i in range(2, request.count)}
-        else:
-            data = pack_words(&request.word[2], count, False, False)
-    made = SetValue.__new__(SetValue)
-    field_set(<PyObject *>made, DATA, data)
-    field_set(<PyObject *>made, TABLE, table)
-    add_collection(lane, request, made)
-    lane.changed(request, count)
-    return add_reply_integer(lane, count)
+cdef int srandmember(Lane lane, Request *request) except -1:
+    cdef Held held
+    return request.value != NULL and hold(request, AS_SET, &held) and add_reply_random(lane, request, &held)
 
 
-cdef inline bint may_be_long_integer(Word *member) noexcept:
-    """Whether it may be one that ``integer`` leaves to Python."""
-    return 18 < member.size <= 20 and (c"0" <= member.text[0] <= c"9" or member.text[0] == c"-")
+# ---- writing
+
+cdef bint stays(Lane lane, int kind, Py_ssize_t rows, Word *members, int count) noexcept:
+    """Whether a small set would keep its form if these members were new."""
+    cdef int64_t number
+    cdef int i
+    for i in range(count):
+        if not (is_integer(members[i].text, members[i].size, &number) if kind == AS_INTSET else members[i].size <= lane.set_longest):
+            return False
+    return rows + count <= (lane.intset_most if kind == AS_INTSET else lane.set_most)
+
+
+cdef inline bint can_take(Lane lane, Held *held, Word *members, int count) noexcept:
+    return is_large(held) or stays(lane, held.kind, count_of(held), members, count) or (count == 1 and find_key(held, members, NULL))
+
+
+cdef bint add_member(Held *held, Word *member) except -1:
+    """Returns whether it is new."""
+    cdef int64_t number
+    cdef Py_ssize_t before
+    if is_large(held):
+        before = (<CompactBuckets>held.data).count
+        (<CompactBuckets>held.data).store(as_text(member), AS_TRUE, Text(b"", 0))
+        return (<CompactBuckets>held.data).count > before
+    if held.kind == AS_INTSET:
+        return is_integer(member.text, member.size, &number) and add_number(&held.small, number)
+    if find_key(held, member, NULL):
+        return False
+    insert_words(&held.small, pack_end(held.small.start), member, 1, False)
+    return True
 
 
 cdef int sadd(Lane lane, Request *request) except -1:
-    cdef PyObject *held = request.value
-    cdef PyObject *data
-    cdef int i, added = 0
-    if held == NULL:
-        return make(lane, request)
-    if type_of(held) != SET or request.count - 2 > lane.set_most or request.count > 64:
-        return FALLBACK
-    data = field_get(held, DATA)
-    if PyBytes_CheckExact(data):
-        (<object>held)._live()
-        data = field_get(held, DATA)
-    if not (
-        (PyDict_CheckExact(data) and PyDict_GET_SIZE(data) < LIVE)
-        or (is_buckets(data) and field_get(held, TABLE) == Py_True)
-    ):
-        if request.count > 3:
+    cdef Held held
+    cdef Word *members = &request.word[2]
+    cdef int64_t number
+    cdef int i, kind, added = 0, count = request.count - 2
+    if request.value != NULL:
+        if not hold_to_edit(request, AS_SET, &held) or not can_take(lane, &held, members, count):
             return FALLBACK
-        if has(request, &request.word[2]) == THERE:
-            used(lane, request)
-            return add_reply_integer(lane, 0)
-        member = PyBytes_FromStringAndSize(request.word[2].text, request.word[2].size)
-        added = (<object>held).add(member, lane.engine.config)
-    else:
-        for i in range(2, request.count):
-            if put_element(data, &request.word[i], NULL):
-                added += 1
-                if field_get(held, TABLE) != Py_True and (
-                    request.word[i].size > lane.set_longest or PyDict_GET_SIZE(data) > lane.set_most
-                ):
-                    field_set(held, TABLE, True)
-    if added:
-        lane.changed(request, added)
-    else:
-        used(lane, request)
+    else:  # as ``SetValue.of``
+        kind = AS_INTSET if count <= lane.intset_most and is_integer(members.text, members.size, &number) else AS_SET
+        if not stays(lane, kind, 0, members, count):
+            if kind == AS_INTSET:
+                return FALLBACK
+            kind = AS_OBJECT
+        create(lane, request, AS_SET, kind, &held)
+        if kind == AS_SET and are_distinct(members, count, 1):
+            insert_words(&held.small, pack_end(held.small.start), members, count, False)
+            added, count = count, 0
+    for i in range(count):
+        added += add_member(&held, members + i)
+    record_changes(lane, request, &held, added)
     return add_reply_integer(lane, added)
 
 
 cdef int srem(Lane lane, Request *request) except -1:
-    cdef PyObject *data
-    cdef Found found
-    cdef int i, removed = 0
-    cdef bint emptied = False
+    cdef Held held
     if request.value == NULL:
         return add_reply_integer(lane, 0)
-    if type_of(request.value) != SET:
-        return FALLBACK
-    for i in range(2, request.count):
-        found = has(request, &request.word[i])
-        if found == MISSING:
-            continue
-        if found == UNKNOWN and request.word[i].text[: request.word[i].size] not in <object>request.value:
-            continue
-        data = field_get(request.value, DATA)
-        removed += 1
-        emptied = count_of(data) == 1
-        if emptied:
-            break
-        if PyDict_CheckExact(data) or is_buckets(data):
-            take_element(data, as_text(&request.word[i]))
-        else:
-            (<object>request.value).remove(request.word[i].text[: request.word[i].size])
-    if removed:
-        lane.changed(request, removed)
-    else:
-        used(lane, request)
-    if emptied:
-        lane.remove(request)
-    return add_reply_integer(lane, removed)
+    return hold_to_edit(request, AS_SET, &held) and remove_keys(lane, request, &held)
 
 
 cdef int smove(Lane lane, Request *request) except -1:
-    """SMOVE between existing sets, unless it empties the source."""
+    """SMOVE between existing sets."""
     cdef Request other
     other.key = NULL
     try:
-        if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
+        if not lane.seek_entry(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
             return FALLBACK
         if request.value == NULL:
             return add_reply_integer(lane, 0)
-        if type_of(request.value) != SET or other.value == NULL or type_of(other.value) != SET:
-            return FALLBACK
-        if lane.accounting != NULL:
-            return FALLBACK
-        return move(lane, request, &other)
+        return other.value != NULL and move(lane, request, &other, &request.word[3])
     finally:
         Py_XDECREF(other.key)
 
 
-cdef int move(Lane lane, Request *request, Request *target) except -1:
-    cdef PyObject *source = field_get(request.value, DATA)
-    cdef PyObject *data = field_get(target.value, DATA)
-    cdef Found found = has(request, &request.word[3])
-    if found == UNKNOWN:
+cdef int move(Lane lane, Request *request, Request *other, Word *member) except -1:
+    cdef Held source, target
+    if not hold_to_edit(request, AS_SET, &source) or not hold_to_edit(other, AS_SET, &target):
         return FALLBACK
-    if found == MISSING or request.value == target.value:
-        used(lane, request)
-        used(lane, target)
-        return add_reply_integer(lane, found == THERE)
-    if not (PyDict_CheckExact(source) and PyDict_CheckExact(data)) or PyDict_GET_SIZE(source) == 1:
-        return FALLBACK
-    if PyDict_GET_SIZE(data) >= min(LIVE, lane.set_most) or request.word[3].size > lane.set_longest:
-        return FALLBACK
-    take_element(source, as_text(&request.word[3]))
-    used(lane, target)
-    lane.changed(request, 1 + put_element(data, &request.word[3], NULL))
-    return add_reply_integer(lane, 1)
+    cdef bint found = find_key(&source, member, NULL)
+    cdef int changes = 0
+    if found and request.entry != other.entry:
+        if not can_take(lane, &target, member, 1):
+            return FALLBACK
+        changes = 1 + add_member(&target, member)
+        edited(lane, other, &target)
+        delete_key(&source, member)
+        if lane.accounting != NULL:
+            lane.settle(other)
+    record_changes(lane, request, &source, changes)
+    used(lane, other)
+    return add_reply_integer(lane, found)
 
 
 cdef int spop(Lane lane, Request *request) except -1:
-    cdef Word[3] rewritten
-    cdef PyObject *data
+    """Propagated as SREM."""
+    cdef Held held
     if request.count != 2:
         return FALLBACK
     if request.value == NULL:
         return add_reply_nil(lane)
-    if type_of(request.value) != SET:
+    if not hold_to_edit(request, AS_SET, &held):
         return FALLBACK
-    data = field_get(request.value, DATA)
-    rng = lane.engine.rng
-    member = (<object>data).pop_random(rng) if is_buckets(data) else (<object>request.value).pop(rng)
+    cdef bytes member = random_key(lane, &held)
+    cdef Word[3] rewritten = [word(b"SREM", 4), request.word[1], word(member, len(member))]
+    delete_key(&held, &rewritten[2])
+    edited(lane, request, &held)
     used(lane, request)
     lane.add_dirty(1)
-    if not count_of(field_get(request.value, DATA)):
+    if not count_of(&held):
         lane.remove(request)
-    rewritten[0] = word(b"SREM", 4)
-    rewritten[1] = request.word[1]
-    rewritten[2] = word(PyBytes_AS_STRING(<PyObject *>member), PyBytes_GET_SIZE(<PyObject *>member))
     lane.propagate_words(rewritten, 3)
-    return add_reply_bulk(lane, rewritten[2].text, rewritten[2].size)
-
-
-cdef int srandmember(Lane lane, Request *request) except -1:
-    if request.value == NULL or type_of(request.value) != SET or request.count > 3:
-        return FALLBACK
-    if not add_reply_random(lane, field_get(request.value, DATA), &request.word[2] if request.count == 3 else NULL):
-        return FALLBACK
-    lane.hits += 1
-    used(lane, request)
-    return DONE
+    return add_reply_bulk(lane, member, len(member))
 
 
 def install(Lane lane):
     """Register the paths."""
-    lane.add_path("sismember", sismember)
-    lane.add_path("smismember", smismember)
-    lane.add_path("scard", scard)
-    lane.add_path("smembers", smembers)
-    lane.add_path("sadd", sadd)
-    lane.add_path("srem", srem)
-    lane.add_path("spop", spop)
-    lane.add_path("srandmember", srandmember)
-    lane.add_path("smove", smove)
+    lane.add_entry_path("sismember", sismember)
+    lane.add_entry_path("smismember", smismember)
+    lane.add_entry_path("scard", scard)
+    lane.add_entry_path("smembers", smembers)
+    lane.add_entry_path("sadd", sadd)
+    lane.add_entry_path("srem", srem)
+    lane.add_entry_path("spop", spop)
+    lane.add_entry_path("srandmember", srandmember)
+    lane.add_entry_path("smove", smove)

@@ -33,7 +33,7 @@ cdef inline Word string_at(Request *request, char *buffer) noexcept:
     """The text of an existing value that is embedded or ``bytes``. An integer is written to ``buffer`` (24 bytes)."""
     cdef Entry *entry = request.entry
     if entry.kind == AS_TEXT:
-        return word(value_of(entry), entry.value_size)
+        return word(value_of(entry), entry.short_size)
     if entry.kind == AS_OBJECT:
         return word(PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
     cdef long long number = integer_of(entry)

@@ -8,12 +8,12 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 cdef extern from "entries.h":
     enum:
         LONG_KEY, EMBEDDED_MAX, CELL_EXPIRES, CELL_OBJECT, TAG_SHIFT
-        AS_TEXT, AS_INTEGER, AS_OBJECT, AS_PACKED_HASH, AS_LISTPACK_HASH
+        AS_TEXT, AS_INTEGER, AS_OBJECT
 
     ctypedef uint64_t Cell
 
     ctypedef struct Entry:
-        int key_size, value_size, kind
+        int key_size, short_size, kind
         bint expires
         int64_t stamp
 
@@ -26,6 +26,7 @@ cdef extern from "entries.h":
     Py_ssize_t key_size_of(Entry *) noexcept
     char *key_of(Entry *) noexcept
     char *value_of(Entry *) noexcept
+    Py_ssize_t value_size_of(Entry *) noexcept
     int64_t integer_of(Entry *) noexcept
     PyObject *object_of(Entry *) noexcept
     Entry *entry_of(Cell) noexcept
@@ -57,9 +58,10 @@ cdef class KeyTable:
     cdef Py_ssize_t count
     cdef readonly uint32_t expiring, objects
     cdef uint32_t bucket_count, next_due
-    cdef object to_pack
+    cdef object checked_out
 
 
+cdef Cell *find_cell(KeyTable table, Key key) noexcept
 cdef Entry *find_entry(KeyTable table, Key key) noexcept
 cdef Entry *store_bytes(KeyTable table, Key key, int kind, const void *value, Py_ssize_t size, int64_t *expiry) except NULL
 cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) except NULL
@@ -67,7 +69,6 @@ cdef Entry *store_embedded(KeyTable table, Key key, object value, int64_t *expir
 cdef int set_expiry(KeyTable table, Key key, int64_t *expiry) except -2
 cdef int delete_entry(KeyTable table, Key key) except -1
 cdef object view_value(Entry *entry)
-cdef object load_value(KeyTable table, Key key, Entry *entry)
 cdef Bucket *scan_bucket(KeyTable table, uint64_t *cursor) noexcept
 cdef void prefetch_bucket(Bucket *bucket, int flags) noexcept
 cdef void prefetch_keys(Lookup *lookups, int count) noexcept

@@ -7,14 +7,19 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_Check, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.long cimport PyLong_AsLongLongAndOverflow, PyLong_AsUnsignedLongLongMask
 from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_XDECREF, Py_XINCREF
-from libc.stdint cimport INT64_MAX, uintptr_t
+from libc.stdint cimport INT64_MAX, uint8_t, uintptr_t
 from libc.string cimport memcpy, memmove, memset
 
 from ...values.hashes import HashValue
-from ...values.listpack import Listpack
+from ...values.lists import ListValue
 from ...values.memory_account import Account
-from ...values.packing import WIDE_MAP
+from ...values.pack_format cimport AS_LIST, AS_ZSET, block_room, small_rows, small_size
+from ...values.pack_kernels cimport Small, copy_of, start_of
+from ...values.packs import Collection
+from ...values.sets import SetValue
+from ...values.zsets import ZSetValue
 from ..hash_slots cimport crc32
 from .compact_pure import DUE_MAX, LARGE_SLOT, STAMP_MAX, Costs
 
@@ -41,8 +46,8 @@ include "entries.pxi"
 
 
 def embedded_size(value, /):
-    data = embeddable(value)
-    return 0 if data is None else len(data)
+    cdef Small small = small_form(value)
+    return 0 if small is None else small_size(small.kind, start_of(small))
 
 
 def slots_with_objects(tables, list slots, /):
@@ -147,8 +152,8 @@ cdef class KeyTable:
         self.bucket_count = 1
         self.seed = next_seed
 
-    def __init__(self, to_pack):
-        self.to_pack = to_pack
+    def __init__(self, checked_out):
+        self.checked_out = checked_out
 
     def __dealloc__(self):
         for _ in range(self.bucket_count):
@@ -167,7 +172,7 @@ cdef class KeyTable:
     def get(self, key, /):
         cdef Key name = as_key(key)
         cdef Entry *entry = find_entry(self, name)
-        return None if entry == NULL else load_value(self, name, entry)
+        return None if entry == NULL else check_out(self, name, entry)
 
     def view(self, key, /):
         cdef Entry *entry = find_entry(self, as_key(key))
@@ -178,6 +183,8 @@ cdef class KeyTable:
         cdef Entry *entry = find_entry(self, name)
         old = None if entry == NULL else accounted_value(entry)
         store_value(self, name, value, NULL)
+        if small_form(value) is not None:
+            self.checked_out.append(key)
         return old
 
     def pop(self, key, /):
@@ -189,12 +196,19 @@ cdef class KeyTable:
         delete_entry(self, name)
         return value
 
-    def embed(self, key, /):
+    def embed(self, key, before, /):
         cdef Key name = as_key(key)
         cdef Entry *entry = find_entry(self, name)
-        if entry != NULL and entry.kind == AS_OBJECT and references_to(object_of(entry)) == 1:
-            value = <object>object_of(entry)
+        if entry == NULL or entry.kind != AS_OBJECT:
+            return
+        cdef bint is_shared = references_to(object_of(entry)) > 1
+        value = <object>object_of(entry)
+        if before is not None:
+            before(value)
+        if not is_shared:
             store_embedded(self, name, value, NULL)
+        elif small_form(value) is not None:
+            self.checked_out.append(key)
 
     # ---- expiry
 

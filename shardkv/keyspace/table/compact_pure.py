@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from sys import getsizeof
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
 
-from ...values.buckets import Buckets
+from ...values.buckets import Buckets, KeyBuckets
 
 if TYPE_CHECKING:
     from random import Random
@@ -57,12 +57,13 @@ class KeyTable:
     """The keys of a slot, in no particular order. Keys must not be added or removed during an iteration.
 
     A table may *embed* a small value: store its bytes instead of an object. ``get`` turns an embedded collection back
-    into an object that can be changed in place, and appends its key to ``to_pack``.
+    into an object that can be changed in place. It appends the key to ``checked_out``, as ``put`` does for a collection
+    that could be embedded, and the owner of that queue calls ``embed`` later.
     """
 
     __slots__ = ("_stamps", "_times", "_values")
 
-    def __init__(self, to_pack: deque[bytes]) -> None:
+    def __init__(self, checked_out: deque[bytes]) -> None:
         self._values: dict[bytes, Value] | Buckets[Value] = {}
         self._times: dict[bytes, int] | None = None
         self._stamps: dict[bytes, int] | None = None
@@ -89,7 +90,7 @@ class KeyTable:
         old = values.get(key)
         values[key] = value
         if type(values) is dict and len(values) > LARGE_SLOT:
-            self._values = Buckets(values)
+            self._values = KeyBuckets(values)
         return old
 
     def pop(self, key: bytes) -> Value | None:
@@ -105,8 +106,9 @@ class KeyTable:
         """The number of values that are not embedded."""
         return len(self._values)
 
-    def embed(self, key: bytes) -> None:
-        """Embed a collection that has an ``embedded_size``, unless it is referenced elsewhere."""
+    def embed(self, key: bytes, before: Callable[[Value], None] | None) -> None:
+        """Show a value that is an object to ``before``, and embed it if it has an ``embedded_size``. One that is
+        referenced elsewhere, and so may still be changed, is queued again."""
 
     # ---- expiry
 

@@ -2,8 +2,7 @@
 # An old object is released last, when the table is consistent again: that can run arbitrary code.
 
 cdef inline Py_ssize_t block_size(Py_ssize_t key_size, Py_ssize_t value_size, bint expires) noexcept:
-    """Rounded up as Python's allocator does."""
-    return sizeof(Entry) * (1 + expires + (key_size >= LONG_KEY)) + key_size + value_size + 15 & ~15
+    return block_room(sizeof(Entry) * (1 + expires + (key_size >= LONG_KEY)) + key_size + value_size)
 
 
 cdef Entry *new_entry(Key key, Py_ssize_t value_size, bint expires) except NULL:
@@ -24,6 +23,11 @@ cdef inline void free_entry(Entry *entry) noexcept:
     cdef PyObject *value = object_of(entry) if entry.kind == AS_OBJECT else NULL
     PyMem_Free(entry)
     Py_XDECREF(value)
+
+
+cdef Cell *find_cell(KeyTable table, Key key) noexcept:
+    """The cell of a key; an empty one if there is none. Valid until a key is added or removed."""
+    return probe(bucket_for(table, key), tag_of(table.seed, key.text, key.size), key.text, key.size)
 
 
 cdef Entry *find_entry(KeyTable table, Key key) noexcept:
@@ -52,13 +56,13 @@ cdef Entry *write_entry(
             cell = probe(bucket, tag, key.text, key.size)
         entry = new_entry(key, size, expires)
     else:
-        if expires != had_expiry or block_size(key.size, size, expires) != block_size(key.size, old.value_size, expires):
+        if expires != had_expiry or block_size(key.size, size, expires) != block_size(key.size, value_size_of(old), expires):
             entry = new_entry(key, size, expires)
             entry.stamp = old.stamp
         if old.kind == AS_OBJECT:
             released = object_of(old)
     memmove(value_of(entry), value, size)
-    entry.kind, entry.value_size = kind, size
+    entry.kind, entry.short_size = kind, 0 if kind > AS_OBJECT else size
     if kind == AS_OBJECT:
         Py_XINCREF(object_of(entry))
         table.objects += 1
@@ -82,7 +86,7 @@ cdef Entry *write_entry(
 
 
 cdef Entry *store_bytes(KeyTable table, Key key, int kind, const void *value, Py_ssize_t size, int64_t *expiry) except NULL:
-    """Embed a value of at most EMBEDDED_MAX bytes. With ``expiry`` NULL the key keeps the one it has."""
+    """Embed a short string or a small form. With ``expiry`` NULL the key keeps the one it has."""
     return write_entry(table, key, kind, value, size, expiry, False)
 
 
@@ -101,12 +105,11 @@ cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) 
 
 
 cdef Entry *store_embedded(KeyTable table, Key key, object value, int64_t *expiry) except NULL:
-    """Store a value that the caller does not change any more: a small hash is embedded, too."""
-    data = embeddable(value)
-    if data is None:
+    """Store a value that the caller does not change any more: a small collection is embedded, too."""
+    cdef Small small = small_form(value)
+    if small is None:
         return store_value(table, key, value, expiry)
-    cdef int kind = AS_PACKED_HASH if type(data) is bytes else AS_LISTPACK_HASH
-    return store_bytes(table, key, kind, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data), expiry)
+    return store_bytes(table, key, small.kind, start_of(small), small_size(small.kind, start_of(small)), expiry)
 
 
 cdef int set_expiry(KeyTable table, Key key, int64_t *expiry) except -2:
@@ -114,7 +117,7 @@ cdef int set_expiry(KeyTable table, Key key, int64_t *expiry) except -2:
     cdef Entry *entry = find_entry(table, key)
     cdef Py_ssize_t before = table.expiring
     if entry != NULL and (entry.expires or expiry != NULL):
-        write_entry(table, key, entry.kind, value_of(entry), entry.value_size, expiry, True)
+        write_entry(table, key, entry.kind, value_of(entry), value_size_of(entry), expiry, True)
     return <Py_ssize_t>table.expiring - before
 
 
@@ -136,16 +139,13 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
 
 # ---- values as objects
 
-cdef object HASH = HashValue
-cdef unsigned char HASHTABLE = WIDE_MAP
+cdef object COLLECTION = Collection, HASH = HashValue, LIST = ListValue, SET = SetValue, ZSET = ZSetValue
 
 
-cdef object embeddable(object value):
-    """The bytes that are the whole state of a small packed hash, or None for any other value."""
-    if type(value) is not HASH or value.times is not None:
-        return None
-    data = value._data
-    return data if isinstance(data, bytes) and PyBytes_GET_SIZE(data) <= EMBEDDED_MAX else None
+cdef Small small_form(object value):
+    """The small form of a collection, or None for any other value."""
+    data = value._data if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else None
+    return <Small>data if isinstance(data, Small) else None
 
 
 cdef object view_value(Entry *entry):
@@ -155,30 +155,32 @@ cdef object view_value(Entry *entry):
         return <object>object_of(entry)
     if kind == AS_INTEGER:
         return integer_of(entry)
-    data = PyBytes_FromStringAndSize(value_of(entry), entry.value_size)
     if kind == AS_TEXT:
-        return data
-    value = PyType_GenericAlloc(HASH, 0)
-    value._data = data if kind == AS_PACKED_HASH else Listpack(data)
-    value._table = kind == AS_PACKED_HASH and <unsigned char>value_of(entry)[0] == HASHTABLE
-    value.times = None
+        return PyBytes_FromStringAndSize(value_of(entry), entry.short_size)
+    value = PyType_GenericAlloc(HASH if kind > AS_ZSET else ZSET if kind == AS_ZSET else LIST if kind == AS_LIST else SET, 0)
+    value._data = small = copy_of(kind, <uint8_t *>value_of(entry))
+    if kind == AS_ZSET:
+        value._order = small
+    elif kind > AS_ZSET:
+        value._times = None
     return value
 
 
 cdef object accounted_value(Entry *entry):
     """The value, with the account that memory accounting expects of a collection."""
-    cdef int kind = entry.kind, size = entry.value_size
+    cdef int kind = entry.kind
+    cdef Py_ssize_t size = value_size_of(entry), rows = small_rows(kind, <uint8_t *>value_of(entry)) if kind > AS_OBJECT else 0
     value = view_value(entry)
     if kind > AS_OBJECT:
-        value.account = Account(size, len(value), True)
+        value.account = Account(size, rows, True)
     return value
 
 
-cdef object load_value(KeyTable table, Key key, Entry *entry):
-    """The value, to be changed in place: an embedded hash becomes an object, which replaces the entry."""
+cdef object check_out(KeyTable table, Key key, Entry *entry):
+    """The value, to be changed in place: an embedded collection becomes an object, which replaces the entry."""
     if entry.kind <= AS_OBJECT:
         return view_value(entry)
     value = accounted_value(entry)
     store_value(table, key, value, NULL)
-    table.to_pack.append(PyBytes_FromStringAndSize(key.text, key.size))
+    table.checked_out.append(PyBytes_FromStringAndSize(key.text, key.size))
     return value

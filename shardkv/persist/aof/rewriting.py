@@ -34,7 +34,7 @@ BATCH: Final = 64
 #: Chunks are about this many commands.
 CHUNK_COMMANDS: Final = 500
 
-_PACKING: Final = Packing(short_string, compressed_blob, node_bytes=0, node_count=0)
+_PACKING: Final = Packing(short_string, compressed_blob)
 
 
 def _batches(items: Iterable[Any]) -> Iterator[list[Any]]:
@@ -65,7 +65,7 @@ def _zset(key: bytes, value: ZSetValue) -> Commands:
 def _hash(key: bytes, value: HashValue) -> Commands:
     for pairs in _batches(value.as_dict().items()):
         yield [b"HMSET", key, *chain.from_iterable(pairs)]
-    for field, at in value.times.items() if value.times is not None else ():
+    for field, at in value.expiries().items():
         yield [b"HPEXPIREAT", key, b"%d" % at, b"FIELDS", b"1", field]
 
 

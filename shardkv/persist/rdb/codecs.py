@@ -102,7 +102,7 @@ DECODERS: Final[dict[int, Decode]] = {
     opcodes.HASH_ZIPLIST: hash_codec.packed_hash(ziplist.decode),
     opcodes.LIST_QUICKLIST: list_codec.decode_quicklist,
     opcodes.STREAM: stream_codec.decoder(opcodes.STREAM),
-    opcodes.HASH_LISTPACK: hash_codec.unpack_hash,
+    opcodes.HASH_LISTPACK: hash_codec.decode_hash_listpack,
     opcodes.ZSET_LISTPACK: zset_codec.decode_zset_listpack,
     opcodes.LIST_QUICKLIST_2: list_codec.decode_quicklist_2,
     opcodes.STREAM_2: stream_codec.decoder(opcodes.STREAM_2),
@@ -124,12 +124,9 @@ DECODERS_VALKEY: Final[dict[int, Decode]] = DECODERS | {opcodes.HASH_FIELD_TIMES
 """The decoders for Valkey's files."""
 
 KEEPERS: Final[dict[int, Decode]] = {
-    opcodes.HASH_LISTPACK: hash_codec.keep_hash,
-    opcodes.ZSET_LISTPACK: zset_codec.keep_zset,
-    opcodes.LIST_QUICKLIST_2: list_codec.keep_quicklist_2,
     opcodes.STREAM_2: stream_codec.keeper(opcodes.STREAM_2),
     opcodes.STREAM_3: stream_codec.keeper(opcodes.STREAM_3),
     opcodes.STREAM_4: stream_codec.keeper(opcodes.STREAM_4),
     opcodes.STREAM_5: stream_codec.keeper(opcodes.STREAM_5),
 }
-"""Decoders that leave small collections packed. Only safe if a checksum covers their contents."""
+"""Decoders that leave the nodes of streams undecoded. Only safe if a checksum covers their contents."""

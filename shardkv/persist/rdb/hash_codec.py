@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from ...values import listpack
 from ...values.corruption import Malformed
-from ...values.deadlines import Deadlines
 from ...values.hashes import HashValue
+from ...values.packs import HASH, RECORD
 from . import opcodes
 from .packing import Packing
-from .primitives import length_bytes, read_length, read_string, read_time
-from .rows import Decode, Unpack, read_count, read_packed, read_strings
+from .primitives import length_bytes, read_length, read_time
+from .rows import Decode, Unpack, read_adopted, read_count, read_packed, read_strings
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -22,32 +22,20 @@ _TIME: Final = Struct("<q").pack
 
 def encode_hash(value: HashValue, out: list[bytes], packing: Packing) -> int:
     """A listpack or a sequence of strings, with field expiry times if there are any."""
-    timed = value.times is not None and len(value.times)
-    kept = value.listpack
-    if kept is not None and not timed:
-        out.append(packing.blob(kept))
+    if times := value.expiries():
+        return (_encode_valkey_hash if packing.valkey else _encode_timed_hash)(value, times, out, packing)
+    if (small := value.small) is not None and small.kind != RECORD:
+        pairs = (word for pair in value.items() for word in pair)
+        out.append(packing.blob(bytes(small) if small.kind == HASH else listpack.encode(pairs)))
         return opcodes.HASH_LISTPACK
-    if timed:
-        encode = _encode_valkey_hash if packing.valkey else _encode_timed_hash
-        return encode(value, value.as_dict(), out, packing)
-    if value.encoding != "hashtable":
-        fields = value.as_dict()
-        parts: list[bytes] = [b""] * (2 * len(fields))
-        parts[::2] = listpack.entries(fields)
-        parts[1::2] = listpack.entries(fields.values())
-        blob = listpack.wrap(parts, len(parts))
-        if not listpack.any_disputed(parts, len(blob)):
-            out.append(packing.blob(blob))
-            return opcodes.HASH_LISTPACK
     out.append(length_bytes(len(value)))
     text = packing.text
     out += [text(field) + text(held) for field, held in value.items()]
     return opcodes.HASH
 
 
-def _encode_timed_hash(value: HashValue, fields: dict[bytes, bytes], out: list[bytes], packing: Packing) -> int:
-    assert value.times is not None
-    times = dict(value.times.items())
+def _encode_timed_hash(value: HashValue, times: dict[bytes, int], out: list[bytes], packing: Packing) -> int:
+    fields = value.as_dict()
     first = min(times.values())
     out.append(_TIME(first))
     if value.encoding != "hashtable":
@@ -65,9 +53,8 @@ def _encode_timed_hash(value: HashValue, fields: dict[bytes, bytes], out: list[b
     return opcodes.HASH_FIELD_TIMES
 
 
-def _encode_valkey_hash(value: HashValue, fields: dict[bytes, bytes], out: list[bytes], packing: Packing) -> int:
-    assert value.times is not None
-    times = dict(value.times.items())
+def _encode_valkey_hash(value: HashValue, times: dict[bytes, int], out: list[bytes], packing: Packing) -> int:
+    fields = value.as_dict()
     text = packing.text
     out.append(length_bytes(len(fields)))
     out += [text(field) + text(held) + _TIME(times.get(field, -1)) for field, held in fields.items()]
@@ -75,9 +62,8 @@ def _encode_valkey_hash(value: HashValue, fields: dict[bytes, bytes], out: list[
 
 
 def _timed_hash_of(pairs: list[bytes], times: dict[bytes, int], config: Config) -> HashValue:
-    value = HashValue.resting(pairs, config)
-    if times:
-        value.times = Deadlines(times)
+    value = HashValue.loaded(pairs, config)
+    value.set_expiries(times)
     return value
 
 
@@ -85,28 +71,23 @@ def decode_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
     """Type 4: a sequence of strings."""
     count, at = read_count(data, at)
     pairs, at = read_strings(data, at, 2 * count)
-    return HashValue.resting(pairs, config), at
+    return HashValue.loaded(pairs, config), at
 
 
 def packed_hash(unpack: Unpack) -> Decode:
-    """Types 9, 13 and 16: one packed string."""
+    """Types 9 and 13: one packed string."""
 
     def decode(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
         pairs, at = read_packed(data, at, unpack)
-        return HashValue.resting(pairs, config), at
+        return HashValue.loaded(pairs, config), at
 
     return decode
 
 
-unpack_hash: Final = packed_hash(listpack.decode)
-"""Type 16."""
-
-
-def keep_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
-    """Type 16, left packed until first access."""
-    blob, end = read_string(data, at)
-    value = HashValue.kept(blob, config)
-    return (value, end) if value is not None else unpack_hash(data, at, config)
+def decode_hash_listpack(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
+    """Type 16: one listpack."""
+    pack, end = read_adopted(data, at, HASH, config.hash_max_listpack_entries, config.hash_max_listpack_value)
+    return packed_hash(listpack.decode)(data, at, config) if pack is None else (HashValue(pack), end)
 
 
 def decode_timed_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
@@ -163,4 +144,4 @@ def _checked_time(at: int) -> int:
 
 def needs_field_times(value: Any) -> bool:
     """Whether this value needs Redis 7.4's RDB version."""
-    return type(value) is HashValue and value.times is not None and len(value.times) > 0
+    return type(value) is HashValue and value.next_expiry is not None

@@ -43,7 +43,7 @@ def _read_names(data: bytes, at: int) -> tuple[list[bytes], int]:
 def _hash_of(names: list[bytes], values: list[bytes], config: Config) -> HashValue:
     if not names or len(names) != len(values):
         raise Malformed(f"a hash with {len(values)} values for a template of {len(names)} fields")
-    return HashValue.resting(list(chain.from_iterable(zip(names, values, strict=True))), config)
+    return HashValue.loaded(list(chain.from_iterable(zip(names, values, strict=True))), config)
 
 
 def decode_packed(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:

@@ -6,12 +6,10 @@ import sys
 from array import array
 from operator import lt
 from struct import Struct
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from ...values.corruption import Malformed
-
-if TYPE_CHECKING:
-    from ...values.intset import IntSet
+from ...values.packs import IntSet
 
 _HEAD: Final = Struct("<II")
 _CODES: Final = {2: "h", 4: "i", 8: "q"}
@@ -31,12 +29,4 @@ def decode(blob: bytes) -> IntSet:
         numbers.byteswap()
     if not all(map(lt, numbers, numbers[1:])):
         raise Malformed("an intset that is not in order")
-    return numbers
-
-
-def encode(numbers: IntSet) -> bytes:
-    """An intset with the array's item width."""
-    if _SWAPPED:
-        numbers = array(numbers.typecode, numbers)
-        numbers.byteswap()
-    return _HEAD.pack(numbers.itemsize, len(numbers)) + numbers.tobytes()
+    return IntSet(blob)

@@ -6,24 +6,21 @@ a pure Python build, handles that one and makes all decisions about errors. No l
 
 import sys
 
-from cpython cimport array
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject, PyTypeObject
 from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
-from libc.string cimport memcmp, memcpy, memset
-
-from array import array as new_array
+from libc.string cimport memcpy
 
 from ...keyspace.hash_slots cimport slot_of
-from ...keyspace.table.compact cimport Key, KeyTable, store_embedded
-from ...values.hashes import HashValue
+from ...keyspace.table.compact cimport Key, KeyTable, store_bytes, store_value
+from ...values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX
 from ...values.listpack import Listpack
-from ...values.lists import KEPT_MOST, SAFETY, SIZES, ListValue
-from ...values.quicklist import EMPTY
-from ...values.sets import SetValue
+from ...values.pack_format cimport *
+from ...values.pack_kernels cimport is_valid
+from ...values.packs import LONGEST_MAX, ROWS_MAX
+from ...values.quicklist import node_limits
 from ...values.stream_nodes import Node
 from ...values.streams import StreamValue
-from ...values.zsets import _NO_ORDER, _NO_SCORES, ZSetValue
 from .fields cimport offset_of, set_field
 
 if sys.byteorder != "little":
@@ -35,33 +32,10 @@ cdef extern from "Python.h":
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
     char *PyBytes_AS_STRING(object) noexcept
 
-cdef PyTypeObject *HASH = <PyTypeObject *>HashValue
-cdef PyTypeObject *LIST = <PyTypeObject *>ListValue
-cdef PyTypeObject *SET = <PyTypeObject *>SetValue
-cdef PyTypeObject *ZSET = <PyTypeObject *>ZSetValue
 cdef PyTypeObject *STREAM = <PyTypeObject *>StreamValue
 cdef PyTypeObject *NODE = <PyTypeObject *>Node
 cdef PyTypeObject *LISTPACK = <PyTypeObject *>Listpack
 
-cdef Py_ssize_t HASH_DATA = offset_of(HashValue, "_data")
-cdef Py_ssize_t HASH_TABLE = offset_of(HashValue, "_table")
-cdef Py_ssize_t HASH_TIMES = offset_of(HashValue, "times")
-cdef Py_ssize_t SET_DATA = offset_of(SetValue, "_data")
-cdef Py_ssize_t SET_TABLE = offset_of(SetValue, "_table")
-cdef Py_ssize_t ZSET_SCORES = offset_of(ZSetValue, "_scores")
-cdef Py_ssize_t ZSET_ORDER = offset_of(ZSetValue, "_order")
-cdef Py_ssize_t ZSET_PACKED = offset_of(ZSetValue, "_packed")
-cdef Py_ssize_t ZSET_COUNT = offset_of(ZSetValue, "_count")
-cdef Py_ssize_t ZSET_LISTPACK = offset_of(ZSetValue, "_listpack")
-cdef Py_ssize_t LIST_FRONT = offset_of(ListValue, "_front")
-cdef Py_ssize_t LIST_BACK = offset_of(ListValue, "_back")
-cdef Py_ssize_t LIST_INNER = offset_of(ListValue, "_inner")
-cdef Py_ssize_t LIST_NODES = offset_of(ListValue, "_nodes")
-cdef Py_ssize_t LIST_COUNTS = offset_of(ListValue, "_counts")
-cdef Py_ssize_t LIST_SUMS = offset_of(ListValue, "_sums")
-cdef Py_ssize_t LIST_PACKED = offset_of(ListValue, "_packed")
-cdef Py_ssize_t LIST_WHOLE = offset_of(ListValue, "_whole")
-cdef Py_ssize_t LIST_SIZE = offset_of(ListValue, "_size")
 cdef Py_ssize_t STREAM_NODES = offset_of(StreamValue, "nodes")
 cdef Py_ssize_t STREAM_GROUPS = offset_of(StreamValue, "groups")
 cdef Py_ssize_t STREAM_PRODUCERS = offset_of(StreamValue, "producers")
@@ -81,19 +55,19 @@ cdef Py_ssize_t NODE_GONE = offset_of(Node, "deleted")
 cdef Py_ssize_t NODE_DATA = offset_of(Node, "data")
 cdef Py_ssize_t NODE_SIZE = offset_of(Node, "size")
 
-cdef array.array SHORTS = new_array("h")
-cdef array.array INTS = new_array("i")
-cdef array.array LONGS = new_array("q")
+cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
 cdef enum:
     # types and opcodes, as in opcodes.py
     TYPE_STRING = 0
     TYPE_SET = 2
+    TYPE_HASH = 4
     TYPE_INTSET = 11
     TYPE_HASH_LISTPACK = 16
     TYPE_ZSET_LISTPACK = 17
     TYPE_QUICKLIST_2 = 18
     TYPE_STREAM_2 = 19
+    TYPE_SET_LISTPACK = 20
     TYPE_STREAM_3 = 21
     IDLE = 248
     FREQ = 249
@@ -101,14 +75,12 @@ cdef enum:
     NODE_PACKED = 2
     #: The maximum output for three compressed bytes.
     EXPANSION_MAX = 264
-    LISTPACK_HEADER = 6
     #: A listpack of this many elements or more does not store its count.
     UNCOUNTED = 0xFFFF
-    #: Only smaller listpacks are kept packed.
+    #: Only smaller nodes of streams are kept undecoded.
     KEPT_BYTES = 16386
-    #: A set of more members is read by Python.
-    SET_MOST = 254
-    SET_PLACES = 512
+    #: Bytes of a small form that is decompressed or assembled here; Python reads larger ones.
+    DRAFT_MAX = 72 * 1024
 
 # ---- strings
 
@@ -193,27 +165,6 @@ cdef bint read_text(Source *source, Text *text) noexcept:
     return True
 
 
-cdef int spell(int32_t number, char *digits) noexcept:
-    """Format an integer in at most 11 bytes and return the length."""
-    cdef char[12] backwards
-    cdef uint32_t rest = <uint32_t>number
-    cdef int size = 0, place
-    if number < 0:
-        rest = 0 - rest
-    while True:
-        backwards[size] = <char>(c"0" + rest % 10)
-        size += 1
-        rest //= 10
-        if not rest:
-            break
-    if number < 0:
-        backwards[size] = c"-"
-        size += 1
-    for place in range(size):
-        digits[place] = backwards[size - 1 - place]
-    return size
-
-
 cdef bint expand(const uint8_t *at, Py_ssize_t size, uint8_t *out, Py_ssize_t room) noexcept:
     """Decompress LZF. Returns whether the output has exactly the expected size."""
     cdef const uint8_t *end = at + size
@@ -255,10 +206,12 @@ cdef bint expand(const uint8_t *at, Py_ssize_t size, uint8_t *out, Py_ssize_t ro
 
 cdef object bytes_of(Text *text):
     """A new bytes object, or None if the text is damaged."""
-    cdef char[12] digits
+    cdef char[DIGITS_MAX] digits
+    cdef Py_ssize_t size
     cdef object made
     if text.at == NULL:
-        return PyBytes_FromStringAndSize(digits, spell(text.number, digits))
+        start = spell_integer(text.number, digits, &size)
+        return start[:size]
     if not text.packed:
         return PyBytes_FromStringAndSize(<const char *>text.at, text.size)
     if text.size > 1:
@@ -268,24 +221,96 @@ cdef object bytes_of(Text *text):
     return None
 
 
-# ---- collections: each gives a new value, or None for Python to read it
+# ---- small collections
 
-cdef struct Limits:
-    Py_ssize_t hash_most
-    Py_ssize_t zset_most
-    Py_ssize_t list_most
+cdef struct Limits:  #: by kind
+    Py_ssize_t[AS_TIMED_HASH] most, longest
     Py_ssize_t list_bytes
-    Py_ssize_t set_most
-    Py_ssize_t set_longest
-    Py_ssize_t intset_most
 
+
+cdef struct Form:
+    int kind
+    uint8_t *start
+
+
+cdef bint read_packed(Source *source, Limits *limits, Form *form, uint8_t *draft) except -1:
+    """Read a string that is a small form."""
+    cdef Text text
+    if not read_text(source, &text) or text.at == NULL or (form.kind == AS_LIST and text.size > limits.list_bytes):
+        return False
+    form.start = draft if text.packed else <uint8_t *>text.at
+    if text.packed and (text.size > DRAFT_MAX or not expand(text.at, text.packed, draft, text.size)):
+        return False
+    return is_valid(form.kind, form.start, text.size, limits.most[form.kind], limits.longest[form.kind])
+
+
+cdef bint read_strings(Source *source, Limits *limits, Form *form, uint8_t *draft) except -1:
+    """Read the strings of a set or a hash into a listpack, as their ``loaded`` does."""
+    cdef uint8_t *at = pack_first(draft)
+    cdef Py_ssize_t rows, total = EMPTY_PACK
+    cdef Encoded encoded
+    cdef Text text
+    cdef bytes string
+    if not read_length(source, &rows) or rows > max(limits.most[form.kind], RECORD_FIELDS):
+        return False
+    for _ in range(rows * width_of(form.kind)):
+        if not read_text(source, &text) or text.size > DRAFT_MAX - (at - draft) - DIGITS_MAX:
+            return False
+        if text.at == NULL or text.packed:
+            string = bytes_of(&text)
+            if string is None:
+                return False
+            text.at, text.size = string, len(string)
+        encode_element(&encoded, <const char *>text.at, text.size)
+        at = write_element(at, &encoded)
+        total += text.size
+    at[0] = PACK_END
+    write_header(draft, at + 1 - draft, rows * width_of(form.kind))
+    form.start = draft
+    if is_valid(form.kind, draft, pack_size(draft), limits.most[form.kind], limits.longest[form.kind]):
+        return form.kind == AS_HASH or holds_text(pack_first(draft))  # otherwise it may be an intset
+    if form.kind != AS_HASH or total > RECORD_BYTES:
+        return False
+    form.kind = AS_RECORD
+    return is_valid(AS_RECORD, draft, pack_size(draft), RECORD_FIELDS, RECORD_BYTES)
+
+
+cdef bint read_small(int kind, Source *source, Limits *limits, Form *form, uint8_t *draft) except -1:
+    """Read a value of an RDB type in its small form. False leaves it to Python."""
+    if kind == TYPE_SET or kind == TYPE_HASH:
+        form.kind = AS_SET if kind == TYPE_SET else AS_HASH
+        return read_strings(source, limits, form, draft)
+    if kind == TYPE_QUICKLIST_2 and source.end - source.at >= 2 and source.at[0] == 1 and source.at[1] == NODE_PACKED:
+        source.at += 2
+        form.kind = AS_LIST
+    elif kind == TYPE_INTSET or kind == TYPE_SET_LISTPACK:
+        form.kind = AS_INTSET if kind == TYPE_INTSET else AS_SET
+    elif kind == TYPE_HASH_LISTPACK or kind == TYPE_ZSET_LISTPACK:
+        form.kind = AS_HASH if kind == TYPE_HASH_LISTPACK else AS_ZSET
+    else:
+        return False
+    return read_packed(source, limits, form, draft)
+
+
+cdef int set_limits(Limits *limits, config) except -1:
+    cdef int kind
+    for kind, name in (AS_SET, "set"), (AS_ZSET, "zset"), (AS_HASH, "hash"):
+        limits.most[kind] = min(getattr(config, f"{name}_max_listpack_entries"), ROWS_MAX)
+        limits.longest[kind] = min(getattr(config, f"{name}_max_listpack_value"), LONGEST_MAX)
+    limits.list_bytes, limits.most[<int>AS_LIST] = node_limits(config.list_max_listpack_size)
+    limits.most[<int>AS_INTSET] = config.set_max_intset_entries
+    limits.longest[<int>AS_LIST] = limits.longest[<int>AS_INTSET] = 0
+    return 0
+
+
+# ---- streams: each function gives a new value, or None for Python to read it
 
 cdef object listpack_of(Text *text, Py_ssize_t most, Py_ssize_t *count):
     """A Listpack as ``keep`` makes it."""
     cdef object made
     cdef uint8_t *out
     cdef uint32_t total
-    if text.at == NULL or not LISTPACK_HEADER < text.size < KEPT_BYTES:
+    if text.at == NULL or not PACK_HEADER < text.size < KEPT_BYTES:
         return None
     made = PyType_GenericAlloc(LISTPACK, text.size)
     (<PyBytesObject *>made).ob_shash = -1
@@ -298,183 +323,6 @@ cdef object listpack_of(Text *text, Py_ssize_t most, Py_ssize_t *count):
     count[0] = out[4] | out[5] << 8
     if out[text.size - 1] != 0xFF or total != text.size or not 0 < count[0] <= most:
         return None
-    return made
-
-
-cdef object read_hash(Source *source, Limits *limits):
-    cdef Text text
-    cdef Py_ssize_t count = 0
-    cdef object pack, made
-    if not read_text(source, &text):
-        return None
-    pack = listpack_of(&text, limits.hash_most, &count)
-    if pack is None or count & 1:
-        return None
-    made = PyType_GenericAlloc(HASH, 0)
-    set_field(<PyObject *>made, HASH_DATA, pack)
-    set_field(<PyObject *>made, HASH_TABLE, False)
-    set_field(<PyObject *>made, HASH_TIMES, None)
-    return made
-
-
-cdef object read_zset(Source *source, Limits *limits):
-    cdef Text text
-    cdef Py_ssize_t count = 0
-    cdef object pack, made
-    if not read_text(source, &text):
-        return None
-    pack = listpack_of(&text, limits.zset_most, &count)
-    if pack is None or count & 1:
-        return None
-    made = PyType_GenericAlloc(ZSET, 0)
-    set_field(<PyObject *>made, ZSET_SCORES, _NO_SCORES)
-    set_field(<PyObject *>made, ZSET_ORDER, _NO_ORDER)
-    set_field(<PyObject *>made, ZSET_PACKED, pack)
-    set_field(<PyObject *>made, ZSET_COUNT, count // 2)
-    set_field(<PyObject *>made, ZSET_LISTPACK, True)
-    return made
-
-
-cdef object read_list(Source *source, Limits *limits):
-    cdef Text text
-    cdef Py_ssize_t count = 0
-    cdef object pack, made
-    if source.end - source.at < 2 or source.at[0] != 1 or source.at[1] != NODE_PACKED:
-        return None
-    source.at += 2
-    if not read_text(source, &text) or text.size > limits.list_bytes:
-        return None
-    pack = listpack_of(&text, limits.list_most, &count)
-    if pack is None:
-        return None
-    made = PyType_GenericAlloc(LIST, 0)
-    set_field(<PyObject *>made, LIST_FRONT, EMPTY)
-    set_field(<PyObject *>made, LIST_BACK, EMPTY)
-    set_field(<PyObject *>made, LIST_INNER, count)
-    set_field(<PyObject *>made, LIST_NODES, None)
-    set_field(<PyObject *>made, LIST_COUNTS, None)
-    set_field(<PyObject *>made, LIST_SUMS, None)
-    set_field(<PyObject *>made, LIST_PACKED, pack)
-    set_field(<PyObject *>made, LIST_WHOLE, True)
-    set_field(<PyObject *>made, LIST_SIZE, text.size)
-    return made
-
-
-cdef object read_set(Source *source, Limits *limits):
-    """Read a sequence of members and pack them as msgpack."""
-    cdef Text[SET_MOST] members
-    cdef char[SET_MOST][12] digits
-    cdef uint8_t[SET_PLACES] places  #: hash table of member numbers, counted from 1
-    cdef Py_ssize_t count, i, total
-    cdef uint32_t digest
-    cdef Text *member
-    cdef Text *other
-    cdef uint8_t *out
-    cdef object packed, made
-    if not read_length(source, &count) or not 0 < count <= SET_MOST or count > limits.set_most:
-        return None
-    memset(places, 0, sizeof(places))
-    total = 3
-    for i in range(count):
-        member = &members[i]
-        if not read_text(source, member) or member.packed:
-            return None
-        if member.at == NULL:
-            member.size = spell(member.number, digits[i])
-            member.at = <const uint8_t *>digits[i]
-        if member.size > limits.set_longest or member.size > 0xFFFF:
-            return None
-        total += member.size + (1 if member.size < 32 else 3)
-        digest = <uint32_t>member.size
-        if member.size >= 4:
-            memcpy(&digest, member.at + member.size - 4, 4)
-            digest ^= <uint32_t>member.at[0] << 16 ^ <uint32_t>member.at[1] << 24 ^ <uint32_t>member.size
-        elif member.size:
-            digest ^= <uint32_t>member.at[0] << 8 ^ <uint32_t>member.at[member.size - 1] << 16
-        digest = digest * <uint32_t>2654435761 >> 23
-        while places[digest]:
-            other = &members[places[digest] - 1]
-            if other.size == member.size and memcmp(other.at, member.at, member.size) == 0:
-                return None
-            digest = digest + 1 & SET_PLACES - 1
-        places[digest] = <uint8_t>(i + 1)
-    if not members[0].size or members[0].at[0] <= c"9":
-        return None  # it may be an intset
-    if count < 16:
-        total -= 2
-    packed = PyBytes_FromStringAndSize(NULL, total)
-    out = <uint8_t *>PyBytes_AS_STRING(packed)
-    if count < 16:
-        out[0] = <uint8_t>(0x90 | count)
-        out += 1
-    else:
-        out[0], out[1], out[2] = 0xDC, 0, <uint8_t>count
-        out += 3
-    for i in range(count):
-        member = &members[i]
-        if member.size < 32:
-            out[0] = <uint8_t>(0xA0 | member.size)
-            out += 1
-        else:
-            out[0], out[1], out[2] = 0xDA, <uint8_t>(member.size >> 8), <uint8_t>member.size
-            out += 3
-        memcpy(out, member.at, member.size)
-        out += member.size
-    made = PyType_GenericAlloc(SET, 0)
-    set_field(<PyObject *>made, SET_DATA, packed)
-    set_field(<PyObject *>made, SET_TABLE, False)
-    return made
-
-
-cdef bint ascending(const char *numbers, Py_ssize_t count, int width) noexcept:
-    cdef Py_ssize_t i
-    cdef int16_t short, before_short
-    cdef int32_t middle, before_middle
-    cdef int64_t long_, before_long
-    for i in range(1, count):
-        if width == 2:
-            memcpy(&before_short, numbers + 2 * i - 2, 2)
-            memcpy(&short, numbers + 2 * i, 2)
-            if before_short >= short:
-                return False
-        elif width == 4:
-            memcpy(&before_middle, numbers + 4 * i - 4, 4)
-            memcpy(&middle, numbers + 4 * i, 4)
-            if before_middle >= middle:
-                return False
-        else:
-            memcpy(&before_long, numbers + 8 * i - 8, 8)
-            memcpy(&long_, numbers + 8 * i, 8)
-            if before_long >= long_:
-                return False
-    return True
-
-
-cdef object read_intset(Source *source, Limits *limits):
-    cdef Text text
-    cdef uint32_t[2] head
-    cdef array.array numbers, kind
-    cdef object blob = None, made
-    cdef const char *at
-    if not read_text(source, &text) or text.at == NULL or text.size < 8:
-        return None
-    at = <const char *>text.at
-    if text.packed:
-        blob = bytes_of(&text)
-        if blob is None:
-            return None
-        at = PyBytes_AS_STRING(blob)
-    memcpy(head, at, 8)
-    if head[0] not in (2, 4, 8) or text.size != 8 + <Py_ssize_t>head[0] * <Py_ssize_t>head[1]:
-        return None
-    if not 0 < <Py_ssize_t>head[1] <= limits.intset_most or not ascending(at + 8, head[1], head[0]):
-        return None
-    kind = SHORTS if head[0] == 2 else INTS if head[0] == 4 else LONGS
-    numbers = array.clone(kind, head[1], False)
-    memcpy(numbers.data.as_chars, at + 8, text.size - 8)
-    made = PyType_GenericAlloc(SET, 0)
-    set_field(<PyObject *>made, SET_DATA, numbers)
-    set_field(<PyObject *>made, SET_TABLE, False)
     return made
 
 
@@ -542,9 +390,9 @@ cdef object read_stream(Source *source):
         if not read_text(source, &text):
             return None
         pack = listpack_of(&text, UNCOUNTED - 1, &count)
-        if pack is None or text.size <= LISTPACK_HEADER + 4 + 9:
+        if pack is None or text.size <= PACK_HEADER + 4 + 9:
             return None
-        pack_at = <const uint8_t *>PyBytes_AS_STRING(pack) + LISTPACK_HEADER
+        pack_at = <const uint8_t *>PyBytes_AS_STRING(pack) + PACK_HEADER
         size = counter_at(pack_at, &present)
         if not size or not counter_at(pack_at + size, &gone):
             return None
@@ -586,31 +434,13 @@ cdef object read_stream(Source *source):
     return made
 
 
-cdef object read_value(int kind, Source *source, Limits *limits, bint kept):
-    if kind == TYPE_SET:
-        return read_set(source, limits)
-    if kind == TYPE_INTSET:
-        return read_intset(source, limits)
-    if not kept:
-        return None
-    if kind == TYPE_HASH_LISTPACK:
-        return read_hash(source, limits)
-    if kind == TYPE_ZSET_LISTPACK:
-        return read_zset(source, limits)
-    if kind == TYPE_QUICKLIST_2:
-        return read_list(source, limits)
-    if kind == TYPE_STREAM_2 or kind == TYPE_STREAM_3:
-        return read_stream(source)
-    return None
-
-
 # ---- keys
 
 def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t expired_before, mark, bint kept):
     """Load keys from a position in ``data``. Returns the position after the last, and their number.
 
     Keys that expire before ``expired_before`` are not loaded here. ``mark(database, key, idle, frequency)`` receives
-    any LRU/LFU data. ``kept``: a checksum covers the file, so collections stay packed.
+    any LRU/LFU data. ``kept``: a checksum covers the file, so streams stay undecoded.
     """
     assert 0 <= start <= len(data)
     cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
@@ -628,14 +458,10 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     cdef int64_t time = 0
     cdef bint timed
     cdef int kind, slot
-    cdef Py_ssize_t fill = config.list_max_listpack_size
-    limits.hash_most = 2 * config.hash_max_listpack_entries
-    limits.zset_most = 2 * config.zset_max_listpack_entries
-    limits.list_bytes = SIZES[min(-fill, len(SIZES)) - 1] if fill < 0 else SAFETY
-    limits.list_most = KEPT_MOST if fill < 0 else min(KEPT_MOST, max(1, fill))
-    limits.set_most = config.set_max_listpack_entries
-    limits.set_longest = config.set_max_listpack_value
-    limits.intset_most = config.set_max_intset_entries
+    cdef int64_t *expiry
+    cdef Form form
+    cdef bytes draft = PyBytes_FromStringAndSize(NULL, DRAFT_MAX)
+    set_limits(&limits, config)
     while source.at < source.end:
         timed = False
         idle = frequency = None
@@ -663,12 +489,13 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         source.at += 1
         if not read_text(&source, &name):
             break
+        form.start = NULL
         if kind == TYPE_STRING:
-            if not read_text(&source, &word):
-                break
-            value = bytes_of(&word)
+            value = bytes_of(&word) if read_text(&source, &word) else None
+        elif kind == TYPE_STREAM_2 or kind == TYPE_STREAM_3:
+            value = read_stream(&source) if kept else None
         else:
-            value = read_value(kind, &source, &limits, kept)
+            value = read_small(kind, &source, &limits, &form, <uint8_t *>PyBytes_AS_STRING(draft)) or None
         if value is None:
             break
         key = bytes_of(&name)
@@ -678,7 +505,11 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         table = values[slot]
         before = table.count
         expiring -= table.expiring
-        store_embedded(table, Key(PyBytes_AS_STRING(key), len(key)), value, &time if timed and not accounted_elsewhere else NULL)
+        expiry = &time if timed and not accounted_elsewhere else NULL
+        if form.start == NULL:
+            store_value(table, Key(PyBytes_AS_STRING(key), len(key)), value, expiry)
+        else:
+            store_bytes(table, Key(PyBytes_AS_STRING(key), len(key)), form.kind, form.start, small_size(form.kind, form.start), expiry)
         expiring += table.expiring
         volatile_slots[slot] |= timed
         after = table.count

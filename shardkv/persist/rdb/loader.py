@@ -6,13 +6,12 @@ from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ...extensions import is_compiled
+from ...keyspace.database import CHECKED_OUT_MAX
 from ...keyspace.extended_values import EXTENDED_TYPES
 from ...keyspace.slots import key_slot
 from ...values.corruption import DamagedValue
 from ...values.hashes import HashValue
-from ...values.lists import ListValue
 from ...values.streams import StreamValue
-from ...values.zsets import ZSetValue
 from .events import Aux, Ended, Event, Library, ModuleAux, Opened, Repaired, Select
 from .faults import RdbFault, missing_database
 from .reader import RdbReader
@@ -32,8 +31,6 @@ Mark: TypeAlias = "Callable[[Database, bytes, int | None, int | None], None]"
 _FOREVER: Final = 1 << 63
 #: The most repaired keys that are reported individually.
 _REPAIRS_TOLD: Final = 100
-#: Types of values that may be kept as they were read.
-_KEEPING: Final = frozenset({HashValue, ListValue, StreamValue, ZSetValue})
 
 
 class RdbLoader:
@@ -142,12 +139,12 @@ class RdbLoader:
                 database.expire_at(key, expires_at)
             if idle is not None or frequency is not None:
                 self._mark(database, key, idle, frequency)
-            if type(value) is HashValue and value.times is not None:
-                first = value.next_expiry
-                if first is not None:
-                    database.hash_times.set(key, first)
+            if type(value) is HashValue and (first := value.next_expiry) is not None:
+                database.hash_times.set(key, first)
             elif type(value) in EXTENDED_TYPES:
                 database.note_extended(key)
+            if len(database.checked_out) > CHECKED_OUT_MAX:
+                database.check_in(2)
         self._count_keys(accounted)
 
     def _repair(self, key: bytes, reason: str) -> None:
@@ -194,12 +191,12 @@ class RdbLoader:
         self.keys += count
 
     def _unfold(self) -> None:
-        """Decode all values that were left packed, because the file has no checksum."""
+        """Decode the nodes of all streams, because the file has no checksum."""
         try:
             for database in self._filled:
                 for held in database.values:
                     for _, value in held.items():
-                        if type(value) in _KEEPING:
+                        if type(value) is StreamValue:
                             value.unfold()
         except DamagedValue as damaged:
             raise RdbFault(self.reader.offset, damaged.text.removeprefix("ERR ")) from None

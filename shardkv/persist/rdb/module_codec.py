@@ -33,7 +33,7 @@ _FLOAT: Final = Struct("<f")
 _DOUBLE: Final = Struct("<d")
 _BEFORE_KEYS, _AFTER_KEYS = 1, 2
 
-UNCOMPRESSED: Final = Packing(plain_string, plain_blob, node_bytes=0, node_count=0, compressed=False)
+UNCOMPRESSED: Final = Packing(plain_string, plain_blob, compressed=False)
 
 
 @lru_cache(maxsize=256)

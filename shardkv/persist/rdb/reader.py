@@ -30,8 +30,8 @@ _LARGE: Final = 1 << 16
 
 
 class RdbReader:
-    """Reads one file. If its ``size`` is known, lengths beyond the end are rejected at once. With ``keep``, small
-    collections stay packed until first access; the caller must decode them if the file turns out to have no checksum.
+    """Reads one file. If its ``size`` is known, lengths beyond the end are rejected at once. With ``keep``, nodes
+    of streams stay undecoded until first access; the caller must decode them if the file turns out to have no checksum.
     ``take(data, at)`` may consume any number of following keys itself, and returns the position after them.
 
     Valkey also saves the keys of slots that it is still importing. These belong to another node and are skipped, unless
@@ -88,7 +88,7 @@ class RdbReader:
 
     @property
     def keeps(self) -> bool:
-        """Whether collections were left packed."""
+        """Whether streams were left undecoded."""
         return self._keep and self.version >= _CHECKSUM_SINCE
 
     # ---- internals

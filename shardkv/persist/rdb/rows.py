@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from ...values.packs import LONGEST_MAX, ROWS_MAX, Pack, adopt
 from .faults import EmptyValue, Short
 from .packing import Packing
 from .primitives import read_length, read_string
@@ -44,6 +45,12 @@ def read_count(data: bytes, at: int) -> tuple[int, int]:
     if not count:
         raise EmptyValue(at)
     return count, at
+
+
+def read_adopted(data: bytes, at: int, kind: int, most: int, longest: int) -> tuple[Pack | None, int]:
+    """A listpack, if a collection with these limits can hold it as it is."""
+    blob, at = read_string(data, at)
+    return adopt(kind, blob, min(most, ROWS_MAX), min(longest, LONGEST_MAX)), at
 
 
 def read_packed(data: bytes, at: int, unpack: Unpack) -> tuple[list[bytes], int]:

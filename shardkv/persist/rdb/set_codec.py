@@ -6,12 +6,13 @@ from typing import TYPE_CHECKING
 
 from ...values import listpack
 from ...values.corruption import Malformed
+from ...values.packs import SET, IntSet
 from ...values.sets import SetValue
 from . import intset, opcodes
 from .faults import EmptyValue
 from .packing import Packing
 from .primitives import length_bytes, read_string
-from .rows import read_count, read_packed, read_strings
+from .rows import read_adopted, read_count, read_packed, read_strings
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -19,9 +20,8 @@ if TYPE_CHECKING:
 
 def encode_set(value: SetValue, out: list[bytes], packing: Packing) -> int:
     """An intset or a sequence of strings."""
-    numbers = value.numbers
-    if numbers is not None:
-        out.append(packing.blob(intset.encode(numbers)))
+    if isinstance(small := value.small, IntSet):
+        out.append(packing.blob(bytes(small)))
         return opcodes.SET_INTSET
     out.append(length_bytes(len(value)))
     out += map(packing.text, value)
@@ -32,7 +32,7 @@ def decode_set(data: bytes, at: int, config: Config) -> tuple[SetValue, int]:
     """Type 2: a sequence of strings."""
     count, at = read_count(data, at)
     members, at = read_strings(data, at, count)
-    return SetValue.resting(members, config), at
+    return SetValue.loaded(members, config), at
 
 
 def decode_intset(data: bytes, at: int, config: Config) -> tuple[SetValue, int]:
@@ -41,11 +41,16 @@ def decode_intset(data: bytes, at: int, config: Config) -> tuple[SetValue, int]:
     numbers = intset.decode(blob)
     if not numbers:
         raise EmptyValue(at)
-    return SetValue.of_numbers(numbers, config), at
+    value = SetValue(numbers)
+    value.expect(len(numbers), config)
+    return value, at
 
 
 def decode_set_listpack(data: bytes, at: int, config: Config) -> tuple[SetValue, int]:
     """Type 20: one listpack."""
+    pack, end = read_adopted(data, at, SET, config.set_max_listpack_entries, config.set_max_listpack_value)
+    if pack is not None:
+        return SetValue(pack), end
     members, at = read_packed(data, at, listpack.decode)
     if len(set(members)) != len(members):
         raise Malformed("a duplicate element")

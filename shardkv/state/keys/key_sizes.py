@@ -6,7 +6,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from typing import Any, Final, TypeAlias
 
-from ...values.corruption import DamagedValue
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
@@ -91,7 +90,4 @@ class KeySizes:
 
 def _bucket(value: Any) -> tuple[str, int] | None:
     kind = _KINDS.get(type(value))
-    try:
-        return None if kind is None else (kind, len(str(value) if type(value) is int else value).bit_length())
-    except DamagedValue:
-        return None
+    return None if kind is None else (kind, len(str(value) if type(value) is int else value).bit_length())

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from shardkv.errors import ReplyError
 from shardkv.types.json.api import MAX_REPLY_DEPTH, Document, compile_path, dumps, select, select_each, select_texts
-from shardkv.values.corruption import DamagedValue
 from shardkv.values.hashes import HashValue
 
 from .arguments import Steps, to_number, to_numbers
@@ -92,19 +91,19 @@ class Source(ABC):
 
 
 class HashSource(Source):
-    """A hash. Reading leaves a packed hash packed, and does not see expired fields."""
+    """A hash. Reading does not see expired fields."""
 
-    __slots__ = ("_fields", "_hash", "_now")
+    __slots__ = ("_hash", "_now", "_timed")
 
     def __init__(self, schema: Schema, key: bytes, value: HashValue, now: int) -> None:
         self.schema = schema
         self.key = key
         self._hash = value
+        self._timed = value.timed
         self._now = now
-        self._fields = value.as_dict() if value.rests else value.fields
 
     def _copy(self, reads: int) -> Source | None:
-        if len(self._fields) > _COPIES_PER_READ * reads:
+        if len(self._hash) > _COPIES_PER_READ * reads:
             return None
         return HashSource(self.schema, self.key, self._hash.copy(), self._now)
 
@@ -115,8 +114,8 @@ class HashSource(Source):
         return (at := self._hash.expiry(name)) is not None and at < self._now
 
     def values(self, path: bytes) -> list[bytes]:
-        value = self._fields.get(path)
-        return [] if value is None or (self._hash.times is not None and self._expired(path)) else [value]
+        value = self._hash.get(path)
+        return [] if value is None or (self._timed and self._expired(path)) else [value]
 
     def load(self, name: bytes, dialect: int = 1) -> bytes | float | None:
         field = self.schema.fields.get(name)
@@ -126,8 +125,8 @@ class HashSource(Source):
         return to_number(values[0]) if field is not None and field.kind == "NUMERIC" else values[0]
 
     def load_all(self, dialect: int = 1) -> dict[bytes, bytes]:
-        fields = self._fields.copy() if type(self._fields) is dict else dict(self._fields.items())
-        if self._hash.times is not None:
+        fields = self._hash.as_dict()
+        if self._timed:
             fields = {name: value for name, value in fields.items() if not self._expired(name)}
         for name in (self.schema.language_field, self.schema.score_field, self.schema.payload_field):
             if name is not None:
@@ -204,10 +203,7 @@ class JsonSource(Source):
 
 def plain_hashes(values: Iterable[Any]) -> list[dict[bytes, bytes]] | None:
     """The fields of each value, to be read only; None unless all are small hashes without field expiry."""
-    try:
-        found: list[Any] = [value.plain_fields() if type(value) is HashValue else None for value in values]
-    except DamagedValue:
-        return None
+    found: list[Any] = [value.plain_fields() if type(value) is HashValue else None for value in values]
     return None if None in found else found
 
 
@@ -216,10 +212,7 @@ def load_columns(schema: Schema, values: list[Any], names: Iterable[bytes]) -> l
     unless all are small hashes without field expiry, or documents whose values there are strings or numbers."""
     if not schema.on_json:
         fields = [(name, schema.fields.get(name)) for name in names]
-        try:
-            texts = loops.hash_columns(values, [name if field is None else field.path for name, field in fields])
-        except DamagedValue:
-            return None
+        texts = loops.hash_columns(values, [name if field is None else field.path for name, field in fields])
         return texts and [_typed(field, column) for (_, field), column in zip(fields, texts, strict=True)]
     if not set(map(type, values)) <= {Document}:
         return None

@@ -13,8 +13,6 @@ from weakref import WeakSet
 
 from pyroaring import BitMap
 
-from shardkv.values.corruption import DamagedValue
-
 from .arguments import to_number
 from .backlog import Backlog, slice_seconds
 from .documents import Source, open_source, scalar
@@ -195,10 +193,7 @@ class Index:
 
     def source(self, key: bytes) -> Source | None:
         """The current value of a key, if it has the type of the index."""
-        try:
-            return open_source(self.schema, key, self.keyspace.get(0, key), self.keyspace.now)
-        except DamagedValue:
-            return None
+        return open_source(self.schema, key, self.keyspace.get(0, key), self.keyspace.now)
 
     def key_of(self, doc: int) -> bytes | None:
         """The key of a document that is live or was recently removed."""

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
+from shardkv.config import Config
 from shardkv.types.search.tables import kernels_pure, loops
 from shardkv.types.search.tables.column import Column
 from shardkv.types.search.text import vocabulary
 from shardkv.values.hashes import HashValue
-from shardkv.values.packing import pack_map
 
 
 @pytest.mark.parametrize("gather", [loops.gather, kernels_pure.gather], ids=["chosen", "plain"])
@@ -62,9 +62,9 @@ def test_fields_are_read_from_hashes_of_every_form():
         {b"f%d" % n: b"v" * size for n in range(count)} for count in (1, 15, 16, 200) for size in (0, 31, 32, 70_000)
     ]
     fields = [each for each in fields if sum(map(len, each.values())) < 2_000_000]
-    values = [HashValue.__new__(HashValue) for _ in range(2 * len(fields))]
-    for value, data in zip(values, [*fields, *map(pack_map, fields)], strict=True):
-        value._data, value.times = data, None
+    values = [HashValue.of([word for pair in each.items() for word in pair], Config()) for each in fields * 2]
+    for value in values[len(fields) :]:
+        value.enlarge()
     names = [b"f0", b"f15", b"f199", b"f", b""]
     expected = [[each.get(name) for each in fields * 2] for name in names]
     for hash_columns in (loops.hash_columns, kernels_pure.hash_columns):

@@ -6,6 +6,7 @@ from libc.string cimport memcmp, memcpy
 from xxhash import xxh3_128_digest
 
 from ....commands.streams.trimming import limit_of
+from ....values.pack_format cimport Encoded, encode_element, encode_integer
 from ....values.stream_nodes import ENTRY_BYTES_MAX
 from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
@@ -15,12 +16,11 @@ from ..borrowed cimport (
 )
 from ..core cimport Lane
 from ..keyspace cimport used
-from ..packing cimport add_collection
 from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
-    PyTuple_GET_ITEM, STREAM, TOP, is_later, make_id, next_id, parse_id, read_id, text_of, write_id,
+    PyTuple_GET_ITEM, STREAM, TOP, find_entry, is_later, make_id, next_id, parse_id, read_id, text_of, write_id,
 )
 
 
@@ -31,40 +31,18 @@ cdef enum:
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
 
 
-cdef inline long integer_size(long long number) noexcept nogil:
+cdef inline long integer_size(long long number) noexcept:
     """The bytes of an integer in a listpack."""
-    if 0 <= number <= 127:
-        return 2
-    if -4096 <= number <= 4095:
-        return 3
-    if -32768 <= number <= 32767:
-        return 4
-    if -8388608 <= number <= 8388607:
-        return 5
-    return 6 if -2147483648LL <= number <= 2147483647LL else 10
+    cdef Encoded encoded
+    encode_integer(&encoded, number)
+    return encoded.size
 
 
-cdef long text_size(const char *text, Py_ssize_t size) noexcept:
-    """The bytes of a string in a listpack, where one that spells an integer is held as such."""
-    cdef Word whole
-    cdef long long number
-    cdef bint minus
-    cdef Py_ssize_t i
-    if 0 < size <= 20 and text[size - 1] < 58:
-        whole = word(text, size)
-        if integer(&whole, &number):
-            return integer_size(number)
-        minus = text[0] == c"-"
-        if size - minus == 19 and c"1" <= text[minus] <= c"9":
-            i = minus
-            while i < size and c"0" <= text[i] <= c"9":
-                i += 1
-            if i == size and memcmp(text + minus, b"9223372036854775808" if minus else b"9223372036854775807", 19) <= 0:
-                return 10
-    size += 1 if size < 64 else 2 if size < 4096 else 5
-    if size <= 127:
-        return size + 1
-    return size + (2 if size < 16383 else 3 if size < 2097151 else 4 if size < 268435455 else 5)
+cdef inline long text_size(const char *text, Py_ssize_t size) noexcept:
+    """The bytes of a string in a listpack."""
+    cdef Encoded encoded
+    encode_element(&encoded, text, size)
+    return encoded.size
 
 
 cdef inline char *write_number(char *at, unsigned long long number) noexcept nogil:
@@ -230,6 +208,29 @@ cdef bint needs_trimming(PyObject *held, long long most, bint roughly) noexcept:
     return excess > 0 and (not roughly or excess >= field_int(PyList_GET_ITEM(field_get(held, NODES), 0), NODE.count))
 
 
+cdef bint trim_first_node(PyObject *held, long count) except -1:
+    """``StreamValue.trim_length`` that deletes some of the first node's entries. False, with nothing changed, if it
+    has no more than these."""
+    cdef PyObject *node = PyList_GET_ITEM(field_get(held, NODES), 0)
+    cdef long left = field_int(node, NODE.count) - count, deleted = field_int(node, NODE.deleted)
+    cdef Id first
+    cdef Py_ssize_t size = find_entry(node, count, &first) if left > 0 else -1
+    if size < 0:
+        return False
+    data = <object>field_get(node, NODE.data)
+    if type(data) is bytearray:
+        del (<bytearray>data)[:size]
+    else:
+        field_set(node, NODE.data, (<bytes>data)[size:])
+    field_set(node, NODE.count, left)
+    field_set(node, NODE.deleted, deleted + count)
+    field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))
+    field_add(held, HELD, -size)
+    field_add(held, LENGTH, -count)
+    field_set(held, FIRST_ID, make_id(first))
+    return True
+
+
 cdef int xtrim(Lane lane, Request *request) except -1:
     """XTRIM MAXLEN that deletes nothing, the usual case for a capped stream."""
     cdef long long most
@@ -291,10 +292,12 @@ cdef int xadd(Lane lane, Request *request) except -1:
     if held == NULL:
         made = StreamValue()
         held = <PyObject *>made
-        add_collection(lane, request, made)
+        lane.put(request, made)
     append(lane, held, id, &request.word[at], count - at)
     if threshold and needs_trimming(held, most, roughly):
-        if (<object>held).trim_length(most, approximately=roughly, limit=limit_of(lane.engine.config) if roughly else 0):
+        if trim_first_node(held, field_int(held, LENGTH) - most) or (<object>held).trim_length(
+            most, approximately=roughly, limit=limit_of(lane.engine.config) if roughly else 0
+        ):
             lane.next_event = "xtrim"
     used(lane, request)
     lane.add_dirty(1)

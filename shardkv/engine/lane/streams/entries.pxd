@@ -91,4 +91,5 @@ cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept
 cdef bint parse_end(Word *text, Id *id, bint last) noexcept
 cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2
 cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2
+cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2
 cdef int lead(Lane lane, size_t before, char sign, long count) except -1

@@ -180,6 +180,21 @@ cdef inline const unsigned char *packed(PyObject *node) noexcept:
     return NULL
 
 
+cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2:
+    """The offset and the ID of an entry that a node has; -1 while that is kept in Redis's form."""
+    cdef const unsigned char *at = packed(node)
+    cdef Entry entry
+    cdef Id first
+    if at == NULL:
+        return -1
+    read_id(field_get(node, NODE.first), &first)
+    for _ in range(index):
+        at = read_entry(at, first, &entry)
+    read_entry(at, first, &entry)
+    id[0] = entry.id
+    return at - packed(node)
+
+
 cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
     """The index of the last node that starts at or before an ID; 0 if there is none."""
     cdef Py_ssize_t low = 0, high = PyList_GET_SIZE(nodes), middle

@@ -4,11 +4,12 @@
 from cpython cimport array
 from cpython.list cimport PyList_New, PyList_SET_ITEM
 from cpython.ref cimport Py_INCREF
-from libc.string cimport memcmp
 
 import array
 
 from ....values.hashes import HashValue
+from ....values.pack_format cimport AS_TIMED_HASH
+from ....values.pack_kernels cimport Pack
 
 cdef extern from "Python.h":
     bint PyObject_IS_GC(object)
@@ -49,48 +50,17 @@ def gather(dict pages not None, docs):
     return found
 
 
-cdef inline Py_ssize_t _size_at(const unsigned char** at) noexcept:
-    """Reads the header of a msgpack map or string."""
-    cdef unsigned char head = at[0][0]
-    cdef Py_ssize_t size = 0
-    at[0] += 1
-    if head < 0xC0:
-        return head & (0x0F if head < 0xA0 else 0x1F)
-    for _ in range(1 if head == 0xD9 else 4 if head & 1 else 2):
-        size = size << 8 | at[0][0]
-        at[0] += 1
-    return size
-
-
-cdef object _packed_field(bytes packed, bytes name):
-    cdef const unsigned char* at = packed
-    cdef Py_ssize_t size
-    cdef bint wanted
-    for _ in range(_size_at(&at)):
-        size = _size_at(&at)
-        wanted = size == len(name) and not memcmp(at, <char*>name, size)
-        at += size
-        size = _size_at(&at)
-        if wanted:
-            return at[:size]
-        at += size
-    return None
-
-
 def hash_columns(list values not None, list names not None):
-    """Packed hashes are searched in place."""
     cdef list columns = [[] for _ in names]
     cdef Py_ssize_t at
-    cdef bint packed
     for value in values:
-        if type(value) is not HashValue or value.times is not None:
+        if type(value) is not HashValue or value._times is not None:
             return None
         fields = value._data
-        packed = type(fields) is bytes
-        if not packed and (fields := value.plain_fields()) is None:
+        if type(fields) is Pack and (<Pack>fields).kind == AS_TIMED_HASH:
             return None
         for at in range(len(names)):
-            (<list>columns[at]).append(_packed_field(fields, names[at]) if packed else (<dict>fields).get(names[at]))
+            (<list>columns[at]).append(fields.get(names[at]))
     return columns
 
 

@@ -29,9 +29,10 @@ def gather(pages: dict[int, Any], docs: Sequence[int]) -> list[Any]:
 
 
 def hash_columns(values: list[Any], names: list[bytes]) -> list[list[Any]] | None:
-    """For each name, that field of each value or None. None unless all are small hashes without field expiry."""
-    hashes: list[Any] = [value.plain_fields() if type(value) is HashValue else None for value in values]
-    return None if None in hashes else [[fields.get(name) for fields in hashes] for name in names]
+    """For each name, that field of each value or None. None unless all are hashes without field expiry."""
+    if any(type(value) is not HashValue or value.timed for value in values):
+        return None
+    return [[value.get(name) for value in values] for name in names]
 
 
 def untracked(holder: T) -> T:
