@@ -208,8 +208,11 @@ typedef struct {
     uint64_t *owner;   /* the word that has the block's address; NULL for a buffer with enough room */
 } Packed;
 
-/* The bytes to allocate for a block. Large ones grow in larger steps, to be moved less often. */
-static inline Py_ssize_t block_room(Py_ssize_t size) { return size > 2048 ? (size + 127) & ~127 : (size + 15) & ~15; }
+/* The bytes to allocate for a block. Larger ones grow in larger steps, since each move leaves a hole. */
+static inline Py_ssize_t block_room(Py_ssize_t size) {
+    Py_ssize_t step = size <= 128 ? 16 : size <= 512 ? 32 : size <= 1024 ? 64 : 128;
+    return (size + step - 1) & -step;
+}
 
 static inline int resize_packed(Packed *packed, Py_ssize_t old, Py_ssize_t size) {
     Py_ssize_t room = block_room(packed->before + size);
