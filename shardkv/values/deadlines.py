@@ -3,94 +3,65 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from heapq import heapify, heappop, heappush
-from typing import Final
 
-#: Entries freed per step.
-_PORTION: Final = 512
+from .zsets import ZSetValue
 
 
 class Deadlines:
-    """A time, in Unix milliseconds, for each of some names.
+    """A time, in Unix milliseconds, for each of some names: the scores of a large sorted set."""
 
-    The heap uses lazy deletion: an entry that no longer matches the dict is skipped, and the heap is rebuilt when most
-    entries are stale.
-    """
-
-    __slots__ = ("_at", "_heap")
+    __slots__ = ("_times",)
 
     def __init__(self, times: dict[bytes, int] | None = None) -> None:
-        self._at: dict[bytes, int] = times if times is not None else {}
-        self._heap = [(at, name) for name, at in self._at.items()]
-        heapify(self._heap)
+        self._times = ZSetValue()
+        self._times.enlarge()
+        for name, at in (times or {}).items():
+            self.set(name, at)
 
     def __len__(self) -> int:
-        return len(self._at)
+        return len(self._times)
 
     def __iter__(self) -> Iterator[bytes]:
-        return iter(self._at)
+        return iter(self._times.scores())
 
     def get(self, name: bytes) -> int | None:
         """A name's time, or None."""
-        return self._at.get(name)
+        at = self._times.score(name)
+        return None if at is None else int(at)
 
     def set(self, name: bytes, at: int) -> None:
         """Set or change a name's time."""
-        self._at[name] = at
-        if len(self._heap) > 2 * len(self._at) + 16:
-            self._heap = [(at, name) for name, at in self._at.items()]
-            heapify(self._heap)
-        else:
-            heappush(self._heap, (at, name))
+        self._times.add_to_large(name, float(at))
 
     def drop(self, name: bytes) -> bool:
         """Remove a name's deadline; whether it had one."""
-        return self._at.pop(name, None) is not None
+        return self._times.remove(name)
 
     @property
     def next(self) -> int | None:
         """The earliest time, or None when no name has one."""
-        heap, times = self._heap, self._at
-        while heap:
-            at, name = heap[0]
-            if times.get(name) == at:
-                return at
-            heappop(heap)
-        return None
+        return int(self._times.entry(0)[0]) if self._times else None
 
     def due(self, now: int, limit: int) -> list[bytes]:
         """Up to ``limit`` names whose time is before ``now``, earliest first. They are removed."""
-        found: list[bytes] = []
-        while len(found) < limit:
-            at = self.next
-            if at is None or at >= now:
-                break
-            _, name = heappop(self._heap)
-            del self._at[name]
-            found.append(name)
-        return found
+        return [name for _, name in self._times.cut(0, min(limit, self._times.score_place(now, after=False)))]
 
-    def take_apart(self) -> Iterator[None]:
+    def take_apart(self) -> Iterator[object]:
         """Free everything incrementally, one batch per iteration. It must not be used afterwards."""
-        while self._heap or self._at:
-            del self._heap[-_PORTION:]
-            for _ in range(min(_PORTION, len(self._at))):
-                self._at.popitem()
-            yield
+        return self._times.take_apart()
 
     def items(self) -> list[tuple[bytes, int]]:
         """All names with their times."""
-        return list(self._at.items())
+        return [(name, int(at)) for name, at in self._times.items()]
 
     def copy(self) -> Deadlines:
         """An independent copy."""
-        return Deadlines(dict(self._at))
+        return Deadlines(dict(self.items()))
 
-    def memory(self) -> int:
-        """About how many bytes this holds beside the names themselves."""
-        return 200 + 64 * len(self._at) + 72 * len(self._heap)
+    def memory(self, samples: int | None) -> int:
+        """The approximate size in bytes, from a sample of names (None: all)."""
+        return self._times.memory(samples)
 
     def check(self) -> None:
         """Assert the invariants."""
-        entries = set(self._heap)
-        assert all((at, name) in entries for name, at in self._at.items())
+        self._times.check()

@@ -288,7 +288,7 @@ class HashValue(Collection):
 
     def memory(self, samples: int | None = 8) -> int:
         """The approximate size in bytes, from a sample of fields (None: all)."""
-        return _OBJECT + self._data.memory(samples) + (0 if self._times is None else self._times.memory())
+        return _OBJECT + self._data.memory(samples) + (0 if self._times is None else self._times.memory(samples))
 
     def check(self) -> None:
         """Assert the invariants."""

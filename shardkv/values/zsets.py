@@ -106,6 +106,10 @@ class ZSetValue(Collection):
                 data.splice(rank, rank, (member, score_text(score)))
                 return
             self.enlarge()
+        self.add_to_large(member, score)
+
+    def add_to_large(self, member: bytes, score: float) -> None:
+        """``add``, for a set that has the large form."""
         scores, order = self._large
         old = scores.get(member)
         if old != score:
