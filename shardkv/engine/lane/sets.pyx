@@ -127,7 +127,7 @@ cdef int srem(Lane lane, Request *request) except -1:
 
 cdef int smove(Lane lane, Request *request) except -1:
     """SMOVE between existing sets."""
-    cdef Request other
+    cdef Request other = request[0]
     other.key = NULL
     try:
         if not lane.seek_entry(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
