@@ -236,7 +236,7 @@ def test_memory_usage_grows_with_what_a_key_holds(kv: EngineClient) -> None:
 
 def test_memory_usage_looks_at_as_many_elements_as_asked_for(kv: EngineClient) -> None:
     kv("RPUSH", "list", *["x"] * 3000, *["y" * 1000] * 100)
-    assert kv("MEMORY", "USAGE", "list", "SAMPLES", 1) < 50_000 < kv("MEMORY", "USAGE", "list", "SAMPLES", 0)
+    assert kv("MEMORY", "USAGE", "list", "SAMPLES", 1) + 90_000 < kv("MEMORY", "USAGE", "list", "SAMPLES", 0)
 
 
 def test_memory_stats_names_each_database(kv: EngineClient) -> None:
