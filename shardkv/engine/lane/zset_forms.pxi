@@ -89,12 +89,16 @@ cdef int put_row(Packed *small, Member *member, double score) except -1:
     if member.row == NULL:
         replace_elements(small, at, 0, row, 2)
         return 0
-    if member.rank <= rank <= member.rank + 1:  # it keeps its place
-        replace_elements(small, next_element(member.row), 1, &row[1], 1)
-        return 0
-    cdef Py_ssize_t old = member.row - small.start + (row[0].size + row[1].size if rank < member.rank else 0)
-    replace_elements(small, at, 0, row, 2)  # first, because only this can fail
-    replace_elements(small, small.start + old, 2, NULL, 0)
+    # The row gets its new size and then changes places. A second copy of it could move the block for nothing.
+    cdef Py_ssize_t size = row[0].size + row[1].size, old = member.row - small.start, new = at - small.start
+    if rank > member.rank:
+        new -= skip_elements(member.row, 2) - member.row
+    replace_elements(small, next_element(member.row), 1, &row[1], 1)
+    if new < old:
+        memmove(small.start + new + size, small.start + new, old - new)
+    else:
+        memmove(small.start + old, small.start + old + size, new - old)
+    write_element(write_element(small.start + new, &row[0]), &row[1])
     return 0
 
 

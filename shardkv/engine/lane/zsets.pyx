@@ -3,6 +3,7 @@
 from cpython.object cimport PyObject
 from libc.math cimport INFINITY, NAN, isfinite, isnan, nextafter
 from libc.stdint cimport uint8_t
+from libc.string cimport memmove
 
 from ...keyspace.table.compact cimport AS_OBJECT
 from ...values import random_picks
