@@ -60,7 +60,14 @@ LIGHTLY_OPTIMIZED: Final = (
 )
 
 SANITIZER_DIRECTIVES: Final = {"boundscheck": True, "initializedcheck": True}
-SANITIZER_FLAGS: Final = ["-O0", "-g1", "-fsanitize=address,undefined", "-fno-sanitize-recover=all"]
+#: ASan does not see the use of an uninitialized variable, so those are filled with a pattern that is no valid address.
+SANITIZER_FLAGS: Final = [
+    "-O0",
+    "-g1",
+    "-fsanitize=address,undefined",
+    "-fno-sanitize-recover=all",
+    "-ftrivial-auto-var-init=pattern",
+]
 
 #: Processes that compile side by side.
 JOBS: Final = min(8, len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1)
