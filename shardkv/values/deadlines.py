@@ -56,7 +56,9 @@ class Deadlines:
 
     def copy(self) -> Deadlines:
         """An independent copy."""
-        return Deadlines(dict(self.items()))
+        other = Deadlines()
+        other._times = self._times.copy()
+        return other
 
     def memory(self, samples: int | None) -> int:
         """The approximate size in bytes, from a sample of names (None: all)."""

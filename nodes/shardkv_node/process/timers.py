@@ -46,8 +46,9 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
 
 #: One step of freeing and packing; clients are served between two steps, in at least as long a pause.
 TIDY_STEP_SECONDS: Final = 0.001
-#: Seconds between checks for idle collections to pack.
+#: Seconds between checks for idle values of modules, and for a count of key sizes to continue.
 REST_SECONDS: Final = 0.5
+#: Small collections of a database that one step embeds again.
 CHECKED_IN_AT_ONCE: Final = 1024
 #: Seconds between checks of the databases' layouts.
 LAYOUT_SECONDS: Final = 1.0

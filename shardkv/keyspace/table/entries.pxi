@@ -32,7 +32,7 @@ cdef Cell *find_cell(KeyTable table, Key key) noexcept:
 
 cdef Entry *find_entry(KeyTable table, Key key) noexcept:
     """The entry of a key, or NULL."""
-    return entry_of(probe(bucket_for(table, key), tag_of(table.seed, key.text, key.size), key.text, key.size)[0])
+    return entry_of(find_cell(table, key)[0])
 
 
 cdef Entry *write_entry(
