@@ -33,6 +33,8 @@ UNFINISHED = re.compile(r"\b(TO[D]O|FIX[M]E|XX[X])\b")
 OF_ONE_MACHINE = re.compile(r"(?<![\w.$}])/([w]ork|[r]oot|[h]ome/[a-z]+|[U]sers/\w+|[o]pt/wheels)/")
 # A suppressed warning without a reason.
 SILENCED = re.compile(r"# (type: ignor[e]|noq[a])(\[[^]]*\]|: [A-Z0-9, ]+)?\s*$")
+# C leaves the fields of such a variable undefined.
+BARE_STRUCT = re.compile(r"^\s+cdef (Request|Turn) \w+(, \w+)*$")
 REGISTRY = re.compile(r"\b([p]ypi|[p]ythonhosted|[n]pmjs|[d]ebian)[.](org|com|net)\b", re.IGNORECASE)
 
 
@@ -180,9 +182,14 @@ def test_one_module_decides_whether_extensions_are_used() -> None:
     _nothing(found)
 
 
+def test_no_request_of_the_lane_is_declared_without_a_value() -> None:
+    _nothing(_lines_with(BARE_STRUCT))
+
+
 def test_the_patterns_find_what_they_forbid() -> None:
     # A pattern that can't match would pass forever.
     assert OF_ONE_MACHINE.search("open('/" + "work/x')")
     assert SILENCED.search("x  # type: ign" + "ore[misc]")
+    assert BARE_STRUCT.search("    cdef Request other")
     assert UNFINISHED.search("# TO" + "DO later")
     assert REGISTRY.search("https://py" + "pi.org/simple")

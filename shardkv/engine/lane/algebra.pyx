@@ -14,7 +14,7 @@ from .core cimport Lane
 from .doubles cimport add_reply_double, parse_double
 from .keyspace cimport used
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
-from .requests cimport Request, Word, integer, is_word
+from .requests cimport Request, Word, clear_requests, integer, is_word
 
 cdef enum:
     MAX_OPERANDS = 8
@@ -52,8 +52,7 @@ cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1
     cdef Py_ssize_t walked = 0
     cdef PyObject *value
     cdef int i
-    for i in range(query.count):
-        keys[i].key = NULL
+    clear_requests(keys, query.count)
     try:
         for i in range(query.count):
             if not lane.seek(&keys[i], &names[i]) or (lane.clustered and keys[i].slot != keys[0].slot):

@@ -9,7 +9,7 @@ from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_integer
-from .requests cimport Request, Word, integer, is_word, word
+from .requests cimport Request, Word, clear_requests, integer, is_word, word
 from .parts cimport MOST, reach
 
 cdef enum:
@@ -182,8 +182,7 @@ cdef int bitop(Lane lane, Request *request) except -1:
         return FALLBACK
     if count > SOURCES + 1 or lane.reports_changes or lane.accounting != NULL:
         return FALLBACK
-    for i in range(count):
-        keys[i].key = NULL
+    clear_requests(keys, count)
     try:
         for i in range(count):
             if not lane.seek(&keys[i], &request.word[i + 2]) or (lane.clustered and keys[i].slot != keys[0].slot):

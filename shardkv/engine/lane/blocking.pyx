@@ -20,7 +20,7 @@ from .borrowed cimport PyList_GET_ITEM
 from .core cimport CommandEntry, Lane, Path
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
-from .requests cimport Request, Word, word
+from .requests cimport Request, Word, new_request, word
 
 cdef enum:
     KEYS_MAX = 16
@@ -42,7 +42,7 @@ cdef bint is_timeout(Word *given) noexcept:
 
 cdef int find_first(Lane lane, Request *request, int count) except -1:
     """The position of the first of ``count`` keys that exists; 0 if there is none, or the plain command has to look."""
-    cdef Request other
+    cdef Request other = new_request()
     cdef int at, found = 0
     if count > KEYS_MAX or not is_timeout(&request.word[request.count - 1]):
         return 0
@@ -60,7 +60,7 @@ cdef int find_first(Lane lane, Request *request, int count) except -1:
 
 cdef int run_as(Lane lane, Word *words, int count) except -1:
     """Run another command's path in place of the request's."""
-    cdef Request inner
+    cdef Request inner = new_request()
     cdef bytes encoded = b""
     cdef int i
     if lane.sinks:
@@ -154,7 +154,7 @@ cdef class Blocker:
         return NO_REPLY
 
     cdef bint are_missing(self, list keys) except -1:
-        cdef Request other
+        cdef Request other = new_request()
         cdef bytes key
         for key in keys:
             other.key, other.slot = <PyObject *>key, slot_of(key, len(key))
@@ -199,7 +199,7 @@ cdef class Unblocker:
     cdef bint try_path(self, session, blocked, CommandEntry known, list words) except -1:
         cdef Lane lane = self.lane
         cdef Word[KEYS_MAX + 2] texts
-        cdef Request request
+        cdef Request request = new_request()
         cdef PyObject *outer = lane.session
         cdef size_t before = lane.size
         cdef bint propagated = lane.propagated, resp3 = lane.resp3

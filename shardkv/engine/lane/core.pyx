@@ -26,7 +26,7 @@ from .borrowed cimport (
 )
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
-from .requests cimport KEPT_MOST, Names, Request, Turn, Word, cut, integer, word
+from .requests cimport KEPT_MOST, Names, Request, Turn, Word, clear_requests, cut, integer, new_request, new_turn, word
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
@@ -290,8 +290,8 @@ cdef class Lane(Keyspace):
                     t += 1
                     continue
                 request = &requests[n]
+                clear_requests(request, 1)
                 request.turn = t
-                request.key = NULL
                 request.word = self.words + words
                 if not self.cut(turn, request, WORDS - words):
                     if n and WORDS - words < WORDS // 2:
@@ -579,7 +579,7 @@ cdef class Lane(Keyspace):
 
         With an ``owner`` the host takes what the lane cannot run, so only an incomplete last request is left.
         """
-        cdef Turn turn
+        cdef Turn turn = new_turn()
         turn.session = <PyObject *>session
         turn.owner = <PyObject *>owner
         turn.keeps = owner is not None
@@ -600,7 +600,7 @@ cdef class Lane(Keyspace):
         which is for Python: 0 if it or its transaction is incomplete, -1 if it is long or unusual. Errors go to
         ``disagree(words, error)``."""
         cdef const char *text = PyBytes_AS_STRING(<PyObject *>data)
-        cdef Turn turn
+        cdef Turn turn = new_turn()
         turn.session = <PyObject *>session
         turn.owner = Py_None
         turn.keeps = False

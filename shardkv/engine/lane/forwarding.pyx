@@ -15,7 +15,7 @@ from ...keyspace.hash_slots cimport slot_of
 from ...state.session import Blocked, Session
 from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
 from .core cimport CommandEntry, Lane
-from .requests cimport KEPT_MOST, Request, Turn, Word
+from .requests cimport KEPT_MOST, Request, Turn, Word, new_request
 
 cdef enum:
     SLOTS = 16384
@@ -175,7 +175,7 @@ cdef class Forwarding:
         """Add the request at ``rest.at`` to the run, or leave it there."""
         cdef Lane lane = self.lane
         cdef Word[WORDS] words
-        cdef Request request
+        cdef Request request = new_request()
         cdef const char *start = rest.at
         request.word, request.turn = words, lane.current
         if len(run.parts) >= REQUESTS_MOST or run.size >= BYTES_MOST or not lane.cut(rest, &request, WORDS):

@@ -15,7 +15,7 @@ from .borrowed cimport (
 from .core cimport CommandEntry, Lane
 from .lua cimport *
 from .output cimport DONE, FALLBACK, digits
-from .requests cimport Request, Turn, Word, cut
+from .requests cimport Request, Turn, Word, cut, new_request, new_turn
 from ...keyspace.hash_slots cimport slot_of
 
 from hiredis import Reader
@@ -57,7 +57,7 @@ cdef class LaneNestedCalls:
 
     cdef bint enter(self) except -1:
         """Select the session's database. False if the plain command must run."""
-        cdef Turn turn
+        cdef Turn turn = new_turn()
         cdef object session = self.engine.context.session
         if self.lane.propagation_size:
             self.lane.flush_propagation()
@@ -79,7 +79,7 @@ cdef class LaneNestedCalls:
         """Try a path. The reply stays valid until the lane's next call. If the path declines, nothing has changed."""
         cdef Lane lane = self.lane
         cdef PyObject *found = lane.names.find(&words[0])
-        cdef Request request
+        cdef Request request = new_request()
         cdef CommandEntry known
         cdef size_t before = lane.size
         cdef bint propagated, timed
@@ -144,8 +144,8 @@ cdef class LaneNestedCalls:
         """Queue a write for propagation with the enclosing script or transaction."""
         cdef Lane lane = self.lane
         cdef Word[MOST] rewritten
-        cdef Request effect
-        cdef Turn turn
+        cdef Request effect = new_request()
+        cdef Turn turn = new_turn()
         if not lane.propagation_size:
             lane.propagation.add(<object>lane.db, as_list(words, count))
             return 0

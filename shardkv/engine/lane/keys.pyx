@@ -18,7 +18,7 @@ from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, field
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, is_reported, table_at, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
-from .requests cimport Request, Word, integer, is_word, word
+from .requests cimport Request, Word, clear_requests, integer, is_word, new_request, word
 
 cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
 cdef long long LATEST = LLONG_MAX // 4
@@ -94,9 +94,8 @@ cdef int delete_many(Lane lane, Request *request) except -1:
     cdef int i, deleted = 0, count = request.count - 1
     if count > KEYS_MAX or is_reported(lane, request):
         return FALLBACK
+    clear_requests(keys, count)
     keys[0] = request[0]
-    for i in range(1, count):
-        keys[i].key = NULL
     try:
         for i in range(1, count):
             if not lane.seek_entry(&keys[i], &request.word[i + 1]) or (lane.clustered and keys[i].slot != request.slot):
@@ -261,7 +260,7 @@ cdef int scan(Lane lane, Request *request) except -1:
 
 cdef int randomkey(Lane lane, Request *request) except -1:
     """Draws as ``Database.choose`` does. If the key has expired, the plain command draws again."""
-    cdef Request drawn
+    cdef Request drawn = new_request()
     cdef KeyTable table
     cdef int attempt
     live = (<object>lane.db).live

@@ -7,7 +7,7 @@ from .borrowed cimport Py_XDECREF, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_
 from .core cimport Lane
 from .keyspace cimport used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
-from .requests cimport Request, is_word
+from .requests cimport Request, is_word, new_request
 
 cdef enum:
     MAX_STRING = 16 * 1024  #: bytes; longer strings take time to compress or to free
@@ -26,8 +26,7 @@ cdef inline bint is_short_string(Request *key) noexcept:
 # ---- OBJECT
 
 cdef int inspect(Lane lane, Request *request, Inspection inspection) except -1:
-    cdef Request key
-    key.key = NULL
+    cdef Request key = new_request()
     try:
         if not lane.seek(&key, &request.word[2]):
             return FALLBACK
@@ -75,12 +74,11 @@ cdef int dump_(Lane lane, Request *request) except -1:
 
 cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
     """Store the first key's string and expiry time under the second key, and propagate the request."""
-    cdef Request target
+    cdef Request target = new_request()
     if not is_short_string(request) or lane.accounting != NULL:
         return FALLBACK
     value = <object>request.value
     cdef long long expires_at = lane.expiry(request) if request.timed else 0
-    target.key = NULL
     try:
         if not lane.seek(&target, &request.word[2]) or (lane.clustered and target.slot != request.slot):
             return FALLBACK

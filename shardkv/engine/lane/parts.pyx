@@ -12,7 +12,7 @@ from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyB
 from .core cimport Lane
 from .keyspace cimport miss, used
 from .output cimport FALLBACK, add_reply_bulk, add_reply_integer
-from .requests cimport Request, integer
+from .requests cimport Request, integer, new_request
 cdef enum:
     MAX_LCS = 255  #: bytes of each string that LCS compares here
 
@@ -84,12 +84,11 @@ cdef inline bint fits_lcs(Request *key) noexcept:
 
 cdef int lcs(Lane lane, Request *request) except -1:
     """Without options."""
-    cdef Request other
+    cdef Request other = new_request()
     cdef bytes common
     if request.count != 3 or not fits_lcs(request):
         return FALLBACK
     first = <object>request.value
-    other.key = NULL
     try:
         if not lane.seek(&other, &request.word[2]) or (lane.clustered and other.slot != request.slot):
             return FALLBACK

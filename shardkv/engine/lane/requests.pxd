@@ -2,6 +2,7 @@
 
 from cpython.object cimport PyObject
 from libc.stdint cimport uint64_t
+from libc.string cimport memset
 
 from ...keyspace.table.compact cimport Entry
 
@@ -64,6 +65,25 @@ cdef class Names:
 
 
 cdef bint cut(Turn *turn, Request *request, int room) noexcept
+
+
+cdef inline void clear_requests(Request *requests, Py_ssize_t count) noexcept:
+    """Make requests without words or key. Every local array begins so, as far as it is used."""
+    memset(requests, 0, count * sizeof(Request))
+
+
+cdef inline Request new_request() noexcept:
+    """The start value of a local ``Request`` that is no copy of another."""
+    cdef Request[1] made
+    clear_requests(made, 1)
+    return made[0]
+
+
+cdef inline Turn new_turn() noexcept:
+    """The start value of a local ``Turn`` that is no copy of another."""
+    cdef Turn[1] made
+    memset(made, 0, sizeof(Turn))
+    return made[0]
 
 
 cdef inline Word word(const char *text, Py_ssize_t size) noexcept:

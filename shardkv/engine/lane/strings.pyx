@@ -9,7 +9,7 @@ from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyByte
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, miss, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
-from .requests cimport Request, Word, integer, is_word, word
+from .requests cimport Request, Word, clear_requests, integer, is_word, word
 
 cdef enum:
     LARGE = 64 * 1024  #: a longer string is not copied
@@ -99,9 +99,8 @@ cdef int mget(Lane lane, Request *request) except -1:
     cdef bint fine = True
     if count > KEYS_MAX or (lane.clustered and count > 1):
         return FALLBACK
+    clear_requests(others, count)
     others[0] = request[0]
-    for i in range(1, count):
-        others[i].key = NULL
     try:
         lane.fetch_ahead(others, &request.word[1], 1, count)
         for i in range(1, count):
@@ -256,9 +255,8 @@ cdef int mset(Lane lane, Request *request) except -1:
     cdef int i, count = request.count // 2
     if not request.count & 1 or count > KEYS_MAX or (lane.clustered and count > 1):
         return FALLBACK
+    clear_requests(others, count)
     others[0] = request[0]
-    for i in range(1, count):
-        others[i].key = NULL
     try:
         lane.fetch_ahead(others, &request.word[1], 2, count)
         for i in range(count):
@@ -289,8 +287,7 @@ cdef int msetex(Lane lane, Request *request) except -1:
     if request.count != 2 * count + 4 or not unit or not integer(expiry + 1, &at) or not 0 < at < LATEST // unit:
         return FALLBACK
     at = lane.now + at * unit
-    for i in range(count):
-        others[i].key = NULL
+    clear_requests(others, count)
     try:
         for i in range(count):
             if not lane.seek_entry(&others[i], &request.word[2 * i + 2]) or not is_small(&others[i]):

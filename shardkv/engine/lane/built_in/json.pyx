@@ -12,7 +12,7 @@ from ..keyspace cimport KEYS_MAX, miss, used
 from ..output cimport (
     DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits,
 )
-from ..requests cimport Request, Word, integer, is_word, word
+from ..requests cimport Request, Word, clear_requests, integer, is_word, word
 from ....types.json import nodes
 from ....types.json.document import Document
 from ....types.json.kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
@@ -190,9 +190,8 @@ cdef int mget(Lane lane, Request *request) except -1:
     cdef int i, count = request.count - 2
     if not 0 < count <= KEYS_MAX:
         return FALLBACK
+    clear_requests(others, count)
     others[0] = request[0]
-    for i in range(1, count):
-        others[i].key = NULL
     try:
         texts = matches_at_keys(lane, request, others, count)
         if texts is None:

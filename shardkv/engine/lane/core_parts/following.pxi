@@ -23,8 +23,8 @@ cdef inline bint can_follow(Lane lane, Request *request) noexcept:
 cdef Shape transaction_at(Lane lane, const char *start, const char *end) noexcept:
     """Look ahead from the end of a MULTI. Only a transaction that the lane can finish is begun."""
     cdef Word[FITTING_WORDS] words
-    cdef Request request
-    cdef Turn turn
+    cdef Request request = new_request()
+    cdef Turn turn = new_turn()
     turn.at, turn.end = start, end
     request.word = words
     while turn.at < end:
