@@ -1,4 +1,4 @@
-"""Native sums for INCRBYFLOAT and INCREX on plain decimals, on platforms with x86 long doubles."""
+"""Native sums for INCRBYFLOAT and INCREX on ordinary decimals, on platforms with x86 long doubles."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
@@ -12,7 +12,10 @@ cdef extern from *:
     /* 0 for what the plain function has to read. */
     static int read_decimal(const char *text, size_t size, long double *number) {
         char *end;
-        if (LDBL_MANT_DIG != 64 || !size || strspn(text, "-.0123456789") != size) return 0;
+        size_t plain = strspn(text, "-.0123456789");
+        if (LDBL_MANT_DIG != 64 || !plain) return 0;
+        /* Python and JavaScript write a small number with an exponent, as in 5.3e-05. */
+        if (plain != size && (size - plain > 4 || strncmp(text + plain, "e-", 2))) return 0;
         *number = strtold(text, &end);
         return end == text + size;
     }

@@ -21,7 +21,7 @@ CHOICES = {
     "detail": "|||WITHDIST|withcoord|WITHHASH|ASC|DESC|COUNT,3|COUNT,0|COUNT,2,ANY|COUNT|FROMMEMBER,m1",
     "string": "text|number|{text}1|{text}2|other",
     "element": "1|2|300|-70000|a|b|123456789012345678|9223372036854775807|" + "x" * 700,
-    "value": "1|7|0.5|x|" + "|".join("v" * size for size in (64, 65, 140, 900, 9000)),
+    "value": "1|7|0.5|5.3e-05|x|" + "|".join("v" * size for size in (64, 65, 140, 900, 9000)),
     "id": "1|2|3|123456789012345678901234|" + "7" * 70,
     "time": "0|1|2|1798284497.0666018|7365773287297023|1.7976931348623157e308|1e-400|inf|-inf|x",
     "option": "||||NX|xx|GT|LT|CH|INCR",
@@ -56,7 +56,7 @@ TEMPLATES = {
     ],
     "keys": [
         "SET $string $element |PX,5|EX,100",
-        "INCRBYFLOAT $string 0.5|-1.25|3|1e3|x",
+        "INCRBYFLOAT $string 0.5|-1.25|3|1e3|x|5.3e-05|-1e-99|1e-5000|7e-|1e-1x",
         "APPEND $string ab",
         "COPY $string $string |REPLACE|replace|DB,1",
         "RENAME|LCS $string $string",
@@ -95,6 +95,8 @@ TEMPLATES = {
     "job events": [
         "XADD events ||MAXLEN,~,5|MAXLEN,9 * a $id",
         "XADD events * a 1",
+        "XADD results * 1|a|b $value ||b,2|300,-70000",
+        "DEL|DUMP|XINFO,STREAM|MEMORY,USAGE results",
         "XTRIM events|events|none|text MAXLEN|maxlen|MINID |~|~|= $index |||LIMIT,1",
         "CONFIG SET stream-node-max-entries 2|3|100",
     ],

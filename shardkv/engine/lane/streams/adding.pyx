@@ -1,18 +1,18 @@
-"""The paths of XADD and XTRIM. Starting a node and trimming are rare, and use the value's own methods."""
+"""The paths of XADD and XTRIM. Closing a node and trimming are rare, and use the value's own methods."""
 
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, PyTypeObject
 from libc.string cimport memcmp, memcpy
 
 from xxhash import xxh3_128_digest
 
 from ....commands.streams.trimming import limit_of
 from ....values.pack_format cimport Encoded, encode_element, encode_integer
-from ....values.stream_nodes import ENTRY_BYTES_MAX
+from ....values.stream_nodes import ENTRY_BYTES_MAX, Node
 from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
 from ..borrowed cimport (
     Py_None, Py_SIZE, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    field_add, field_get, field_int, field_set, type_of,
+    field_add, field_get, field_int, field_offset, field_set, type_of,
 )
 from ..core cimport Lane
 from ..keyspace cimport used
@@ -20,7 +20,8 @@ from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
-    PyTuple_GET_ITEM, STREAM, TOP, find_entry, is_later, make_id, next_id, parse_id, read_id, text_of, write_id,
+    PyTuple_GET_ITEM, PyType_GenericAlloc, STREAM, TOP, find_entry, is_later, make_id, next_id, parse_id, read_id, text_of,
+    write_id,
 )
 
 
@@ -29,6 +30,8 @@ cdef enum:
     PACKED_MOST = 1 << 15  #: bytes of an entry that is packed here
 
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
+cdef Py_ssize_t RADIX = field_offset(StreamValue, b"_radix")
+cdef long BARE_NODE = Node(0, ()).size - 2  #: the size of a node without its fields and their number
 
 
 cdef inline long integer_size(long long number) noexcept:
@@ -83,6 +86,25 @@ cdef inline char *write_text(char *at, Word *text) noexcept nogil:
     return at + text.size
 
 
+cdef int begin_node(PyObject *held, object id, Word *words, long width) except -1:
+    """``StreamValue._begin``."""
+    made = PyType_GenericAlloc(<PyTypeObject *>Node, 0)
+    cdef PyObject *node = <PyObject *>made
+    cdef long i, size = BARE_NODE + integer_size(width)
+    for i in range(width):
+        size += text_size(words[2 * i].text, words[2 * i].size)
+    field_set(node, NODE.first, id)
+    field_set(node, NODE.last, id)
+    field_set(node, NODE.fields, tuple([text_of(&words[2 * i]) for i in range(width)]))
+    field_set(node, NODE.count, 0)
+    field_set(node, NODE.deleted, 0)
+    field_set(node, NODE.data, bytearray())
+    field_set(node, NODE.size, size)
+    (<list>field_get(held, NODES)).append(made)
+    field_set(held, RADIX, None)
+    return 0
+
+
 cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except -1:
     """``StreamValue.append``."""
     cdef PyObject *nodes = field_get(held, NODES)
@@ -116,6 +138,10 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
             or (most and entries + field_int(node, NODE.deleted) >= most)
         ):
             node = NULL
+    elif written <= PACKED_MOST:
+        begin_node(held, shown, words, width)
+        node = PyList_GET_ITEM(nodes, 0)
+        data, entries = field_get(node, NODE.data), 0
     if node == NULL or written > PACKED_MOST:
         (<object>held).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
         return 0
