@@ -119,6 +119,8 @@ class Settings:
 class ReplicaLink:
     """One replica's link. All times are seconds of a clock that never jumps back."""
 
+    __slots__ = ("__dict__", "last_io", "streamed")  # the compiled rounds write them by their offsets
+
     def __init__(self, settings: Settings, now: float, *, failover: bool = False) -> None:
         """``failover``: ask the other end to become a primary first."""
         self.settings = settings

@@ -27,6 +27,7 @@ from .system cimport (
     EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
 )
 
+from shardkv.replication.replica import ReplicaLink
 from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
 from shardkv.state.statistics.stats import Stats
@@ -67,6 +68,7 @@ cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply")
 cdef Py_ssize_t QUEUE = field_offset(Session, b"queue"), PRIMARY = field_offset(Upstream, b"session")
 cdef Py_ssize_t HALF = field_offset(Upstream, b"half"), RAW_SIZE = field_offset(Upstream, b"raw_size")
 cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused"), RECEIVED = field_offset(Upstream, b"received")
+cdef Py_ssize_t LAST_IO = field_offset(ReplicaLink, b"last_io"), STREAMED = field_offset(ReplicaLink, b"streamed")
 cdef object EMPTY = b""
 
 
@@ -94,8 +96,7 @@ cdef class Rounds(ClientTable):
     """The rounds of one reactor, over its epoll descriptor."""
 
     cdef Lane lane
-    cdef object engine, reactor, connections, sender, stats
-    cdef object begin_batch, follow_primary, streaming_sessions, gather, locks  #: looked up once
+    cdef object engine, reactor, connections, sender, stats, locks
     cdef list answered, stream
     cdef dict woken, postponed
     cdef public double wait  #: how long a round waits for a request, in seconds
@@ -113,7 +114,7 @@ cdef class Rounds(ClientTable):
     # ---- see ``other_tasks.py``
     cdef set runnable  #: None while other tasks are not watched
     cdef int tasks_fd
-    cdef bint tasks_have_io
+    cdef readonly bint tasks_have_io
     cdef double tasks_due
     cdef long long received  #: bytes since ``serve`` was called
 
@@ -126,8 +127,6 @@ cdef class Rounds(ClientTable):
         self.connections = connections
         self.sender = sender
         self.lane = lane
-        self.begin_batch, self.follow_primary = lane.begin_batch, lane.follow_primary
-        self.streaming_sessions, self.gather = self.lane.propagation.streaming_sessions, self.lane.propagation.gather
         self.locks = engine.sharding.locks
         self.reactor = reactor
         self.engine = engine
@@ -170,6 +169,7 @@ cdef class Rounds(ClientTable):
                 if ready < 0 and errno == EINTR:
                     PyErr_CheckSignals()
                 if ready <= 0 or (ready == 1 and events[0].data.fd == self.tasks_fd):
+                    self.tasks_have_io |= ready == 1
                     return False
                 self.received += 1
                 self.round(events, ready)
@@ -209,7 +209,7 @@ cdef class Rounds(ClientTable):
         cdef bint from_threads = False
         cdef long long now = clock_ms(CLOCK_REALTIME)
         if now != self.lane.begun:
-            self.begin_batch(now)
+            self.lane.begin_batch(now)
         self.crowded = ready > 1
         for i in range(ready):
             fd = events[i].data.fd
@@ -258,7 +258,7 @@ cdef class Rounds(ClientTable):
         cdef PyObject *session
         cdef Py_ssize_t sent
         cdef int fd
-        cdef list replicas = self.streaming_sessions()
+        cdef list replicas = self.lane.propagation.streaming_sessions()
         if replicas is None or self.locks.changed:
             return 0
         for replica in replicas:
@@ -267,7 +267,7 @@ cdef class Rounds(ClientTable):
                 return 0
             if PyList_GET_SIZE(field_get(session, OUT)) or field_get(session, CLOSES) == Py_True:
                 return 0
-        cdef bytes data = self.gather()
+        cdef bytes data = self.lane.propagation.gather()
         field_add(<PyObject *>self.stats, STREAM_OUT, len(data) * len(replicas))
         for replica in replicas:
             session = <PyObject *>replica
@@ -360,12 +360,16 @@ cdef class Rounds(ClientTable):
         self.received += got
         field_add(<PyObject *>self.stats, STREAM_IN, got)
         field_add(upstream, RECEIVED, got)
-        self.link.last_io = self.link.streamed = clock_seconds(CLOCK_MONOTONIC)
-        cdef bytes data = <bytes>field_get(upstream, HALF) + self.input[:got]
+        now = <object>clock_seconds(CLOCK_MONOTONIC)
+        field_set(<PyObject *>self.link, LAST_IO, now)
+        field_set(<PyObject *>self.link, STREAMED, now)
+        cdef bytes data = self.input[:got]
         cdef Py_ssize_t done
-        field_set(upstream, HALF, EMPTY)
+        if PyBytes_GET_SIZE(field_get(upstream, HALF)):
+            data = <bytes>field_get(upstream, HALF) + data
+            field_set(upstream, HALF, EMPTY)
         try:
-            done = self.follow_primary(<object>field_get(upstream, PRIMARY), data, 0, self.disagree)[0]
+            done = self.lane.follow_primary(<object>field_get(upstream, PRIMARY), data, 0, self.disagree)[0]
         except Exception as error:
             self.failed(error)
             return False

@@ -20,6 +20,7 @@ from .borrowed cimport PyList_GET_ITEM
 from .core cimport CommandEntry, Lane, Path
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
+from .replication cimport encode_words
 from .requests cimport Request, Word, new_request, word
 
 cdef enum:
@@ -64,9 +65,7 @@ cdef int run_as(Lane lane, Word *words, int count) except -1:
     cdef bytes encoded = b""
     cdef int i
     if lane.sinks:
-        encoded = b"*%d\r\n" % count
-        for i in range(count):
-            encoded += b"$%d\r\n%b\r\n" % (words[i].size, words[i].text[: words[i].size])
+        encoded = encode_words([words[i].text[: words[i].size] for i in range(count)])
     key = words[1].text[: words[1].size]
     inner.known, inner.word, inner.count, inner.turn = lane.names.find(&words[0]), words, count, 0
     inner.key, inner.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
@@ -174,10 +173,9 @@ cdef class Unblocker:
     """Serves a blocked client by its command's path, where nothing but watches is concerned."""
 
     cdef Lane lane
-    cdef object readiness
 
     def __init__(self, Lane lane):
-        self.lane, self.readiness = lane, lane.engine.readiness
+        self.lane = lane
 
     def serve(self, session, blocked):
         cdef Lane lane = self.lane
@@ -187,7 +185,7 @@ cdef class Unblocker:
         cdef bint served = (
             known.delegates
             and len(words) <= KEYS_MAX + 2
-            and self.readiness.calm
+            and lane.readiness.calm
             and not (lane.applying_stream or lane.reports_changes or lane.timed or lane.propagation_size)
             and not (blocked.elsewhere or session.reply_off or session.no_touch)
             and (accounting is None or accounting.used <= accounting.early_limit)  # otherwise ``open`` would evict
@@ -229,7 +227,7 @@ cdef class Unblocker:
         lane.waiting.remove(session)
         if lane.propagation_size:
             lane.flush_propagation()
-            session.written = lane.engine.replication.history.offset
+            session.written = lane.propagation.offset()
         cdef double seconds = lane.time() - started, spent = <double>blocked.spent + seconds
         lane.count_calls(known, 1, spent * 1e6)
         lane.book_calls()

@@ -1,6 +1,6 @@
 """The CPython API declared with raw pointers, so that the hot path counts only the references that it keeps."""
 
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, PyTypeObject
 
 
 cdef extern from "cpython.h":
@@ -39,4 +39,5 @@ cdef extern from "cpython.h":
     void field_set(PyObject *, Py_ssize_t, object) noexcept
     int field_add(PyObject *, Py_ssize_t, long long) except -1
     long long field_int(PyObject *, Py_ssize_t) noexcept
+    object allocate_bytes(PyTypeObject *, Py_ssize_t)
     void list_set(PyObject *, Py_ssize_t, PyObject *) noexcept

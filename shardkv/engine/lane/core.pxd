@@ -18,7 +18,9 @@ cdef class CommandEntry:
 
     cdef Path path
     cdef readonly object command
-    cdef object run, name, stats, fine
+    cdef object run, name, stats
+    cdef list fine  #: and ``coarse``: the parts of its ``Durations``
+    cdef dict coarse
     cdef long fewest, most
     cdef bint reads_entries  #: its path handles embedded values itself
     cdef bint writes
@@ -66,7 +68,7 @@ cdef class Lane(Keyspace):
     # limits of small collections
     cdef long hash_most, hash_longest, intset_most, set_most, set_longest, zset_most, zset_longest
     cdef long list_fill, node_size_most, node_count_most, sparse_most
-    cdef object host, stopwatch, context, look_up, stats, observer, messages, waiting, watches
+    cdef object host, stopwatch, context, look_up, readiness, databases, stats, observer, messages, waiting, watches
     cdef dict entries
     cdef Names names
     # ---- the client whose turn it is
@@ -108,6 +110,7 @@ cdef class Lane(Keyspace):
     cdef CommandEntry entry_of_command(self, object command)
     cdef int add_path(self, str name, Path path) except -1
     cdef int add_entry_path(self, str name, Path path) except -1
+    cdef int begin_batch(self, long long now) except -1
     cdef int run(self, Turn *turns, int count) except -1
     cdef bint cut(self, Turn *turn, Request *request, int room) noexcept
     cpdef bint accepts(self, object session) noexcept
@@ -131,3 +134,5 @@ cdef class Lane(Keyspace):
     cdef int count_calls(self, CommandEntry known, long calls, double microseconds) except -1
     cdef int close_run(self) except -1
     cdef int book_calls(self) except -1
+    cpdef tuple apply_stream(self, session, bytes data, Py_ssize_t begin, disagree)
+    cpdef tuple follow_primary(self, session, bytes data, Py_ssize_t begin, disagree)

@@ -26,6 +26,7 @@ from .borrowed cimport (
 )
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .replication cimport LaneReplication
 from .requests cimport KEPT_MOST, Names, Request, Turn, Word, clear_requests, cut, integer, new_request, new_turn, word
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
@@ -57,7 +58,6 @@ from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
 from ...state.statistics.stats import Stats
 from ..gate_checks import SUBSCRIBER_COMMANDS
 from .events import EVENTS
-from .replication import LaneReplication
 
 cdef extern from *:
     """
@@ -173,6 +173,7 @@ cdef class Lane(Keyspace):
         self.stopwatch = stopwatch
         self.context = engine.context
         self.look_up = engine.commands.look_up
+        self.readiness, self.databases = engine.readiness, engine.keys.databases
         self.stats = engine.statistics.stats
         self.observer = engine.statistics.instruments
         self.sinks = engine.replication.propagation.sinks
@@ -255,9 +256,9 @@ cdef class Lane(Keyspace):
 
     # ---- a round
 
-    def begin_batch(self, now):
+    cdef int begin_batch(self, long long now) except -1:
         """``BatchTime.begin``."""
-        begin_batch(self, now, False)
+        return begin_batch(self, now, False)
 
     cdef int run(self, Turn *turns, int count) except -1:
         """Run the clients' input in order. The replies of each turn that is neither ``spilled`` nor ``over`` are in
@@ -380,7 +381,7 @@ cdef class Lane(Keyspace):
             self.flush_propagation()
         if self.propagated:
             self.propagated = False
-            written = self.engine.replication.history.offset
+            written = self.propagation.offset()
             for i in range(count):
                 if turns[i].wrote:
                     field_set(turns[i].session, SESSION.written, written)
@@ -595,7 +596,7 @@ cdef class Lane(Keyspace):
             spill(self, &turn)
         return self.rest if turn.rest == NULL else turn.rest[:turn.end - turn.rest]
 
-    def apply_stream(self, session, bytes data, Py_ssize_t begin, disagree):
+    cpdef tuple apply_stream(self, session, bytes data, Py_ssize_t begin, disagree):
         """Apply a primary's writes from offset ``begin``. Returns the offset reached, and the end of the next request,
         which is for Python: 0 if it or its transaction is incomplete, -1 if it is long or unusual. Errors go to
         ``disagree(words, error)``."""
@@ -624,7 +625,7 @@ cdef class Lane(Keyspace):
             return self.left - text, self.refused - text
         return self.left - text, 0 if self.partial or self.left == turn.end else -1
 
-    def follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
+    cpdef tuple follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
         """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on."""
         begin_batch(self, batch_now(self), True)
         try:

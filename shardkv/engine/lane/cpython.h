@@ -31,10 +31,19 @@ static inline void field_set(PyObject *object, Py_ssize_t offset, PyObject *valu
     Py_XDECREF(old);
 }
 
+/* The value of an int. Times and offsets have two digits, for which only PyLong_AsLong has a short way. */
+static inline long long int_value(PyObject *number) {
+#if SIZEOF_LONG == 8
+    return PyLong_AsLong(number);
+#else
+    return PyLong_AsLongLong(number);
+#endif
+}
+
 /* Adds to a field that holds an int. -1 with an exception when there is no memory for the sum. */
 static inline int field_add(PyObject *object, Py_ssize_t offset, long long more) {
     PyObject **place = (PyObject **)((char *)object + offset), *old = *place;
-    PyObject *sum = PyLong_FromLongLong(PyLong_AsLongLong(old) + more);
+    PyObject *sum = PyLong_FromLongLong(int_value(old) + more);
     if (sum == NULL) return -1;
     *place = sum;
     Py_DECREF(old);
@@ -42,7 +51,7 @@ static inline int field_add(PyObject *object, Py_ssize_t offset, long long more)
 }
 
 static inline long long field_int(PyObject *object, Py_ssize_t offset) {
-    return PyLong_AsLongLong(*(PyObject **)((char *)object + offset));
+    return int_value(field_get(object, offset));
 }
 
 /* Sets a list item, unless it already has this value. */
@@ -52,4 +61,11 @@ static inline void list_set(PyObject *list, Py_ssize_t place, PyObject *value) {
     Py_INCREF(value);
     PyList_SET_ITEM(list, place, value);
     Py_DECREF(old);
+}
+
+/* An instance of a subclass of bytes, for the caller to fill. Calling the class would parse arguments and copy. */
+static inline PyObject *allocate_bytes(PyTypeObject *type, Py_ssize_t size) {
+    PyObject *made = type->tp_alloc(type, size);
+    if (made != NULL) ((PyBytesObject *)made)->ob_shash = -1;
+    return made;
 }

@@ -37,6 +37,7 @@ cdef class LaneNestedCalls:
     cdef bint enter(self) except -1
     cdef int answer(self, Word *words, int count, bint resp3) except -1
     cdef int propagate_words(self, Word *words, int count) except -1
+    cpdef list execute(self, session, list queue, plain)
     cdef int record_call(self) except -1
     cdef int flush_count(self) except -1
     cpdef begin(self, run, bint free, bint reads_only)

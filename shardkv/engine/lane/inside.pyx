@@ -10,7 +10,8 @@ from cpython.object cimport PyObject
 from libc.string cimport memchr
 
 from .borrowed cimport (
-    Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_offset,
+    Py_None, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add,
+    field_get, field_offset,
 )
 from .core cimport CommandEntry, Lane
 from .lua cimport *
@@ -20,6 +21,8 @@ from ...keyspace.hash_slots cimport slot_of
 
 from hiredis import Reader
 
+from ...keyspace.database import Database
+from ...state.call import Call
 from ...state.session import Session
 from ...state.statistics.instruments import EXACT_SECONDS
 
@@ -34,7 +37,9 @@ cdef enum:
 cdef double PLAIN = 1e18
 cdef double EXACT = EXACT_SECONDS
 
-cdef Py_ssize_t ASKED = field_offset(Session, b"commands")
+cdef Py_ssize_t ASKED = field_offset(Session, b"commands"), RESP3 = field_offset(Session, b"resp3")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session"), DB = field_offset(Session, b"db")
+cdef Py_ssize_t ACCOUNTING = field_offset(Database, b"accounting")
 
 
 cdef list as_list(Word *words, int count):
@@ -58,13 +63,13 @@ cdef class LaneNestedCalls:
     cdef bint enter(self) except -1:
         """Select the session's database. False if the plain command must run."""
         cdef Turn turn = new_turn()
-        cdef object session = self.engine.context.session
+        cdef object session = <object>field_get(<PyObject *>self.lane.context, SESSION)
         if self.lane.propagation_size:
             self.lane.flush_propagation()
         self.lane.stale = True
         turn.session = <PyObject *>session
         # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
-        accounting = session.db.accounting
+        accounting = <object>field_get(field_get(turn.session, DB), ACCOUNTING)
         cdef bint near_limit = accounting is not None and accounting.used > accounting.early_limit
         cdef bint calm = self.lane.calm
         if not calm and self.run is not None:
@@ -177,7 +182,7 @@ cdef class LaneNestedCalls:
 
     # ---- EXEC
 
-    def execute(self, session, list queue, plain):
+    cpdef list execute(self, session, list queue, plain):
         """Run the queued commands and return their encoded replies. ``plain`` runs those that the lane declines."""
         cdef Word[MOST] words
         cdef PyObject *held
@@ -200,7 +205,7 @@ cdef class LaneNestedCalls:
                         words[i].text = PyBytes_AS_STRING(word)
                         words[i].size = PyBytes_GET_SIZE(word)
                     else:
-                        done = self.answer(words, count, session.resp3)
+                        done = self.answer(words, count, field_get(<PyObject *>session, RESP3) == Py_True)
                 if done:
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:

@@ -1,8 +1,9 @@
 """The selected database, as paths read and change it."""
 
+from cpython.array cimport array
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.ref cimport Py_INCREF
-from libc.stdint cimport int64_t
+from libc.stdint cimport int64_t, uint16_t
 from libc.string cimport memcmp, memcpy
 
 from ...keyspace.hash_slots cimport slot_of
@@ -76,14 +77,18 @@ cdef inline int set_key(Request *request, Word *key) except -1:
     return 0
 
 
-cdef int mark_empty(object db, int slot) except -1:
+cdef inline uint16_t *places(PyObject *db) noexcept:
+    return (<array>field_get(db, PLACE)).data.as_ushorts
+
+
+cdef int mark_empty(PyObject *db, int slot) except -1:
     """``Database.emptied``. In a small database, most deletions empty a slot."""
-    live, place = db.live, db.place
-    db.occupied[slot] = 0
+    cdef list live = <list>field_get(db, LIVE)
+    cdef uint16_t index = places(db)[slot]
+    PyByteArray_AS_STRING(field_get(db, OCCUPIED))[slot] = 0
     last = live.pop()
     if <int>last != slot:
-        index = place[slot]
-        live[index], place[last] = last, index
+        live[index], places(db)[<int>last] = last, index
     return 0
 
 
@@ -234,7 +239,7 @@ cdef class Keyspace(Output):
         if count == 1:  # as SlotTables.grown
             if field_get(self.db, OCCUPIED) == UNALLOCATED:
                 (<object>self.db).allocate_maps()
-            (<object>field_get(self.db, PLACE))[request.slot] = len(<list>field_get(self.db, LIVE))
+            places(self.db)[request.slot] = len(<list>field_get(self.db, LIVE))
             (<list>field_get(self.db, LIVE)).append(request.slot)
             PyByteArray_AS_STRING(field_get(self.db, OCCUPIED))[request.slot] = 1
         return 0
@@ -252,7 +257,7 @@ cdef class Keyspace(Output):
         delete_entry(<KeyTable>request.table, first_key(request))
         field_add(self.db, SIZE, -1)
         if not (<KeyTable>request.table).count:
-            mark_empty(<object>self.db, request.slot)
+            mark_empty(self.db, request.slot)
         return 0
 
     cdef int changed(self, Request *request, long changes) except -1:

@@ -3,7 +3,8 @@
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
 
-from .requests cimport Word
+from .replication cimport LaneReplication
+from .requests cimport Word, digits
 
 
 cdef enum:  #: the result of a path
@@ -27,7 +28,7 @@ cdef class Output:
     cdef public bint busy  #: something was propagated, or Python has served a client
     cdef bint called_python  #: which may have set a timer
     cdef list sinks
-    cdef object propagation
+    cdef LaneReplication propagation
 
     cdef int begin_replies(self) noexcept
     cdef int grow_out(self, size_t more) except -1
@@ -48,22 +49,6 @@ cdef inline int add_reply(Output output, const char *text, size_t size) except -
     memcpy(room(output, size), text, size)
     output.size += size
     return DONE
-
-
-cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
-    """Write a number in decimal; returns the position after it."""
-    cdef char *end = at + 1
-    cdef unsigned long long rest = number
-    while rest >= 10:
-        rest //= 10
-        end += 1
-    at = end
-    while True:
-        at -= 1
-        at[0] = <char>(48 + number % 10)
-        number //= 10
-        if not number:
-            return end
 
 
 cdef inline int add_reply_number(Output output, char sign, long long number) except -1:

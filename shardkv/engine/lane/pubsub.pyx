@@ -2,7 +2,6 @@
 
 from cpython.object cimport PyObject
 
-from ...state.replication.propagation import Propagation
 from ...state.session import NAME_BYTES, Session
 from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
 from .core cimport Lane
@@ -10,7 +9,6 @@ from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer
 from .requests cimport Request
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t LISTENERS = field_offset(Propagation, b"listeners")
 cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels"), PATTERNS = field_offset(Session, b"patterns")
 cdef Py_ssize_t SHARD_CHANNELS = field_offset(Session, b"shard_channels"), USER = field_offset(Session, b"user")
 cdef Py_ssize_t SUBSCRIBED_BYTES = field_offset(Session, b"subscribed_bytes"), TRACKING = field_offset(Session, b"tracking")
@@ -21,8 +19,7 @@ cdef long NAME = NAME_BYTES
 cdef int publish(Lane lane, Request *request) except -1:
     if lane.clustered:
         return FALLBACK
-    propagation = lane.propagation.plain
-    if <list>field_get(<PyObject *>propagation, LISTENERS):
+    if lane.propagation.has_listeners():
         if not lane.propagation.takes_messages():
             return FALLBACK
         lane.propagate_words(request.word, 3)

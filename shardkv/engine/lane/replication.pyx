@@ -4,27 +4,33 @@ An application's requests arrive singly, so the node wakes with cold caches, and
 costs as much as a command. The state stays in the Python objects, whose methods define the behaviour.
 """
 
-cimport cython
+from collections import deque
+
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
 from libc.string cimport memcmp, memcpy
 
+from ...cluster.quorum.in_sync import AwaitCopies
+from ...declaration.spec import Command
 from ...keyspace.database import Database
 from ...replication.backlog import Backlog
 from ...replication.history import History
-from ...replication.primary import Phase
+from ...replication.primary import Phase, Replica
 from ...replication.stream import GETACK, PING, Stream, select
 from ...resp.request_bytes import pack_request
 from ...state.call import Call
+from ...state.replication.downstream import Downstream
 from ...state.replication.propagation import EVERYBODY, Propagation
+from ...state.replication.quorum_acks import QuorumAcks
 from ...state.session import Session
 from .borrowed cimport (
-    Py_None, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, field_add, field_get, field_int, field_offset, field_set,
+    Py_None, Py_SIZE, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, field_add, field_get, field_int,
+    field_offset, field_set,
 )
-from .output cimport digits
+from .requests cimport digits
 
 cdef Py_ssize_t PENDING = field_offset(Propagation, b"pending"), AUDIENCE = field_offset(Propagation, b"audience")
-cdef Py_ssize_t STREAM_SINK = field_offset(Propagation, b"stream_sink")
+cdef Py_ssize_t STREAM_SINK = field_offset(Propagation, b"stream_sink"), LISTENERS = field_offset(Propagation, b"listeners")
 cdef Py_ssize_t OFFSET = field_offset(History, b"offset"), WRITTEN = field_offset(History, b"written")
 cdef Py_ssize_t BACKLOG = field_offset(History, b"backlog"), SELECTED = field_offset(Stream, b"database")
 cdef Py_ssize_t CHUNKS = field_offset(Backlog, b"_chunks"), HELD = field_offset(Backlog, b"_held")
@@ -33,17 +39,23 @@ cdef Py_ssize_t INDEX = field_offset(Database, b"index"), DB_DIRTY = field_offse
 cdef Py_ssize_t DB = field_offset(Call, b"db"), DIRTY = field_offset(Call, b"dirty")
 cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects"), SESSION = field_offset(Call, b"session")
 cdef Py_ssize_t SESSION_WRITTEN = field_offset(Session, b"written")
+cdef Py_ssize_t COMMAND = field_offset(Call, b"command"), ROAMS = field_offset(Command, b"roams")
+cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"_order"), QUORUM_WRITTEN = field_offset(QuorumAcks, b"written")
+cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies"), ASKED = field_offset(Downstream, b"_asked")
+cdef Py_ssize_t REPLICA_ID = field_offset(Replica, b"id"), PHASE = field_offset(Replica, b"phase")
+cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack")
 
 cdef bytes MULTI = pack_request((b"MULTI",)), EXEC = pack_request((b"EXEC",)), ASKS = GETACK, PINGS = PING
 cdef list SELECTS = [select(index) for index in range(16)]
-cdef object ALL_SINKS = EVERYBODY, ONLINE = Phase.ONLINE
+cdef long ALL_SINKS = EVERYBODY
+cdef object ONLINE = Phase.ONLINE, append_chunk = deque.append, pop_chunk = deque.popleft
 
 
 cdef inline object field(object owner, Py_ssize_t offset):
     return <object>field_get(<PyObject *>owner, offset)
 
 
-cdef bytes encoded(object words):
+cdef bytes encode_words(object words):
     """``pack_request``."""
     cdef char[24] text
     cdef Py_ssize_t length, size = digits(text, len(words)) - text + 3
@@ -71,14 +83,8 @@ cdef inline bint ends_with(bytes data, Py_ssize_t end, bytes tail) noexcept:
     return end >= len(tail) and memcmp(<char *>data + end - len(tail), <char *>tail, len(tail)) == 0
 
 
-@cython.final
 cdef class LaneReplication:
     """Stands in for the engine's ``Propagation``, which is ``plain``. It calls that for any sink but the stream."""
-
-    cdef readonly object plain
-    cdef object history, stream, quorum_acks, downstream, sessions
-    cdef list sinks, pieces
-    cdef dict replicas
 
     def __init__(self, replication):
         self.plain, self.history, self.downstream = replication.propagation, replication.history, replication.downstream
@@ -88,59 +94,69 @@ cdef class LaneReplication:
 
     # ---- propagation
 
-    @property
-    def pending(self):
-        return field(self.plain, PENDING)
+    cdef object offset(self):
+        return field(self.history, OFFSET)
 
-    def restore_audience(self):
+    cdef bint has_pending(self) noexcept:
+        return len(<list>field(self.plain, PENDING))
+
+    cdef void restore_audience(self) noexcept:
         """Undo ``redis.set_repl``."""
-        field_set(<PyObject *>self.plain, AUDIENCE, ALL_SINKS)
+        field_set(<PyObject *>self.plain, AUDIENCE, EVERYBODY)
 
-    def takes_messages(self):
+    cdef bint has_listeners(self) noexcept:
+        return len(<list>field(self.plain, LISTENERS))
+
+    cdef bint takes_messages(self) except -1:
         """Whether a message can be propagated like a write: every sink is a listener."""
-        return field(self.plain, AUDIENCE) == ALL_SINKS and self.plain.listeners == self.sinks
+        return field_int(<PyObject *>self.plain, AUDIENCE) == ALL_SINKS and field(self.plain, LISTENERS) == self.sinks
 
-    def add(self, database, words):
+    cdef int add(self, object database, object words) except -1:
         """``Propagation.add``."""
         audience = field(self.plain, AUDIENCE)
         if self.sinks and audience:
             (<list>field(self.plain, PENDING)).append((field(database, INDEX), words, audience))
+        return 0
 
-    def flush(self):
+    cdef int flush(self) except -1:
         """``Propagation.flush``."""
         self.plain.flush()
+        return 0
 
-    def send_encoded(self, database, bytes data):
+    cdef int send_encoded(self, object database, bytes data) except -1:
         """``Propagation.send_encoded``."""
         if not self.has_only_stream():
-            return self.plain.send_encoded(database, data)
+            self.plain.send_encoded(database, data)
+            return 0
         self.select(field(database, INDEX))
-        self.feed(data)
+        return self.feed(data)
 
-    def send_effects(self, ctx, words):
+    cdef int send_effects(self, object ctx, object words) except -1:
         """``Propagation.send_effects``."""
         cdef list pending = field(self.plain, PENDING)
-        if not self.has_only_stream() or field(self.plain, AUDIENCE) != ALL_SINKS:
-            return self.plain.send_effects(ctx, words)
+        cdef bint usual = self.has_only_stream() and field_int(<PyObject *>self.plain, AUDIENCE) == ALL_SINKS
         for effect in pending:
-            if (<tuple>effect)[2] != ALL_SINKS:
-                return self.plain.send_effects(ctx, words)
+            usual = usual and <long>(<tuple>effect)[2] == ALL_SINKS
+        if not usual:
+            self.plain.send_effects(ctx, words)
+            return 0
         if field_int(<PyObject *>ctx, DIRTY):
             field_add(field_get(<PyObject *>ctx, DB), DB_DIRTY, field_int(<PyObject *>ctx, DIRTY))
             effects = field(ctx, EFFECTS)
             pending += [(field(field(ctx, DB), INDEX), words)] if effects is None else effects
         field_set(<PyObject *>self.plain, PENDING, [])
-        cdef bint between = len(pending) > 1 and not ctx.command.roams
+        cdef bint between = len(pending) > 1 and field_get(field_get(<PyObject *>ctx, COMMAND), ROAMS) != Py_True
         if between:
             self.feed(MULTI)
         for effect in pending:
             self.select(effect[0])
-            self.feed(encoded(effect[1]))
+            self.feed(encode_words(effect[1]))
         if between:
             self.feed(EXEC)
         field_set(field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field(self.history, OFFSET))
+        return 0
 
-    cdef inline bint has_only_stream(self) noexcept:
+    cdef bint has_only_stream(self) noexcept:
         return len(self.sinks) == 1 and self.sinks[0] is field(self.plain, STREAM_SINK)
 
     cdef int select(self, object index) except -1:
@@ -149,38 +165,39 @@ cdef class LaneReplication:
             self.feed(SELECTS[index] if <long>index < len(SELECTS) else select(index))
         return 0
 
-    cdef inline int feed(self, bytes data) except -1:
+    cdef int feed(self, bytes data) except -1:
         self.pieces.append(data)
         return field_add(<PyObject *>self.history, OFFSET, len(data))
 
     # ---- the end of a round
 
-    def streaming_sessions(self):
+    cdef list streaming_sessions(self):
         """The sessions of the replicas; None if one is still synchronizing, or if replies wait for a quorum."""
         cdef list sessions = []
-        if self.quorum_acks._order.copies:
+        if Py_SIZE(field_get(field_get(<PyObject *>self.quorum_acks, ORDER), COPIES)):
             return None
         for replica in self.replicas.values():
-            if replica.phase is not ONLINE or replica.start_on_ack:
+            if field(replica, PHASE) is not ONLINE or field(replica, START_ON_ACK):
                 return None
-            sessions.append(self.sessions[replica.id])
+            sessions.append(self.sessions[field(replica, REPLICA_ID)])
         return sessions
 
-    def gather(self):
+    cdef bytes gather(self):
         """``Downstream.flush``, except that the caller sends the returned bytes to ``streaming_sessions``."""
         cdef bytes data = b"".join(self.pieces)
         del self.pieces[:]
-        self.quorum_acks.written = field(self.history, OFFSET)
-        self.downstream._asked = False
+        field_set(<PyObject *>self.quorum_acks, QUORUM_WRITTEN, field(self.history, OFFSET))
+        field_set(<PyObject *>self.downstream, ASKED, False)
         self.record(data)
         return data
 
-    def pass_on(self, bytes data):
+    cdef int pass_on(self, bytes data) except -1:
         """``History.append``, and the sending to sub-replicas."""
         field_add(<PyObject *>self.history, OFFSET, len(data))
         self.record(data)
         if self.replicas:
             self.downstream.share(data)
+        return 0
 
     cdef int record(self, bytes data) except -1:
         """``History._record``."""
@@ -189,10 +206,10 @@ cdef class LaneReplication:
         cdef long long held
         if backlog != Py_None:
             chunks = <object>field_get(backlog, CHUNKS)
-            chunks.append(data)
+            append_chunk(chunks, data)
             held = field_int(backlog, HELD) + end
             while held > field_int(backlog, SIZE) and held - len(chunks[0]) >= field_int(backlog, SIZE):
-                held -= len(chunks.popleft())
+                held -= len(pop_chunk(chunks))
             field_set(backlog, HELD, held)
             field_add(backlog, END, end)
         while ends_with(data, end, ASKS) or ends_with(data, end, PINGS):

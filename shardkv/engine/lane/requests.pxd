@@ -114,6 +114,22 @@ cdef inline bint integer(Word *word, long long *value) noexcept:
     return True
 
 
+cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
+    """Write a number in decimal; returns the position after it."""
+    cdef char *end = at + 1
+    cdef unsigned long long rest = number
+    while rest >= 10:
+        rest //= 10
+        end += 1
+    at = end
+    while True:
+        at -= 1
+        at[0] = <char>(48 + number % 10)
+        number //= 10
+        if not number:
+            return end
+
+
 cdef inline bint is_word(Word *word, const char *upper, Py_ssize_t size) noexcept:
     """Compare a word with ``upper``, which consists of capital letters, ignoring case."""
     cdef Py_ssize_t i

@@ -1,10 +1,17 @@
 """Paths for commands without keys that report the state of the server or the connection."""
 
+from cpython.object cimport PyObject
+
+from ...state.call import Call
 from ...state.clients.client_info import flags_of
-from ...state.session import SESSION_BYTES
+from ...state.session import SESSION_BYTES, Session
+from .borrowed cimport Py_True, field_get, field_offset, field_set
 from .core cimport Lane
 from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, integer
+
+cdef Py_ssize_t DB = field_offset(Session, b"db"), CALL_DB = field_offset(Call, b"db")
+cdef Py_ssize_t IN_SCRIPT = field_offset(Call, b"in_script")
 
 
 cdef inline bytes encoded(str text):
@@ -26,12 +33,13 @@ cdef int dbsize(Lane lane, Request *request) except -1:
 cdef int select(Lane lane, Request *request) except -1:
     """Of a database that has been used before."""
     cdef long long index
-    cdef list databases = <list>lane.engine.keys.databases
+    cdef list databases = <list>lane.databases
     if not integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
         return FALLBACK
-    if lane.context.in_script or (index and lane.engine.sharding.cluster is not None):
+    if field_get(<PyObject *>lane.context, IN_SCRIPT) == Py_True or (index and (lane.clustered or lane.whole)):
         return FALLBACK
-    (<object>lane.session).db = lane.context.db = databases[index]
+    field_set(lane.session, DB, databases[index])
+    field_set(<PyObject *>lane.context, CALL_DB, databases[index])
     lane.stale = True
     return add_reply(lane, b"+OK\r\n", 5)
 

@@ -1,21 +1,28 @@
 """Transactions on the lane: WATCH, MULTI, what is queued, and EXEC."""
 
 cimport cython
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, PyTypeObject
+from libc.string cimport memcpy
 
+from ...state.call import Call
 from ...state.session import NAME_BYTES, Session
 from ...resp.replies import Encoded
 from ...commands import TABLE
 from ...errors import ReplyError
 from ...keyspace.database import Database
-from .borrowed cimport Py_None, Py_True, PyByteArray_AS_STRING, field_get, field_int, field_offset, field_set
+from ...keyspace.hash_slots cimport slot_of
+from ...keyspace.table.compact cimport Entry, Key, KeyTable, expiry_of, find_entry
+from .borrowed cimport (
+    Py_None, Py_True, PyByteArray_AS_STRING, PyBytes_AS_STRING, allocate_bytes, field_get, field_int, field_offset, field_set,
+)
 from .core cimport CommandEntry, Lane
 from .inside cimport LaneNestedCalls
-from .output cimport FALLBACK, add_reply
+from .keyspace cimport VALUES, table_at
+from .output cimport FALLBACK, add_reply, digits
 from .requests cimport Request, Turn
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t DB = field_offset(Session, b"db")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session"), DB = field_offset(Session, b"db")
 cdef Py_ssize_t SERVED = field_offset(Database, b"served")
 cdef Py_ssize_t QUEUE = field_offset(Session, b"queue")
 cdef Py_ssize_t PLAIN = field_offset(Session, b"plain")
@@ -23,7 +30,7 @@ cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane")
 cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted"), TRACKING = field_offset(Session, b"tracking")
 cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes")
 cdef Py_ssize_t WATCHING = field_offset(Session, b"watching"), WATCHED_BYTES = field_offset(Session, b"watched_bytes")
-cdef Py_ssize_t INDEX = field_offset(Database, b"index"), EXPIRING = field_offset(Database, b"expiring")
+cdef Py_ssize_t INDEX = field_offset(Database, b"index"), NOW = field_offset(Database, b"now")
 cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command")
 
 cdef object EXEC = TABLE["exec"], ENCODED = Encoded
@@ -78,7 +85,7 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     cdef int i
     if turn.answered:
         lane.sync(turn)  # their last command is not the client's
-    readiness = lane.engine.readiness  # ``lane.calm`` stays set while maxmemory is exceeded; locks concern only EXEC
+    readiness = lane.readiness  # ``lane.calm`` stays set while maxmemory is exceeded; locks concern only EXEC
     if not (readiness.calm or (readiness.opens_lane and lane.slot_counts is None)):
         return lane.perform(turn, words)
     lane.served = PyByteArray_AS_STRING(field_get(field_get(turn.session, DB), SERVED))
@@ -103,20 +110,35 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     return lane.perform(turn, words)
 
 
+cdef object encoded_array(list replies, Py_ssize_t size):
+    """An array of encoded replies that have ``size`` bytes in all."""
+    cdef char[24] head
+    cdef Py_ssize_t length = digits(head + 1, len(replies)) + 2 - head
+    head[0], head[length - 2], head[length - 1] = c"*", c"\r", c"\n"
+    made = allocate_bytes(<PyTypeObject *>ENCODED, length + size)
+    cdef char *at = PyBytes_AS_STRING(<PyObject *>made)
+    memcpy(at, head, length)
+    for reply in replies:
+        at, length = at + length, len(<bytes>reply)
+        memcpy(at, <char *><bytes>reply, length)
+    return made
+
+
 @cython.final
 cdef class Executor:
     """The function of EXEC: ``Transactions.execute`` for a transaction that ``queue_up`` has found intact."""
 
     cdef Lane lane
     cdef LaneNestedCalls inside
-    cdef object plain, transactions
+    cdef object plain, transactions, run_queued
 
     def __init__(self, Lane lane, plain):
         self.lane, self.inside, self.plain = lane, LaneNestedCalls(lane), plain
         self.transactions = lane.engine.clients.transactions
+        self.run_queued = self.transactions.run_queued
 
     def run(self, ctx, words):
-        cdef object client = ctx.session, queue = self.lane.ended
+        cdef object client = <object>field_get(<PyObject *>ctx, SESSION), queue = self.lane.ended
         cdef PyObject *session = <PyObject *>client
         if queue is None:
             return self.plain(ctx, words)
@@ -130,26 +152,33 @@ cdef class Executor:
         field_set(session, QUEUE_BYTES, 0)
         field_set(session, ON_LANE, True)
         field_set(session, PLAIN, field_get(session, RESTRICTED) != Py_True and field_get(session, TRACKING) == Py_None)
-        cdef list replies = self.inside.execute(client, queue, self.transactions.run_queued)
-        cdef bytes joined = b"".join(replies)
-        if len(joined) >= self.lane.large_reply:
+        cdef list replies = self.inside.execute(client, queue, self.run_queued)
+        cdef Py_ssize_t size = 0
+        for reply in replies:
+            size += len(<bytes>reply)
+        if size >= self.lane.large_reply:
             return list(map(ENCODED, replies))  # COMMANDLOG measures each reply
-        return ENCODED(b"*%d\r\n%b" % (len(replies), joined))
+        return encoded_array(replies, size)
 
     cdef object apply(self, client, list queue):
         """A primary's transaction. Only errors matter: they show that the data have diverged."""
-        cdef list replies = self.inside.execute(client, queue, self.transactions.run_queued)
+        cdef list replies = self.inside.execute(client, queue, self.run_queued)
+        cdef bytes reply
         self.lane.failure = [
-            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace")) for reply in replies if (<bytes>reply).startswith(b"-")
+            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace")) for reply in replies if (<char *>reply)[0] == c"-"
         ]
 
     cdef bint may_have_expired(self, PyObject *session) except -1:
-        """Whether a watched key may have an expiry time."""
+        """Whether a watched key has expired, or is in another database."""
         cdef PyObject *db = field_get(session, DB)
-        if field_int(db, EXPIRING):
-            return True
-        for place in <dict>field_get(session, WATCHING):
-            if (<tuple>place)[0] != <object>field_get(db, INDEX):
+        cdef Entry *entry
+        cdef bytes key
+        for index, key in <dict>field_get(session, WATCHING):
+            if index != <object>field_get(db, INDEX):
+                return True
+            table = <KeyTable>table_at(field_get(db, VALUES), slot_of(key, len(key)))
+            entry = find_entry(table, Key(key, len(key)))
+            if entry != NULL and entry.expires and expiry_of(entry)[0] < field_int(db, NOW):
                 return True
         return False
 

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 class Downstream:
     """Feeds the backlog and the replicas, and tracks whether enough of them are in sync."""
 
+    __slots__ = ("__dict__", "_asked")  # the lane writes it by its offset
+
     def __init__(
         self,
         config: Config,

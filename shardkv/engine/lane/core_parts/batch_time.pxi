@@ -14,17 +14,18 @@ cdef inline object batch_now(Lane lane):
 cdef int begin_batch(Lane lane, object now, bint applying_stream) except -1:
     """``BatchTime.begin``."""
     time = <object>field_get(<PyObject *>lane.context, TIME)
-    horizon, seconds = ZERO if applying_stream else now, <object>(<long long>now // 1000)
+    horizon = ZERO if applying_stream else now
+    cdef long long milliseconds = now, seconds = milliseconds // 1000
     field_set(<PyObject *>time, TIME_NOW, now)
     field_set(<PyObject *>time, HORIZON, horizon)
-    lane.begun = horizon
+    lane.begun = 0 if applying_stream else milliseconds
     field_set(<PyObject *>lane.context, CALL_NOW, now)
     field_set(<PyObject *>lane.context, CONTEXT.client, None)
     for database in <list>field_get(<PyObject *>time, DATABASES):
         field_set(<PyObject *>database, DB_NOW, horizon)
-        if field_int(<PyObject *>database, DB_CLOCK) != <long long>seconds:
+        if field_int(<PyObject *>database, DB_CLOCK) != seconds:
             field_set(<PyObject *>database, DB_CLOCK, seconds)
-    if <long long>now >= field_int(<PyObject *>time, LEASE):
+    if milliseconds >= field_int(<PyObject *>time, LEASE):
         lane.called_python = True
         time.on_lease_over()
     return 0

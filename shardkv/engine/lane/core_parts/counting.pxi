@@ -37,9 +37,9 @@ cdef int count_calls(Lane lane, CommandEntry known, long calls, double microseco
         if 0 <= place < STEPS:
             if known.fine is None:
                 known.fine = known.stats.durations.prepare()
-            (<list>known.fine)[place] += calls
+            known.fine[place] = <long long>known.fine[place] + calls
         else:
-            count_long_calls(known.stats.durations.coarse, <long long>(each * 1000), calls)
+            count_long_calls(known.coarse, <long long>(each * 1000), calls)
     return 0
 
 
@@ -50,7 +50,7 @@ cdef int count_long_calls(dict coarse, long long nanoseconds, long calls) except
     while nanoseconds >> below >> SIGNIFICANT_BITS:
         below += 1
     place = nanoseconds | (1LL << below) - 1
-    coarse[place] = coarse.get(place, 0) + calls
+    coarse[place] = <long long>coarse.get(place, ZERO) + calls
     return 0
 
 

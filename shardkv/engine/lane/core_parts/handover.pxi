@@ -24,7 +24,7 @@ cdef int hand_over(Lane lane, Turn *turn) except -1:
         lane.flush_propagation()
     if turn.wrote:
         turn.wrote = False
-        field_set(turn.session, SESSION.written, lane.engine.replication.history.offset)
+        field_set(turn.session, SESSION.written, lane.propagation.offset())
     return 0
 
 

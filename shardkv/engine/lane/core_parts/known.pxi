@@ -8,6 +8,7 @@ cdef class CommandEntry:
         self.run = command.run
         self.name = command.name
         self.stats = stats
+        self.coarse = stats.durations.coarse
         self.queueable = command.queueable
         self.fewest = command.fewest if command.fewest < NEVER else NEVER
         self.most = command.most if command.most < NEVER else NEVER

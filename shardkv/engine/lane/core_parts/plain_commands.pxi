@@ -124,7 +124,7 @@ cdef int invoke(Lane lane, Turn *turn, CommandEntry known, list words) except -1
     if known.tracked and field_get(session, SESSION.tracking) != Py_None:
         lane.messages.remember_read(<object>session, known.command, words)
     changes = field_get(context, CONTEXT.dirty)
-    if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>lane.sinks) and lane.propagation.pending):
+    if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>lane.sinks) and lane.propagation.has_pending()):
         if PyList_GET_SIZE(<PyObject *>lane.sinks):
             lane.busy = True
             lane.propagation.send_effects(lane.context, words)

@@ -1,0 +1,26 @@
+"""See ``replication.pyx``."""
+
+cdef bytes encode_words(object words)
+
+
+cdef class LaneReplication:
+    cdef object plain, history, stream, quorum_acks, downstream, sessions
+    cdef list sinks, pieces
+    cdef dict replicas
+
+    cdef object offset(self)
+    cdef bint has_pending(self) noexcept
+    cdef void restore_audience(self) noexcept
+    cdef bint has_listeners(self) noexcept
+    cdef bint takes_messages(self) except -1
+    cdef int add(self, object database, object words) except -1
+    cdef int flush(self) except -1
+    cdef int send_encoded(self, object database, bytes data) except -1
+    cdef int send_effects(self, object ctx, object words) except -1
+    cdef bint has_only_stream(self) noexcept
+    cdef int select(self, object index) except -1
+    cdef int feed(self, bytes data) except -1
+    cdef list streaming_sessions(self)
+    cdef bytes gather(self)
+    cdef int pass_on(self, bytes data) except -1
+    cdef int record(self, bytes data) except -1
