@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from shardkv_node.process.periodic import Alarm, poll, repeat, slow_down, still_idle
+from shardkv_node.process.periodic import Alarm, call_due_jobs, poll, repeat, slow_down, still_idle
 from trio.testing import MockClock
 
 
@@ -36,6 +36,24 @@ def test_polling_ends_with_the_condition_or_its_error() -> None:
         assert trio.current_time() == 5
 
     trio.run(main, clock=MockClock(autojump_threshold=0))
+
+
+def test_a_task_that_is_awake_calls_due_jobs_once() -> None:
+    calls: list[float] = []
+    clock = MockClock(autojump_threshold=0)
+
+    async def main() -> None:
+        with trio.move_on_after(2.5):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(repeat, 1, lambda: calls.append(trio.current_time()))
+                await trio.sleep(0.5)
+                assert not call_due_jobs()
+                clock.jump(0.75)
+                assert call_due_jobs()
+                assert calls == [1.25]
+
+    trio.run(main, clock=clock)
+    assert calls == [1.25, 2.0]
 
 
 def test_slowed_jobs_return_to_their_interval_at_once() -> None:

@@ -4,7 +4,7 @@ The task waits for the poller's descriptor, then polls directly for up to ``ROUN
 other tasks. Under load a round that finds nothing ready waits in the kernel for up to a millisecond, because a pass
 through trio's scheduler costs more than a request. A round reads once from each ready socket and runs its requests
 (``reading.py``), then sends all replies (``sending.py``). ``rounds.pyx`` is the compiled version of the common case.
-It only yields when another task has something to do (``other_tasks.py``).
+It only yields when another task has something to do (``other_tasks.py``); periodic jobs are called without yielding.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from shardkv.state.session import Session
 
 from ..process.clock import stopwatch, unix_ms
 from ..process.faults import Faults
-from ..process.periodic import still_idle
+from ..process.periodic import call_due_jobs, still_idle
 from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
 from .other_tasks import OtherTasks
@@ -144,12 +144,25 @@ class Reactor:
             self._set_wait(0.0 if self._yield_reasons or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)
-            self._serving, commands = True, stats.commands
-            busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
-            self._serving = False
-            still_idle()
-            if engine.deadline is not None and unix_ms() >= engine.deadline:
-                self.tick()
+            commands = stats.commands
+            while True:
+                self._serving = True
+                busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
+                self._serving = False
+                still_idle()
+                if engine.deadline is not None and unix_ms() >= engine.deadline:
+                    self.tick()
+                if not self._stands_in_for_trio():
+                    break
+
+    def _stands_in_for_trio(self) -> bool:
+        """If periodic jobs are all that trio would do next, call them. That costs a third of a pass through trio."""
+        others, rounds = self._others, self.rounds
+        if others is None or rounds is None or not others.watched or not self._wait or self._postponed:
+            return False
+        if rounds.tasks_have_io or others.runnable or not call_due_jobs():
+            return False
+        return not others.runnable and others.seconds_to_deadline() > 0
 
     async def _watch_other_tasks(self, active: bool) -> bool:
         """Let the compiled rounds do all waiting while clients are active. Returns whether they do."""

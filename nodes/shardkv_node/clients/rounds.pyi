@@ -9,6 +9,7 @@ class Rounds:
     commits: bool
     holds: bool
     wait: float
+    tasks_have_io: bool
     threaded: int
     def __init__(
         self, lane: Lane, engine: Engine, epoll: int, reactor: object, connections: object, sender: object

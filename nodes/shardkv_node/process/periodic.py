@@ -112,10 +112,16 @@ class _Scheduler:
             now = trio.current_time()
             self._call(self._alarms, now, now)
             # Slowed jobs run early along with an alarm, which saves them a wake-up of their own.
-            horizon = now + max(self.shortest - 4 * _TOLERANCE, _TOLERANCE)
-            if self._jobs_due <= horizon:
-                self._call(self._jobs, now, horizon)
-                self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
+            self.call_jobs(now, now + max(self.shortest - 4 * _TOLERANCE, _TOLERANCE))
+
+    def call_jobs(self, now: float, horizon: float) -> bool:
+        """Call the jobs that are due by ``horizon``. Returns whether there were any."""
+        if self._jobs_due > horizon:
+            return False
+        self._call(self._jobs, now, horizon)
+        self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
+        self.set_deadline()
+        return True
 
     def _call(self, jobs: dict[Task, _Job], now: float, horizon: float) -> None:
         for task, job in list(jobs.items()):
@@ -153,6 +159,12 @@ def still_idle() -> bool:
     if scheduler.shortest and not scheduler.is_idle():
         scheduler.set_shortest(0.0)
     return bool(scheduler.shortest)
+
+
+def call_due_jobs() -> bool:
+    """Call the jobs that are due from the current task, which is awake anyway. Returns whether there were any."""
+    now = trio.current_time()
+    return _current().call_jobs(now, now + _TOLERANCE)
 
 
 async def poll(seconds: float, condition: Callable[[], object]) -> None:
