@@ -6,7 +6,8 @@ Docker restart, however, all stored addresses may be stale. So a node that canno
 that knows the sender learns its address, the sender recognizes known nodes by their replies, and gossip does the rest.
 
 This never adds a node. An address may now belong to another cluster, or to an unknown or forgotten node; neither the
-PING nor its reply changes anything then. Only CLUSTER MEET joins two clusters.
+PING nor its reply changes anything then. Only CLUSTER MEET joins two clusters. Nor does a replica sync from another
+server that now has its primary's address: it waits until the primary has replied on the bus.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """Makes a primary catch up with the definitions of the other shards; see ``shardkv.cluster.definitions``.
 
 A primary that has restarted or was promoted takes over what is newer. One without slots has no say: it takes over the
-cluster's definitions when it joins, when it starts to import slots, and when it gets its first.
+cluster's definitions when it joins, when it starts to import slots, and when it gets its first. Of its own it keeps
+only the libraries that the cluster has never had.
 """
 
 from __future__ import annotations

@@ -4,7 +4,11 @@ The source keeps serving its slots while it sends their keys to the target. Keys
 rounds until few are left. Then writes to the slots are paused, the last changes are sent, the target takes all slots
 under one new epoch, and the source releases them. The source is the sole owner until the target takes them. A failure
 before that loses only the work done, and the target deletes what it received. Before the target takes the slots, its
-replicas have all their keys: the source deletes its own, so a failover of the target must not lose them.
+replicas have all their keys: the source deletes its own, so a failover of the target must not lose them. A replica
+that replaces either side deletes the keys that stayed with the other.
+
+The pause also holds writes that could reach the slots without naming a key: those without keys, and those of added
+modules. Reads wait only for its last step, and for up to a node timeout more if the target does not answer.
 """
 
 from __future__ import annotations

@@ -1,5 +1,24 @@
-"""Quorum durability: no acknowledged write is lost and no read is stale. ``docs/durability.md`` gives the rules and the
-proof. This module is the part that every node runs for all shards; ``leading.py`` is the primary's part.
+"""Quorum durability: no acknowledged write is lost and no read is stale. This module is the part that every
+node runs for all shards; ``leading.py`` is the primary's part.
+
+Each shard has an *in-sync set*: the copies that have every acknowledged write. Every node records the latest set of
+each shard in its nodes.conf.
+
+1. Replies wait for the set. The primary sends a reply, also to a read, once every copy in the set has acknowledged all
+   writes that preceded it.
+2. The set changes by majority. The primary proposes a new set to all nodes; it takes effect once a majority has
+   recorded it. To add a copy, the primary first starts waiting for it, and proposes it only once it has every
+   acknowledged write. To remove a copy, it keeps waiting for it until the change takes effect.
+3. The leader comes from the set. The owner of the slots asks all nodes to accept it as the shard's leader. A node
+   refuses a copy that is not in the latest set it knows; once it accepts, it rejects changes from earlier leaders.
+4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again.
+5. The leader holds a lease. A node that records a set accepts no other leader for one node timeout. The leader counts
+   from when it sent the request, minus 5 % for clock drift, and only sends replies that were produced within the lease.
+
+No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
+leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has
+the write. The new leader was in that set (3) with the same copy (4). No read is stale, because that node waited for the
+old lease to expire before it accepted the new leader (5).
 
 In Paxos terms, all nodes are acceptors, replicas included, so a failover does not change the acceptor set. A *ballot*
 is an epoch and its leader. A ``SyncRequest`` with number 0 asks for a promise to reject lower ballots. The accepted
@@ -7,8 +26,8 @@ value is the in-sync set that the leader records afterwards. What must survive a
 than a value: every member of the newest set has every acknowledged write. So a leader need not learn the previous set,
 but must have been in it.
 
-Slot ownership is decided separately, by the usual election (``election.py``). An owner that may not lead serves neither
-clients nor replicas, and asks an eligible copy to take over.
+Slot ownership is decided separately, by the usual election (``election.py``), in which only in-sync copies get votes.
+An owner that may not lead serves neither clients nor replicas, and asks an eligible copy to take over.
 """
 
 from __future__ import annotations

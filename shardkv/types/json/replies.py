@@ -1,4 +1,7 @@
-"""Turns values into replies, in steps: JSON text, optionally formatted, or nested RESP."""
+"""Turns values into replies, in steps: JSON text, optionally formatted, or nested RESP.
+
+The final copy of an array reply is one step, even if it has many megabytes.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,12 @@
-"""Long computations on lists, in slices between which other clients are served."""
+"""Long computations on lists, in slices between which other clients are served.
+
+Besides the work on one document, these parts of search are not sliced:
+
+- the FILTER of FT.CREATE, and one list of arguments such as PARAMS: 2 to 4 ms for 1,000 tokens or arguments
+- the growth of the table of a vector query's results
+- freeing a query that was cancelled or has close to 100,000 tokens, the rows of a deleted cursor, or the values of one
+  group (TOLIST, COUNT_DISTINCT)
+"""
 
 from __future__ import annotations
 

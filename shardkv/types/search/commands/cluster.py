@@ -2,6 +2,12 @@
 
 A change of an index, alias, synonym or dictionary is sent to all primaries as ``_FT.DEFINE``. How one that has
 missed a change catches up is described in ``shardkv.cluster.definitions``.
+
+Results that tie are ordered by shard, so pages hold each row once whichever node is asked. A key counts twice only
+while it exists on two nodes, after MIGRATE with COPY or one that timed out.
+
+The replica of the only shard answers by itself for READONLY clients, in MULTI and scripts, for FT.PROFILE, and while
+its primary is unreachable or refuses. Otherwise it asks the primary.
 """
 
 from __future__ import annotations

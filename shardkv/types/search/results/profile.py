@@ -1,4 +1,8 @@
-"""FT.PROFILE: where a query spent its time, in the layout of Redis 8."""
+"""FT.PROFILE: where a query spent its time, in the layout of Redis 8.
+
+A counter is the number of matches of its part, or of the documents that earlier parts of an intersection left if those
+are fewer.
+"""
 
 from __future__ import annotations
 
