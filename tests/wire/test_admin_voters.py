@@ -8,7 +8,7 @@ import pytest
 
 from tests.support.forks import run_admin
 from tests.support.ports import free_run_of_ports
-from tests.support.processes import start_nodes, wait_for
+from tests.support.processes import Node, start_nodes, wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -45,6 +45,9 @@ def test_two_hosts_and_a_witness_fail_over_and_a_new_node_gets_the_lost_vote(nod
     assert voters_at(witness) == set(map(place, nodes[:3]))
     assert admin("check", place(primary))["warnings"] == []
     assert admin("rebalance", place(primary), "--use-empty", "--dry-run")["result"] != "planned"
+    with Node(save="") as source:
+        plan = run_admin("import", f"redis://{place(source)}", "--to", place(witness), "--dry-run")
+    assert f"into {place(witness)}: cluster of 1 primaries" in plan.stdout
     with Client("127.0.0.1", port + 2) as client:
         assert client.pipeline([("SELECT", 9), ("MSET", "a", 1, "b", 2), ("WAIT", 1, 20_000)]) == ["OK", "OK", 1]
     primary.kill()

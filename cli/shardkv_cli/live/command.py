@@ -98,9 +98,9 @@ def _with_long_timeout(access: Access) -> Access:
 
 def _described(plan: Plan, source: Address, to: Address) -> list[str]:
     """A description of source and target."""
-    shards, places = len(plan.source.shards), len(plan.target.places)
+    shards, owners = len(plan.source.shards), len(set(plan.target.owners.values()))
     kind = f"cluster of {shards} primaries" if plan.source.shards[0].slots else "server"
-    there = f"cluster of {places} primaries" if plan.target.clustered else "server"
+    there = f"cluster of {owners} primaries" if plan.target.clustered else "server"
     return [
         f"from {source}: {kind}, version {plan.source.version}, {plan.total} key(s)",
         f"into {to}: {there}, {plan.there} key(s)",
