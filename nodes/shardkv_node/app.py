@@ -249,6 +249,8 @@ class Node:
         log("notice", "Configuration loaded")
         for option in config.idle():
             log("notice", f"{option.name} is {option.effect}")
+        if config.durability == "quorum" and not config.cluster_enabled:
+            log("warning", "WARNING durability quorum has no effect without cluster-enabled yes")
         log.node_is_here(self._is_replica)
         allowed = process.raise_descriptor_limit(config.maxclients)
         if allowed < config.maxclients:

@@ -179,3 +179,8 @@ def test_a_primary_that_is_cut_off_with_a_client_loses_nothing_either() -> None:
         load, _, _ = tell(world, cut_a_primary_off)
         assert not load.missing()
         assert any(world.cut_at < when < world.healed_at for _, when in load.shards[0].acknowledged)
+
+
+def test_a_node_outside_a_cluster_warns_that_the_option_has_no_effect() -> None:
+    with Node(durability="quorum", save="") as node:
+        assert "durability quorum has no effect" in node.log()
