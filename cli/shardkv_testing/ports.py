@@ -2,26 +2,43 @@
 
 from __future__ import annotations
 
+import os
 import random
 import socket
 from typing import Final
 
 BUS_OFFSET: Final = 10_000
-#: Both the port and its bus port stay below 32768, where Linux's ephemeral ports begin.
-FIRST, LAST = 11_000, 22_000
+#: No client port is another's bus port, and both stay below 32768, where Linux's ephemeral ports begin.
+FIRST, LAST = 11_000, 21_000
 
 #: The ``host:port`` of each node that this process has started and not stopped. Redirects leave them alone.
 NODE_ADDRESSES: Final[set[str]] = set()
 
+_TRIES: Final = 100
 _pick = random.SystemRandom()
+
+
+def own_ports() -> range:
+    """The ports to choose from. Each worker of pytest-xdist has a part for itself and the programs that it starts, so
+    that none takes a port between another's check and its use."""
+    worker = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
+    count = os.environ.get("PYTEST_XDIST_WORKER_COUNT", "")
+    if not (worker.isdecimal() and count.isdecimal() and int(count)):
+        return range(FIRST, LAST)
+    share = (LAST - FIRST) // int(count)
+    first = FIRST + share * (int(worker) % int(count))  # a worker that replaces a crashed one has a higher number
+    return range(first, first + share)
 
 
 def free_port() -> int:
     """A port on 127.0.0.1 that is free, and so is its bus port. Another process may still take it."""
-    while True:
-        port = _pick.randrange(FIRST, LAST)
+    own = own_ports()
+    for port in _pick.sample(own, min(len(own), _TRIES)):
         if is_free(port):
             return port
+    while not is_free(port := _pick.randrange(FIRST, LAST)):  # very many workers have few ports each
+        pass
+    return port
 
 
 def is_free(port: int) -> bool:

@@ -1,20 +1,14 @@
-"""Finds free client ports whose bus ports (10000 higher) are free too.
-
-Parallel test workers use separate ranges, so that none takes a port between another's check and its use.
-"""
+"""Finds free client ports whose bus ports (10000 higher) are free too, among those of this test worker."""
 
 from __future__ import annotations
 
-import os
 import random
 
-from shardkv_testing.ports import FIRST, LAST, is_free
+from shardkv_testing.ports import is_free, own_ports
 
 _pick = random.SystemRandom()
 _handed_out: set[int] = set()
-_worker = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-_share = (LAST - FIRST) // int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-_first, _last = FIRST + _share * _worker, FIRST + _share * (_worker + 1)
+_first, _last = own_ports().start, own_ports().stop
 
 
 def free_port() -> int:
