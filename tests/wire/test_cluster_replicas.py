@@ -121,7 +121,7 @@ def test_becoming_a_replica_interrupts_no_reply_that_waits_for_the_disk(cluster_
     with primary.client() as owner, node.client() as first, node.client() as second:
         owner.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         for attempt in range(10):
-            first.must("CLUSTER", "RESET", "HARD")
+            wait_for(lambda: first("CLUSTER", "RESET", "HARD") == "OK")  # refused while it loads the primary's data
             first.must("CLUSTER", "MEET", primary.host, primary.port)
             wait_for(lambda: id_of(primary).encode() in first("CLUSTER", "NODES"))
             node.signal(signal.SIGSTOP)  # so that both requests are read in one round

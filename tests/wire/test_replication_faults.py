@@ -3,6 +3,8 @@ stays."""
 
 from __future__ import annotations
 
+import queue
+import signal
 import socket
 import threading
 from collections.abc import Callable
@@ -163,6 +165,31 @@ def test_protocol_garbage_in_the_stream_ends_the_link_and_keeps_the_data() -> No
         assert client("GET", "a") == b"1"
         assert "Protocol error from master: Protocol error: expected '$', got '!'" in node.log()
         client.must("REPLICAOF", "NO", "ONE")
+
+
+def test_a_snapshot_that_arrives_with_the_promotion_is_not_loaded_after_it() -> None:
+    links: queue.Queue[socket.socket] = queue.Queue()
+
+    def say(sock: socket.socket, number: int) -> None:
+        greet(sock)
+        links.put(sock)
+        until_closed(sock)
+
+    with FakePrimary(say) as fake, Node(**OPTIONS) as node, node.client() as client:
+        for _ in range(20):  # the node may read either socket first
+            client.must("FLUSHALL")
+            client.must("REPLICAOF", "127.0.0.1", fake.port)
+            link = links.get(timeout=20)
+            node.signal(signal.SIGSTOP)
+            link.sendall(FULL + sized(SNAPSHOT))
+            client.send_bytes(b"DBSIZE\r\nREPLICAOF NO ONE\r\n")
+            node.signal(signal.SIGCONT)
+            keys, promoted = client.reply(), client.reply()
+            if promoted == "OK":
+                wait_for(lambda link=link: link.fileno() == -1)  # the node has hung up
+                assert client("DBSIZE") == keys
+            else:  # the load came first
+                wait_for(lambda: client("REPLICAOF", "NO", "ONE") == "OK")
 
 
 def test_a_wrong_password_is_logged_once_and_the_right_one_works_when_set() -> None:

@@ -68,8 +68,9 @@ class ReplicaClient:
         self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary's address is confirmed
 
     def follow(self) -> None:
-        """Handle a replaced or removed link."""
+        """Handle a replaced or removed link. The old link's load ends now, and it has no further effects."""
         self._stop_following()
+        self._end_intake()
         self._changed.set()
         self._scope.cancel()
 
@@ -133,6 +134,7 @@ class ReplicaClient:
         self._todo.clear()
         while True:
             while self._todo:
+                await trio.lowlevel.checkpoint_if_cancelled()  # a wait that had already ended does not raise
                 await self._perform(link, self._todo.popleft(), host, port)
             feed = replication.feed_in
             if feed is not None and feed.paused:
