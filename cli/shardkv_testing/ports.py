@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import random
 import socket
+from itertools import count
 from typing import Final
 
 BUS_OFFSET: Final = 10_000
@@ -22,22 +23,20 @@ def own_ports() -> range:
     """The ports to choose from. Each worker of pytest-xdist has a part for itself and the programs that it starts, so
     that none takes a port between another's check and its use."""
     worker = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
-    count = os.environ.get("PYTEST_XDIST_WORKER_COUNT", "")
-    if not (worker.isdecimal() and count.isdecimal() and int(count)):
+    workers = os.environ.get("PYTEST_XDIST_WORKER_COUNT", "")
+    if not (worker.isdecimal() and workers.isdecimal() and int(workers)):
         return range(FIRST, LAST)
-    share = (LAST - FIRST) // int(count)
-    first = FIRST + share * (int(worker) % int(count))  # a worker that replaces a crashed one has a higher number
+    share = (LAST - FIRST) // int(workers)
+    first = FIRST + share * (int(worker) % int(workers))  # a worker that replaces a crashed one has a higher number
     return range(first, first + share)
 
 
 def free_port() -> int:
     """A port on 127.0.0.1 that is free, and so is its bus port. Another process may still take it."""
     own = own_ports()
-    for port in _pick.sample(own, min(len(own), _TRIES)):
-        if is_free(port):
-            return port
-    while not is_free(port := _pick.randrange(FIRST, LAST)):  # very many workers have few ports each
-        pass
+    for tries in count():  # very many workers have few ports each, and need the others'
+        if is_free(port := _pick.choice(own if tries < _TRIES else range(FIRST, LAST))):
+            break
     return port
 
 

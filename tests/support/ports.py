@@ -13,12 +13,7 @@ _first, _last = own_ports().start, own_ports().stop
 
 def free_port() -> int:
     """A port on 127.0.0.1 that is free, and so is the one BUS_OFFSET above it. Never the same twice in a process."""
-    for _ in range(1000):
-        port = _pick.randrange(_first, _last)
-        if port not in _handed_out and is_free(port):
-            _handed_out.add(port)
-            return port
-    raise RuntimeError(f"no free port between {_first} and {_last}")
+    return free_run_of_ports(1)
 
 
 def free_ports(count: int) -> list[int]:

@@ -14,6 +14,8 @@ from typing import Any
 import pytest
 
 from tests.support.forks import run_admin
+from tests.support.ports import free_ports
+from tests.support.processes import wait_for
 
 pytestmark = [
     pytest.mark.wire,
@@ -23,36 +25,22 @@ pytestmark = [
 Start = Callable[..., list[int]]
 
 
-def free_ports(count: int) -> list[int]:
-    """Free ports of 127.0.0.1, all held at once so that they differ."""
-    held = [socket.socket() for _ in range(count)]
-    try:
-        for one in held:
-            one.bind(("127.0.0.1", 0))
-        return [one.getsockname()[1] for one in held]
-    finally:
-        for one in held:
-            one.close()
-
-
 @pytest.fixture
 def start(tmp_path: Path) -> Iterator[Start]:
     """Starts redis-servers and gives their ports; ends each of them, by its own handle, after the test."""
     running: list[subprocess.Popen[bytes]] = []
 
     def launch(count: int, *options: str, cluster: bool = True) -> list[int]:
-        ports = free_ports(2 * count)
-        pairs = list(zip(ports[:count], ports[count:], strict=True))
-        for port, bus in pairs:
+        ports = free_ports(count)
+        for port in ports:
             home = tmp_path / str(port)
             home.mkdir()
             words = ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", str(home), "--save", ""]
             if cluster:
-                words += ["--cluster-enabled", "yes", "--cluster-port", str(bus), "--cluster-node-timeout", "2000"]
+                words += ["--cluster-enabled", "yes", "--cluster-node-timeout", "2000"]
             running.append(subprocess.Popen([*words, *options], stdout=subprocess.DEVNULL))
-        for port, _ in pairs:
-            wait_for(port)
-        return [port for port, _ in pairs]
+        wait_for(lambda: all(map(answers, ports)))
+        return ports
 
     yield launch
     for process in running:
@@ -61,19 +49,13 @@ def start(tmp_path: Path) -> Iterator[Start]:
         process.wait()
 
 
-def wait_for(port: int) -> None:
-    for _ in range(200):
-        try:
-            socket.create_connection(("127.0.0.1", port), 1).close()
-            return
-        except OSError:
-            time.sleep(0.02)
-    raise AssertionError(f"nothing listens on {port}")
-
-
 def admin(*words: str | int, **environment: str) -> subprocess.CompletedProcess[str]:
     """Runs shardkv-admin to completion, without input."""
     return run_admin(*words, timeout=60, **environment)
+
+
+def answers(port: int) -> bool:
+    return subprocess.run(["redis-cli", "-p", str(port), "PING"], capture_output=True, check=False).returncode == 0
 
 
 def ask(port: int, *words: str) -> str:
