@@ -247,10 +247,7 @@ class Node:
             f"Redis version={REDIS_VERSION}, bits=64, commit=00000000, modified=0, pid={os.getpid()}, just started",
         )
         log("notice", "Configuration loaded")
-        for option in config.idle():
-            log("notice", f"{option.name} is {option.effect}")
-        if config.durability == "quorum" and not config.cluster_enabled:
-            log("warning", "WARNING durability quorum has no effect without cluster-enabled yes")
+        self.world.log_idle_options(config.options)
         log.node_is_here(self._is_replica)
         allowed = process.raise_descriptor_limit(config.maxclients)
         if allowed < config.maxclients:

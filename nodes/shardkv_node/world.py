@@ -6,7 +6,7 @@ import os
 import platform
 import secrets
 import sys
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -16,6 +16,7 @@ import trio
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 from shardkv.config import Config, rewrite
 from shardkv.config.quoting import quote
+from shardkv.config.schema import set_failed
 from shardkv.config.texts import read_text
 from shardkv.errors import ReplyError
 from shardkv.scripting.debugger import Conversation
@@ -131,6 +132,16 @@ class NodeWorld:
             undo.pop_all()
         self._log.level = self.config.loglevel
         self._log.format, self._log.stamp = self.config.log_format, self.config.log_timestamp_format
+        self.log_idle_options(changed)
+
+    def log_idle_options(self, names: Container[str]) -> None:
+        """Log those of these options that are set but have no effect."""
+        config = self.config
+        for option in config.idle():
+            if option.name in names:
+                self.log("notice", f"{option.name} is {option.effect}")
+        if "durability" in names and config.durability == "quorum" and not config.cluster_enabled:
+            self.log("warning", "WARNING durability quorum has no effect without cluster-enabled yes")
 
     def _apply(self, changed: frozenset[str], undo: ExitStack, afterwards: ExitStack) -> None:
         """Apply each change and register its undo, in case a later one fails."""
@@ -151,7 +162,7 @@ class NodeWorld:
         try:
             self.collate()
         except ValueError as fault:
-            raise _refused("locale-collate", str(fault)) from fault
+            raise set_failed("locale-collate", str(fault)) from fault
 
     def collate(self) -> None:
         """Compare strings by ``locale-collate``. Raises ValueError if the system lacks that locale."""
@@ -160,7 +171,7 @@ class NodeWorld:
     def _allow_clients(self) -> None:
         allowed = process.raise_descriptor_limit(self.config.maxclients)
         if allowed < self.config.maxclients:
-            raise _refused(
+            raise set_failed(
                 "maxclients",
                 f"The operating system is not able to handle the specified number of clients, try with {allowed}",
             )
@@ -173,7 +184,7 @@ class NodeWorld:
             os.chdir(self.config.dir or ".")
             undo.callback(os.fchdir, came_from)
         except OSError as error:
-            raise _refused("dir", error.strerror or str(error)) from error
+            raise set_failed("dir", error.strerror or str(error)) from error
         self.config.assign(Config.dir, str(Path.cwd()))
 
     def _move_listeners(self, changed: frozenset[str], undo: ExitStack) -> None:
@@ -192,8 +203,8 @@ class NodeWorld:
             except ListenFault as fault:
                 self._log("warning", f"Warning: {fault}")
                 if option in changed:
-                    raise _refused(option, "Unable to listen on this port. Check server logs.") from fault
-                raise _refused("bind", "Failed to bind to specified addresses.") from fault
+                    raise set_failed(option, "Unable to listen on this port. Check server logs.") from fault
+                raise set_failed("bind", "Failed to bind to specified addresses.") from fault
             undo.callback(listeners.go_back)
 
     def cluster_tls(self) -> Tls | None:
@@ -209,7 +220,7 @@ class NodeWorld:
             self.tls.renew()
         except TlsFault as fault:
             self._log("warning", str(fault))
-            raise _refused(asked[0], "Unable to update TLS configuration. Check server logs.") from fault
+            raise set_failed(asked[0], "Unable to update TLS configuration. Check server logs.") from fault
 
     # ---- users
 
@@ -401,7 +412,3 @@ class NodeWorld:
             "migrate_connections": self.migrating.kept,
             "child": self.children.facts(),
         }
-
-
-def _refused(option: str, reason: str) -> ReplyError:
-    return ReplyError(f"ERR CONFIG SET failed (possibly related to argument '{option}') - {reason}")

@@ -263,7 +263,7 @@ class Table:
                 self._assign_all(option, words, again=False)
             except Exception as error:  # a module's check may raise anything
                 self.restore(before)
-                raise _set_failed(name, error.reason if isinstance(error, BadValue) else repr(error)) from None
+                raise set_failed(name, error.reason if isinstance(error, BadValue) else repr(error)) from None
         changed = dict.fromkeys(self.names[name] for name in chosen)
         return tuple(
             option.name
@@ -284,11 +284,11 @@ class Table:
             if option is None or option.file_only:
                 raise ReplyError(f"ERR Unknown option or number of arguments for CONFIG SET - '{name}'")
             if option.mutable is IMMUTABLE:
-                raise _set_failed(name, "can't set immutable config")
+                raise set_failed(name, "can't set immutable config")
             if option.mutable is PROTECTED and not self._unprotected(local):
-                raise _set_failed(name, "can't set protected config")
+                raise set_failed(name, "can't set protected config")
             if name.lower() in chosen:
-                raise _set_failed(name, "duplicate parameter")
+                raise set_failed(name, "duplicate parameter")
             chosen[name.lower()] = text
         return chosen
 
@@ -327,5 +327,6 @@ class Table:
         self._given.add(option.name)
 
 
-def _set_failed(name: str, reason: str) -> ReplyError:
+def set_failed(name: str, reason: str) -> ReplyError:
+    """The error of CONFIG SET for one option."""
     return ReplyError(f"ERR CONFIG SET failed (possibly related to argument '{name}') - {reason}")

@@ -182,5 +182,8 @@ def test_a_primary_that_is_cut_off_with_a_client_loses_nothing_either() -> None:
 
 
 def test_a_node_outside_a_cluster_warns_that_the_option_has_no_effect() -> None:
-    with Node(durability="quorum", save="") as node:
-        assert "durability quorum has no effect" in node.log()
+    with Node(durability="quorum", save="") as node, node.client() as client:
+        wait_for(lambda: node.log().count("durability quorum has no effect") == 1)
+        client.must("CONFIG", "SET", "durability", "local")
+        client.must("CONFIG", "SET", "durability", "quorum")
+        wait_for(lambda: node.log().count("durability quorum has no effect") == 2)

@@ -38,7 +38,9 @@ def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
         here, away = front.replicas
         away.kill()
         with Client(front.host, front.endpoint_ports[1]) as client:
-            client.must("CONFIG", "SET", "maxmemory", "2gb", "replica-priority", 7, "requirepass", "new")
+            assert "belongs to each node" in client("CONFIG", "SET", "hz", 12, "appendonly", "yes").text
+            assert [client("CONFIG", "GET", name)[1] for name in ("hz", "appendonly")] == [b"10", b"no"]
+            client.must("CONFIG", "SET", "maxmemory", "2gb", "requirepass", "new")
             client.must("ACL", "SETUSER", "app", "on", ">its", "~app:*", "+get", "(~other +set)")
             client.must("ACL", "SETUSER", "gone", "on")
             assert client("ACL", "DELUSER", "gone", "never") == 1
@@ -53,7 +55,6 @@ def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
             return options == wanted and own(node, "ACL", "LIST", password="new") == users
 
         assert has_all(here)
-        assert own(here, "CONFIG", "GET", "replica-priority", password="new")[1] == b"100"
         file = here.directory / "nodes.conf.shared"
         assert stat.S_IMODE(file.stat().st_mode) == 0o600
         assert "new" not in file.read_text()

@@ -9,7 +9,6 @@ from typing import Final
 
 import click
 
-from shardkv.config import Config
 from shardkv.config.quoting import to_bytes, to_text
 
 from ..access import Access, access_options, json_option
@@ -69,10 +68,6 @@ def _request(verb: str, arguments: Sequence[str]) -> list[bytes]:
     head, usage = _VERBS[verb]
     if bool(arguments) != bool(usage) or (verb == "set" and len(arguments) % 2):
         raise click.UsageError(f"{verb} takes {usage or 'no arguments'}")
-    for name in arguments[::2] if verb == "set" else ():
-        option = Config.names.get(name.lower())
-        if option is not None and not option.shareable and option is not Config.requirepass:
-            raise click.UsageError(f"{option.name} belongs to each node: set it in their files, or use call")
     return [to_bytes(word) for word in (*head, *arguments)]
 
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from shardkv.config.schema import set_failed
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
@@ -244,10 +245,7 @@ class AppendOnly:
                 "Redis needs to enable the AOF but can't trigger a background AOF rewrite operation. Check the above "
                 "logs for more info about the error.",
             )
-            raise ReplyError(
-                "ERR CONFIG SET failed (possibly related to argument 'appendonly') - Unable to turn on AOF. Check "
-                "server logs."
-            ) from error
+            raise set_failed("appendonly", "Unable to turn on AOF. Check server logs.") from error
 
     def _switch_off(self) -> None:
         """Flush, fsync and disable the AOF."""

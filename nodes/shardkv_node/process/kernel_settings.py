@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from shardkv.config import Config
-from shardkv.errors import ReplyError
+from shardkv.config.schema import set_failed
 
 _SCORE: Final = Path("/proc/self/oom_score_adj")
 _HUGE_PAGES: Final = Path("/sys/kernel/mm/transparent_hugepage/enabled")
@@ -51,10 +51,7 @@ class KernelSettings:
                     self._score(int(self._is_replica()))
                 except OSError as error:
                     self._log("warning", f"Unable to write oom_score_adj: {error.strerror}")
-                    reason = "Failed to set current oom_score_adj. Check server logs."
-                    raise ReplyError(
-                        f"ERR CONFIG SET failed (possibly related to argument '{option}') - {reason}"
-                    ) from error
+                    raise set_failed(option, "Failed to set current oom_score_adj. Check server logs.") from error
                 return
 
     def born(self, kind: str) -> None:

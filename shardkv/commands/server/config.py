@@ -8,6 +8,7 @@ from ...acl.users import DEFAULT
 from ...cluster.shared_config import Kind, Name
 from ...config import Config
 from ...config.quoting import to_bytes, to_text
+from ...config.schema import IMMUTABLE, set_failed
 from ...declaration.flags import ALL_NODES_AGREE, Flags
 from ...declaration.grammar import block, value
 from ...declaration.reach import Reach
@@ -62,6 +63,7 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
         set_options(ctx, pairs)
         return OK
     config, access = ctx.config, ctx.clients.access
+    _refuse_own_options(config, words[::2])
     password = next((text for name, text in pairs if name.lower() == b"requirepass"), None)
     if password is not None:
         refuse_lockout(ctx, {DEFAULT: access.users.default_with(password)})
@@ -74,6 +76,14 @@ def config_set(ctx: Context, *words: bytes) -> Simple:
         access.set_default_password(password)  # this node's option may have had that value while the user had another
         values |= users_now(ctx, [DEFAULT])
     return share_if_wanted(ctx, values, OK)
+
+
+def _refuse_own_options(config: Config, names: Sequence[bytes]) -> None:
+    """An option that cannot be shared would change at this node alone. ``requirepass`` is shared as a user."""
+    for name in map(to_text, names):
+        option = config.names.get(name.lower())
+        if option and not (option.shareable or option.mutable is IMMUTABLE or option is Config.requirepass):
+            raise set_failed(name, "it belongs to each node: set it in their files, or on their own ports")
 
 
 def set_options(ctx: Context, pairs: Sequence[tuple[bytes, bytes]]) -> None:
@@ -116,10 +126,7 @@ def count_databases(config: Config, standalone: int) -> int:
 def _refuse_fewer_databases(ctx: Context) -> None:
     count = len(ctx.keys.databases)
     if ctx.config.cluster_enabled and not count <= ctx.config.cluster_databases <= max(count, _DATABASES_MAX):
-        raise ReplyError(
-            "ERR CONFIG SET failed (possibly related to argument 'cluster-databases') - "
-            f"a running node can only raise it, from {count} up to {_DATABASES_MAX}"
-        )
+        raise set_failed("cluster-databases", f"a running node can only raise it, from {count} up to {_DATABASES_MAX}")
 
 
 def apply_config(ctx: Context) -> None:
