@@ -51,7 +51,7 @@ class RequestParser:
         self._probe = pack_command((probe,))
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)
-        self._reader = Reader()
+        self._reader: Reader | None = None
         self.settled = True  #: on a request boundary, with no error
 
     @property
@@ -87,7 +87,7 @@ class RequestParser:
         if _BEGINS_LARGE(data) or _reserves_memory(data):
             return self._feed_carefully(data)
         requests: list[list[bytes]] = []
-        reader = self._reader
+        reader = self._reader = self._reader or Reader()
         reader.feed(data + self._probe)
         gets = reader.gets
         try:
@@ -99,7 +99,7 @@ class RequestParser:
             del requests[-1]
             if _only_bulks(data, requests) or _proven_end(data, requests) == len(data):
                 return requests
-        self._reader = Reader()  # the old one is in the middle of a request, or is broken
+        self._reader = None  # it is in the middle of a request, or is broken
         end = _proven_end(data, requests)
         if not 0 <= end <= len(data) and requests:
             del requests[-1]  # the probe has completed it

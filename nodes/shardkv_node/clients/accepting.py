@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from .tls import SecureSocket
 
-    Welcome: TypeAlias = Callable[[socket.socket], SecureSocket]
+    Welcome: TypeAlias = Callable[[socket.SocketType], SecureSocket]
     Door: TypeAlias = Callable[[socket.socket, tuple[str, int]], None]
 
 #: How long accepting pauses when the process is out of file descriptors.
@@ -115,8 +115,9 @@ class Acceptor:
             for fd in self._listeners:
                 self._poller.modify(fd, READ)
 
-    def accept(self, fd: int) -> None:
-        """Accept pending connections, up to the limit per cycle."""
+    def accept(self, fd: int, others_wait: bool) -> None:
+        """Accept pending connections, up to the limit per cycle. If no ``others_wait``, one: the next round comes at
+        once, and costs less than a failing ``accept``."""
         listener = self._listeners.get(fd)
         if listener is None:
             return
@@ -124,11 +125,10 @@ class Acceptor:
         secure, door = self._secured.get(fd), self._diverted.get(fd)
         most = config.max_new_connections_per_cycle if secure is None else config.max_new_tls_connections_per_cycle
         family = self._families[fd]
-        for _ in range(most):
+        for _ in range(most if others_wait else 1):
             try:
-                # ``accept`` spends more on converting two enums than the system call takes.
+                # The Python code of ``socket.socket`` takes longer than these system calls.
                 accepted, peer = listener._accept()  # type: ignore[attr-defined]  # not in the stubs
-                sock = socket.socket(family, socket.SOCK_STREAM, 0, accepted)
             except BlockingIOError:
                 return
             except OSError as error:
@@ -138,9 +138,9 @@ class Acceptor:
                 continue  # the client disconnected before it was accepted
             self._told = ""
             if door is None:
-                self.admit(sock, peer, secure)
+                self.admit(socket.SocketType(family, socket.SOCK_STREAM, 0, accepted), peer, secure)
             else:
-                door(sock, peer)
+                door(socket.socket(family, socket.SOCK_STREAM, 0, accepted), peer)
 
     def _rest(self, error: OSError) -> None:
         """No descriptor is left: stop accepting for a moment instead of spinning."""
@@ -153,7 +153,9 @@ class Acceptor:
                 self._poller.modify(fd, 0)
         self._resting_until = stopwatch() + ACCEPT_REST_SECONDS
 
-    def admit(self, sock: socket.socket, peer: object, secure: Welcome | None, arrival: Arrival | None = None) -> None:
+    def admit(
+        self, sock: socket.SocketType, peer: object, secure: Welcome | None, arrival: Arrival | None = None
+    ) -> None:
         """Open a session for a connection, or send an error and close it."""
         sock.setblocking(False)
         stats = self._stats
@@ -183,7 +185,7 @@ class Acceptor:
         if arrival is not None:
             session.endpoint, session.relay = True, arrival.relay
             session.local_address = session.local_address if arrival.local is None else show_address(arrival.local)
-        taken: socket.socket | SecureSocket = sock
+        taken: socket.SocketType | SecureSocket = sock
         if secure is not None:
             session.secure = True
             try:
@@ -194,7 +196,7 @@ class Acceptor:
                 return
         parser = RequestParser(max_bulk=self._config.proto_max_bulk_len, probe=self._probe)
         parser.authenticated = session.authenticated
-        if not isinstance(taken, socket.socket):
+        if not isinstance(taken, socket.SocketType):
             taken.on_established = partial(self._log_in_by_certificate, session, parser)
         self._take(Connection(taken, session, parser))
 
@@ -204,7 +206,7 @@ class Acceptor:
             self._engine.clients.access.log_in_by_certificate(session, secure.peer_names(field))
             parser.authenticated = session.authenticated
 
-    def _open(self, sock: socket.socket, peer: object) -> Session:
+    def _open(self, sock: socket.SocketType, peer: object) -> Session:
         if not isinstance(peer, tuple):
             path = str(sock.getsockname())
             return self._engine.clients.open(
@@ -232,7 +234,7 @@ def show_address(address: object) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def keepalive(sock: socket.socket | SocketType, seconds: int) -> None:
+def keepalive(sock: socket.SocketType | SocketType, seconds: int) -> None:
     """Probe a silent peer after ``seconds``, then three times at a third of that (0: never)."""
     if not seconds:
         return

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import socket
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -11,12 +13,10 @@ from typing import TYPE_CHECKING, Final, cast
 from .poller import READ, WRITE
 
 if TYPE_CHECKING:
-    import socket
-
     from shardkv.resp.parser import RequestParser
     from shardkv.state.session import Session
 
-    from .tls import SecureSocket
+    from .tls import SecureSocket, Sharing
 
 #: Bytes of buffered output that all clients together are sent in a round, and the least share of each.
 SEND: Final = 1024 * 1024
@@ -47,7 +47,7 @@ class Connection:
         "unsent_at",
     )
 
-    def __init__(self, sock: socket.socket | SecureSocket, session: Session, parser: RequestParser) -> None:
+    def __init__(self, sock: socket.SocketType | SecureSocket, session: Session, parser: RequestParser) -> None:
         self.sock = sock
         self.receive = sock.recv
         self.send: Callable[[bytes | memoryview], int] = sock.send
@@ -62,6 +62,14 @@ class Connection:
         self.partial_request = b""  #: an incomplete request that the lane has left
         self.prefetched = b""  #: input that an I/O thread has read; it follows ``partial_request``
         self.recall: Callable[[], None] | None = None  #: while an I/O thread has the socket: takes it back
+
+    def duplicate(self) -> Sharing:
+        """A second handle for sending, which the caller closes. Raises OSError."""
+        if not isinstance(self.sock, socket.SocketType):
+            return self.sock.dup()
+        sock = socket.socket(fileno=os.dup(self.sock.fileno()))
+        sock.setblocking(False)
+        return sock
 
     def rearm(self) -> None:
         """Have the poller report this connection again if it is ready."""

@@ -218,7 +218,7 @@ class Reactor:
                 callback()
                 self._serving = True
             else:
-                self.reception.accept(fd)
+                self.reception.accept(fd, self.rounds is None or self.rounds.crowded)
             return
         try:
             if bits & WRITE:
@@ -379,7 +379,7 @@ class Reactor:
 
     def duplicate(self, session: Session) -> Sharing | None:
         """A duplicate of a client's socket, which the caller closes; None if the client is gone."""
-        return self.connection_of(session).sock.dup() if session.id in self._connections.by_session else None
+        return self.connection_of(session).duplicate() if session.id in self._connections.by_session else None
 
     def close(self, session: Session) -> None:
         """Close a client's connection now."""

@@ -7,6 +7,7 @@ from .other_tasks import OtherTasks
 
 class Rounds:
     commits: bool
+    crowded: bool
     holds: bool
     wait: float
     tasks_have_io: bool

@@ -110,7 +110,7 @@ cdef class Rounds(ClientTable):
     cdef int[ROUND] fds
     cdef int count
     cdef char *input  #: ROOM for each turn, then LARGE_ROOM
-    cdef bint crowded  #: several descriptors are ready in this round
+    cdef readonly bint crowded  #: several descriptors are ready in this round
     # ---- see ``other_tasks.py``
     cdef set runnable  #: None while other tasks are not watched
     cdef int tasks_fd

@@ -12,7 +12,7 @@ import ssl
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias, cast
 
 import trio
 
@@ -361,7 +361,7 @@ class Tls:
 
     # ---- connections
 
-    def welcome(self, sock: socket.socket) -> SecureSocket:
+    def welcome(self, sock: socket.SocketType) -> SecureSocket:
         """Wrap a client's socket in TLS; ``sock`` must not be used afterwards. Raises OSError."""
         assert self._server is not None, "no TLS context for incoming connections"
         return SecureSocket(self._wrapped(self._server, sock, server=True), self._log)
@@ -385,9 +385,9 @@ class Tls:
                 return SecureSocket(secure, self._log)
 
     @staticmethod
-    def _wrapped(context: ssl.SSLContext, sock: socket.socket, server: bool) -> ssl.SSLSocket:
+    def _wrapped(context: ssl.SSLContext, sock: socket.SocketType, server: bool) -> ssl.SSLSocket:
         sock.setblocking(False)
-        return context.wrap_socket(sock, server_side=server, do_handshake_on_connect=False)
+        return context.wrap_socket(cast("socket.socket", sock), server_side=server, do_handshake_on_connect=False)
 
     def accepted(self, stream: trio.SocketStream) -> trio.SSLStream[trio.SocketStream]:
         """Wrap an incoming stream in TLS."""
