@@ -25,6 +25,7 @@ from shardkv.cluster.effects import Connect, Level
 from shardkv.cluster.events import Event, LinkId, LinkLost, LinkUp, Received
 from shardkv_node.clients.tls import Stream, Tls, plain
 from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
+from shardkv_node.cluster.dialling import dial
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
 BURST = 0.002  # seconds: messages that follow each other sooner are queued and share a system call
@@ -199,7 +200,7 @@ class Bus:
         try:
             if not 0 < port < 65536:
                 raise ValueError("no port")
-            stream = await trio.open_tcp_stream(str(ip_address(ip)), port, local_address=self._source())
+            stream = await dial(self._source(), str(ip_address(ip)), port)
         except (OSError, ValueError) as why:
             self._log("debug", f"Unable to connect to the cluster bus at {ip[:64]!r}:{port}: {why}")
             return None

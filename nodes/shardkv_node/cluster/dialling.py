@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from ..clients.tls import SecureSocket, Stream, Tls
 
 
-async def dial(config: Config, host: str, port: int) -> trio.SocketStream:
-    """A TCP connection from ``bind-source-addr``. Raises OSError and ValueError."""
-    return await trio.open_tcp_stream(host, port, local_address=config.bind_source_addr or None)
+async def dial(source: str | None, host: str, port: int) -> trio.SocketStream:
+    """A TCP connection from ``bind-source-addr``, if that is set. Raises OSError and ValueError."""
+    return await trio.open_tcp_stream(host, port, local_address=source or None)
 
 
 def unwrapped(stream: trio.SocketStream) -> socket.socket:
@@ -62,10 +62,13 @@ class Dialler:
 
     async def stream(self, node: Node) -> Stream:
         """A connection for a task. Raises OSError and ValueError."""
-        stream = await dial(self._config, node.ip or "127.0.0.1", self.port(node))
+        stream = await self._dial(node)
         return self._tls.dialled(stream) if self.is_secure(node) else stream
 
     async def polled(self, node: Node) -> socket.socket | SecureSocket:
         """A connection for the reactor. Raises OSError and ValueError."""
-        sock = unwrapped(await dial(self._config, node.ip or "127.0.0.1", self.port(node)))
+        sock = unwrapped(await self._dial(node))
         return await self._tls.enter(sock) if self.is_secure(node) else sock
+
+    async def _dial(self, node: Node) -> trio.SocketStream:
+        return await dial(self._config.bind_source_addr, node.ip or "127.0.0.1", self.port(node))

@@ -276,7 +276,7 @@ class ReplicaClient:
                 with trio.CancelScope() as self._wait:
                     await trio.sleep_forever()
             try:
-                sock = unwrapped(await dial(self._engine.config, host, port))
+                sock = unwrapped(await dial(self._engine.config.bind_source_addr, host, port))
             except OSError as error:
                 reason = _error_text(error)
             except ValueError:
