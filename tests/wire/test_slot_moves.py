@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import secrets
+import signal
 import socket
 import subprocess
 import sys
@@ -232,6 +233,27 @@ def test_an_atomic_migration_may_follow_a_cancelled_one_at_once(cluster_nodes: S
         assert job(target)["state"] == "success"
         assert target("CLUSTER", "COUNTKEYSINSLOT", 3300) == target("DBSIZE") == 4999
         assert source("DBSIZE") == 0
+
+
+def test_a_migration_that_is_cancelled_as_the_target_answers_stays_cancelled(cluster_nodes: Start) -> None:
+    nodes = cluster_nodes(3, **OPTIONS)
+    make(nodes)
+    move = ("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", id_of(nodes[1]))
+    with nodes[0].client() as source, nodes[1].client() as target:
+        source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
+        for count in range(1, 13):  # the source may read either socket first
+            nodes[1].signal(signal.SIGSTOP)
+            assert source(*move) == "OK"
+            wait_for(lambda count=count: nodes[0].log().count(" begins") == count)
+            nodes[0].signal(signal.SIGSTOP)
+            nodes[1].signal(signal.SIGCONT)
+            for _ in range(50):  # rounds in which it accepts, reads and answers
+                target.must("PING")
+            source.send("CLUSTER", "CANCELSLOTMIGRATIONS")
+            nodes[0].signal(signal.SIGCONT)
+            assert source.reply() == "OK"
+        states = [found[found.index(b"state") + 1] for found in source.must("CLUSTER", "GETSLOTMIGRATIONS")]
+        assert states == [b"cancelled"] * 12
 
 
 def job(client: Any) -> dict[str, str]:

@@ -132,6 +132,13 @@ class SlotJob:
         self.state, self.message, self.updated = state, message, clock.unix_ms() // 1000
         self.ended_ms = clock.unix_ms() if self.over else -1
 
+    def advance(self, state: str) -> None:
+        """Enter an export's next state. Raises JobFault if it has ended: cancelling its task does not interrupt a wait
+        that was already over."""
+        if self.over:
+            raise JobFault(self.message)
+        self.enter(state)
+
 
 class SlotJobs:
     """All migrations of this node, in both directions."""
@@ -314,9 +321,9 @@ class SlotJobs:
         if needed := self._engine.modules.added:
             await target.require_modules(needed)
         await target.ask([b"CLUSTER", b"SYNCSLOTS", b"BEGIN", job.name.encode(), job.source.encode(), name])
-        job.enter("snapshotting")
+        job.advance("snapshotting")
         await self._send_snapshot(job, target)
-        job.enter("streaming")
+        job.advance("streaming")
         await self._may_pause.wait()
         await self._await_replicas(job, target)
         for _ in range(ROUNDS_MAX):
@@ -436,7 +443,7 @@ class SlotJobs:
         await self._await_calm(job)
         self._still_mine(job)
         began = trio.current_time()
-        job.enter("failover-paused")
+        job.advance("failover-paused")
         engine.sharding.migrating_keys.shut(slots)
         try:
             with trio.fail_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000):
@@ -449,7 +456,7 @@ class SlotJobs:
                     if not job.changed:
                         break
                 self._still_mine(job)
-                job.enter("failover-granted")
+                job.advance("failover-granted")
                 with trio.CancelScope(shield=True):
                     await self._take(job, target)
         finally:
