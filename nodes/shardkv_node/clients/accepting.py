@@ -115,7 +115,7 @@ class Acceptor:
             for fd in self._listeners:
                 self._poller.modify(fd, READ)
 
-    def accept(self, fd: int, others_wait: bool) -> None:
+    def accept(self, fd: int, others_wait: bool = True) -> None:
         """Accept pending connections, up to the limit per cycle. If no ``others_wait``, one: the next round comes at
         once, and costs less than a failing ``accept``."""
         listener = self._listeners.get(fd)

@@ -74,7 +74,7 @@ class Relays:
             raise Unreachable(f"the primary {node.address} is not reachable: {error.strerror or error}") from None
 
     async def _greet(self, upstream: trio.socket.SocketType, node: Node, greeting: bytes) -> None:
-        """Connect without ``dial``, which resolves names: that would make a relayed connection cost a quarter more."""
+        """Connect without ``dial``, which would make a relayed connection cost a quarter more."""
         if self._config.bind_source_addr:
             await upstream.bind((self._config.bind_source_addr, 0))
         await upstream.connect((node.ip, node.bus_port))
