@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 import random
 import socket
@@ -15,6 +16,8 @@ FIRST, LAST = 11_000, 21_000
 #: The ``host:port`` of each node that this process has started and not stopped. Redirects leave them alone.
 NODE_ADDRESSES: Final[set[str]] = set()
 
+#: A node listens on all addresses, so a listener on any of them is in its way. On macOS only one on the same is.
+_HOSTS: Final = ((socket.AF_INET, "127.0.0.1"), (socket.AF_INET, "0.0.0.0"), (socket.AF_INET6, "::"))
 _TRIES: Final = 100
 _pick = random.SystemRandom()
 
@@ -32,7 +35,7 @@ def own_ports() -> range:
 
 
 def free_port() -> int:
-    """A port on 127.0.0.1 that is free, and so is its bus port. Another process may still take it."""
+    """A port that is free, and so is its bus port. Another process may still take it."""
     own = own_ports()
     for tries in count():  # very many workers have few ports each, and need the others'
         if is_free(port := _pick.choice(own if tries < _TRIES else range(FIRST, LAST))):
@@ -41,16 +44,16 @@ def free_port() -> int:
 
 
 def is_free(port: int) -> bool:
-    """Whether a port and its bus port are both free."""
-    return _can_bind(port) and _can_bind(port + BUS_OFFSET)
+    """Whether a port and its bus port are both free on every address of this machine."""
+    return not any(_is_taken(family, host, each) for family, host in _HOSTS for each in (port, port + BUS_OFFSET))
 
 
-def _can_bind(port: int) -> bool:
-    with socket.socket() as probe:
-        # As servers do: ports in TIME_WAIT count as free.
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-        return True
+def _is_taken(family: int, host: str, port: int) -> bool:
+    try:
+        with socket.socket(family) as probe:
+            # As servers do: ports in TIME_WAIT count as free.
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            probe.bind((host, port))
+    except OSError as error:
+        return family == socket.AF_INET or error.errno == errno.EADDRINUSE  # a machine may have no IPv6
+    return False

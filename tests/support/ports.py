@@ -12,7 +12,7 @@ _first, _last = own_ports().start, own_ports().stop
 
 
 def free_port() -> int:
-    """A port on 127.0.0.1 that is free, and so is the one BUS_OFFSET above it. Never the same twice in a process."""
+    """A port that is free, and so is the one BUS_OFFSET above it. Never the same twice in a process."""
     return free_run_of_ports(1)
 
 

@@ -14,6 +14,8 @@ from pathlib import Path
 from types import TracebackType
 from typing import Self, TypeAlias
 
+from shardkv_testing.ports import BUS_OFFSET
+
 from .forks import ForkedProgram, can_fork
 from .ports import free_port
 from .wire import Client
@@ -89,13 +91,17 @@ class Server:
     host = "127.0.0.1"
 
     def __init__(self, **options: OptionValue) -> None:
-        self.port = int(str(options["port"])) if "port" in options else free_port()
+        self._may_move = "port" not in options
         self._own_directory = "dir" not in options
         self.directory = Path(tempfile.mkdtemp(prefix="shardkv-") if self._own_directory else str(options["dir"]))
-        self.log_path = self.directory / f"{self.port}.log"
         self.options: dict[str, OptionValue] = {name.replace("_", "-"): value for name, value in options.items()}
-        self.options |= {"port": self.port, "dir": str(self.directory)}
+        self._take_port(free_port() if self._may_move else int(str(options["port"])))
+        self.options["dir"] = str(self.directory)
         self.process: subprocess.Popen[bytes] | ForkedProgram | None = None
+
+    def _take_port(self, port: int) -> None:
+        self.port = self.options["port"] = port
+        self.log_path = self.directory / f"{port}.log"
 
     @property
     def command_line(self) -> list[str]:
@@ -108,6 +114,7 @@ class Server:
 
     def start(self) -> Self:
         """Starts the process and returns once it answers PING. Raises RuntimeError with its log if it doesn't."""
+        may_move, self._may_move = self._may_move, False
         self.process = self._launch()
         try:
             wait_for(lambda: self.process_ended() or self.answers(), READY_WITHIN, "an answer to PING")
@@ -115,6 +122,10 @@ class Server:
             self.stop()
             raise RuntimeError(f"{self.program} never answered:\n{self.log()}") from failure
         if self.process_ended():
+            # Any program on the machine can take a free port before its first use.
+            if may_move and any(f"Failed listening on port {self.port + up} " in self.log() for up in (0, BUS_OFFSET)):
+                self._take_port(free_port())
+                return self.start()
             self._note_crash()
             raise RuntimeError(f"{self.program} ended with {self.process.returncode}:\n{self.log()}")
         return self

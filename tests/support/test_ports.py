@@ -1,6 +1,11 @@
-"""Parallel test workers never choose each other's ports."""
+"""Tests get ports that nobody else has: neither another worker nor another program."""
 
-from shardkv_testing.ports import BUS_OFFSET, free_port, own_ports
+import socket
+
+import pytest
+from shardkv_testing.ports import BUS_OFFSET, free_port, is_free, own_ports
+
+from .processes import Node
 
 
 def test_workers_share_no_client_or_bus_port(monkeypatch):
@@ -11,3 +16,19 @@ def test_workers_share_no_client_or_bus_port(monkeypatch):
         assert all(free_port() in own_ports() for _ in range(20))
         taken += [port + offset for port in own_ports() for offset in (0, BUS_OFFSET)]
     assert len(set(taken)) == len(taken)
+
+
+@pytest.mark.parametrize("offset", [0, BUS_OFFSET])
+def test_a_port_that_is_taken_on_another_address_is_not_free(offset):
+    port = free_port()
+    with socket.create_server(("127.0.0.2", port + offset)):
+        assert not is_free(port)
+    assert is_free(port)
+
+
+@pytest.mark.parametrize("offset", [0, BUS_OFFSET])
+def test_a_server_whose_port_is_taken_before_its_first_start_takes_another(offset):
+    node = Node(cluster_enabled="yes")
+    with socket.create_server(("127.0.0.2", node.port + offset)) as other, node, node.client() as client:
+        assert client("CONFIG", "GET", "port")[1] == b"%d" % node.port
+        assert node.port + offset != other.getsockname()[1]
