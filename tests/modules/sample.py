@@ -155,6 +155,16 @@ def slow_set(ctx: Context, key: Changes, slices: int) -> Any:
     return ctx.run_steps(steps())
 
 
+@module.command("SAMPLE.SLOWWAIT")
+def slow_wait(ctx: Context, key: Reads) -> Any:
+    def steps() -> Steps:
+        ctx.world.sleep(0.01)
+        yield None
+        return ctx.block([key], None, lambda ctx: b"woken", b"cannot wait")
+
+    return ctx.run_steps(steps())
+
+
 @module.command("SAMPLE.STALL")
 def stall(ctx: Context, seconds: float) -> None:
     time.sleep(seconds)

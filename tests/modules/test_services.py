@@ -67,6 +67,15 @@ def test_a_transaction_is_never_sliced(sliced: EngineClient) -> None:
     assert sliced.pipeline(["MULTI"], ["SAMPLE.SLOWSET", "a", 3], ["EXEC"]).endswith(b"*1\r\n$-1\r\n")
 
 
+def test_a_later_slice_is_not_taken_for_a_transaction(sliced: EngineClient) -> None:
+    assert sliced.pipeline(["MULTI"], ["SAMPLE.SLOWWAIT", "a"], ["EXEC"]).endswith(b"cannot wait\r\n")
+    assert (sliced.raw("SAMPLE.SLOWWAIT", "a"), finish(sliced)) == (b"", b"")
+    sliced.other()("SET", "a", 1)
+    assert sliced.taken() == b"$5\r\nwoken\r\n"
+    assert "cmdstat_sample.slowwait:calls=2," in sliced("INFO", "commandstats")
+    assert "blocked_clients:0" in sliced("INFO", "clients")
+
+
 def test_a_sliced_write_waits_for_the_end_of_a_pause(sliced: EngineClient) -> None:
     other = sliced.other()
     sliced.raw("SAMPLE.SLOWSET", "a", 3)

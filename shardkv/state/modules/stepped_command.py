@@ -142,6 +142,7 @@ class SteppedCommand:
 
     def _resume(self, ctx: Call) -> Any:
         """The blocked client's attempt: the reply, or None to go on waiting."""
+        ctx.inside = 0  # as in the first slice; other attempts run as if in a transaction
         reply = self._refusal(ctx)
         if reply is POSTPONED:
             self._wait(ctx, ctx.now + _RETRY_MS)
