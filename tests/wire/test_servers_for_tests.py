@@ -36,12 +36,12 @@ def cluster() -> Iterator[shardkv.Cluster]:
 
 
 def test_a_server_answers_and_shows_its_options_and_log(server: shardkv.Server) -> None:
-    client: Any = redis.Redis.from_url(server.url)
-    client.set("a", 1)
-    assert server.client().get("a") == b"1"
-    assert server.config["maxmemory"] == str(100 << 20)
-    server.config["maxmemory"] = "5mb"
-    assert client.config_get("maxmemory") == {"maxmemory": str(5 << 20)} or client.config_get("maxmemory")
+    with redis.Redis.from_url(server.url, decode_responses=True) as client:
+        client.set("a", 1)
+        assert server.client().get("a") == b"1"
+        assert server.config["maxmemory"] == str(100 << 20)
+        server.config["maxmemory"] = "5mb"
+        assert client.config_get("maxmemory") == {"maxmemory": str(5 << 20)}
     assert "Ready to accept connections" in server.log
 
     async def ask() -> Any:
