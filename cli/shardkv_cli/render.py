@@ -272,7 +272,7 @@ def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
         return node.durability or ""
     if primary.durability is None:
         return ""
-    return "in sync" if node.line.id in primary.in_sync else "not in sync"
+    return "in sync" if node.is_in_sync_with(primary) else "not in sync"
 
 
 def node_document(node: NodeReport) -> dict[str, Any]:

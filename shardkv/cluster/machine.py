@@ -188,6 +188,11 @@ class ClusterMachine:
         return may_stand(self._core)
 
     @property
+    def copies_in_sync(self) -> int:
+        """The size of the in-sync set that a majority has recorded for this leader; 0 if there is none."""
+        return len(self._core.leadership.settled or ())
+
+    @property
     def steady(self) -> bool:
         """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
         core, settings = self._core, self._core.settings

@@ -126,6 +126,33 @@ def test_an_elected_replica_without_the_last_writes_yields_to_a_node_whose_disk_
     assert answered <= set(world.final(0))
 
 
+def without_replica(seed):
+    """Three shards, of which the first has dropped its replica n3 from the in-sync set."""
+    world = DurableWorld(6, seed, syncs=True, node_timeout=NODE_TIMEOUT, validity_factor=10)
+    world.form_shards(3, 1)
+    world.crash("n3")
+    world.until(lambda: world.machine("n0").copies_in_sync == 1, 30, "the replica is dropped")
+    return world
+
+
+def test_a_replica_can_take_over_as_soon_as_its_primary_counts_it(seed):
+    world = without_replica(seed)
+    world.restart("n3")
+    world.until(lambda: world.machine("n0").copies_in_sync == 2, 30, "the replica is counted", 0.001)
+    world.crash("n0")
+    world.until(lambda: world.serving(0) == ["n3"], 30, "the replica serves")
+
+
+def test_a_replica_outside_the_set_says_why_it_does_not_take_over(seed):
+    world = without_replica(seed)
+    world.crash("n0")
+    world.restart("n3")
+    assert world.order("n3", Failover(force=True)) == OK
+    world.wait(3)
+    assert not world.machine("n3").is_in_sync
+    assert sum("not in the in-sync set" in line for line in world.hosts["n3"].logs) == 1
+
+
 def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more(seed: int) -> None:
     """Its replica may be the last to have every acknowledged write, and not know its new primary yet."""
     world = DurableWorld(6, seed, syncs=True, node_timeout=NODE_TIMEOUT)

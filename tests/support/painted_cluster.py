@@ -22,6 +22,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         messages_sent=dict[str, int],
         messages_received=dict[str, int],
         is_in_sync=True,
+        copies_in_sync=1,
     )
     port = SimpleNamespace(machine=machine, slot_migrations=lambda: list(jobs), links_exceeded=lambda: 0, links=list)
     engine.sharding.cluster = cast(Any, port)

@@ -13,6 +13,7 @@ from threading import Thread
 from typing import Any
 
 import pytest
+from shardkv_testing.cluster import Cluster
 
 from tests.faults.stories import Story, cut_a_primary_off, kill_a_primary, order_a_failover, stop_a_primary, tell
 from tests.faults.world import NODE_TIMEOUT_MS, World
@@ -35,7 +36,7 @@ def world() -> Iterator[World]:
 
 
 def in_sync(server: Server) -> int:
-    """How many copies a primary waits for, itself included."""
+    """The size of a primary's in-sync set, itself included."""
     with server.client() as client:
         info: Any = client("INFO", "replication")
     fields = dict(line.partition(":")[::2] for line in info.decode().split("\r\n"))
@@ -48,6 +49,13 @@ def shard(world: World) -> tuple[Server, Server]:
     primary, replica = world.shard_of(TAG)
     wait_for(lambda: in_sync(primary) == 2, 60, "both copies are in sync")
     return primary, replica
+
+
+def test_a_cluster_for_tests_can_fail_over_as_soon_as_it_has_started():
+    with Cluster(shards=1, replicas=2, durability="quorum") as cluster:
+        cluster.kill_primary_of("a")
+        cluster.wait_until_ok()
+        assert cluster.primary_of("a").facts()["role"] == "master"
 
 
 def test_clients_get_what_they_get_without_it(shard: tuple[Server, Server]) -> None:

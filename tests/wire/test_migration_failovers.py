@@ -23,8 +23,6 @@ LONGER_THAN_PINGS = 200
 @pytest.fixture
 def cluster():
     with shardkv.Cluster(shards=2, replicas=1, durability="quorum", cluster_node_timeout=30_000) as started:
-        primaries = [node for node in started.nodes if node.is_primary]
-        wait_for(lambda: all("copies_in_sync:2" in ask(node, "INFO replication") for node in primaries))
         yield started
 
 

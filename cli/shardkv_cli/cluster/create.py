@@ -194,10 +194,10 @@ def by_view(missing: Callable[[Signature, str], str | None]) -> Judge:
 
 
 async def copies(client: Client) -> str | None:
-    """A replica has finished its sync and is replicating."""
+    """A replica has finished its sync, is replicating, and could take over."""
     info = parse_info(await client.text("INFO", "replication"))
     if info.get("master_link_status") == "up":
-        return None
+        return "is not in its shard's in-sync set" if info.get("durability_in_sync") == "0" else None
     if info.get("master_sync_in_progress") == "1":
         return "is copying its primary's data"
     return "has no link to its primary (see its log)"

@@ -74,7 +74,7 @@ def _never_elected(replica: NodeReport, primary: NodeReport) -> str:
 
 
 def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | None:
-    if not primary.quorum or replica.line.id in primary.in_sync:
+    if not primary.quorum or replica.is_in_sync_with(primary):
         return None
     if not replica.quorum:
         repair = f"run shardkv-admin config {primary.address} set durability quorum"

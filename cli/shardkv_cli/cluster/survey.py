@@ -20,7 +20,7 @@ class NodeReport:
     ``view`` is None when it is unreachable, and ``failure`` is then the reason. ``keys`` counts keys, replicas' too.
     ``memory`` in bytes, ``operations`` per second, ``offset`` of replication; ``linked``: a replica's link is up;
     ``copying``: a full sync is running. ``durability`` is a primary's state under quorum durability, and ``in_sync``
-    has the ids of the replicas that it waits for.
+    has the ids of the replicas that it waits for. ``outside_set``: a replica has not joined the in-sync set.
     """
 
     line: NodeLine
@@ -44,6 +44,11 @@ class NodeReport:
     votes: bool = False  #: it is on the cluster's voter list
     endpoint_port: int = 0
     quorum: bool = False  #: it has ``durability quorum``
+    outside_set: bool = False
+
+    def is_in_sync_with(self, primary: NodeReport) -> bool:
+        """Whether this replica is in its primary's in-sync set. A primary waits for it a moment before it joins."""
+        return self.line.id in primary.in_sync and not self.outside_set
 
     @property
     def host(self) -> str:
@@ -126,6 +131,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     version=version_in(facts),
                     endpoint_port=int(facts.get("endpoint_port", "0")),
                     quorum=facts.get("durability") == "quorum",
+                    outside_set=facts.get("durability_in_sync") == "0",
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)

@@ -43,9 +43,8 @@ def readings(engine: Engine) -> Iterator[Reading]:
     quorum = engine.config.durability == "quorum"
     yield Reading("durability_quorum", int(quorum))
     if quorum and me.owns_slots:
-        order = engine.replication.quorum_acks.order
-        yield Reading("durability_refusing", int(bool(order.refusal)))
-        yield Reading("durability_copies_in_sync", 0 if order.copies is None else 1 + len(order.copies))
+        yield Reading("durability_refusing", int(bool(engine.replication.quorum_acks.order.refusal)))
+        yield Reading("durability_copies_in_sync", machine.copies_in_sync)
 
 
 def why_not_ready(engine: Engine) -> str:

@@ -77,9 +77,18 @@ def campaign(core: Core) -> None:
 
 def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     """Whether the primary needs replacing and this replica is eligible."""
-    if not primary.slots or not may_stand(core):
+    if not primary.slots or not (core.takeover_ordered or (primary.flags & FAIL and not me.flags & NOFAILOVER)):
         return False
-    return core.takeover_ordered or bool(primary.flags & FAIL and not me.flags & NOFAILOVER)
+    if may_stand(core):
+        return True
+    _complain(core, "my copy is not in the in-sync set. CLUSTER FAILOVER TAKEOVER takes over regardless.")
+    return False
+
+
+def _complain(core: Core, reason: str) -> None:
+    if core.now >= core.complained_at + _COMPLAIN_EVERY:
+        core.complained_at = core.now
+        core.log("warning", f"Currently unable to failover: {reason}")
 
 
 def _is_fresh(core: Core, primary: Node) -> bool:
@@ -89,14 +98,12 @@ def _is_fresh(core: Core, primary: Node) -> bool:
     limit = core.settings.staleness_limit
     if core.replica_staleness.whole and stale <= limit:
         return True
-    if core.now >= core.complained_at + _COMPLAIN_EVERY:
-        core.complained_at = core.now
-        what = f"lacks the last {stale:.1f} s" if core.replica_staleness.whole else "is not a complete copy"
-        core.log(
-            "warning",
-            f"Currently unable to failover: my data {what} of my primary {primary.id}, more than the {limit:.1f} s "
-            "that cluster-replica-validity-factor allows. CLUSTER FAILOVER FORCE takes over regardless.",
-        )
+    what = f"lacks the last {stale:.1f} s" if core.replica_staleness.whole else "is not a complete copy"
+    _complain(
+        core,
+        f"my data {what} of my primary {primary.id}, more than the {limit:.1f} s "
+        "that cluster-replica-validity-factor allows. CLUSTER FAILOVER FORCE takes over regardless.",
+    )
     return False
 
 

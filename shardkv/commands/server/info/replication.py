@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ....replication.primary import Phase
 from ....replication.replica import ReplicaLink, State
 from ....resp.info_text import one_word
 from ....state.context import Context
 from ....state.world import Facts
 from .fields import Fields, two_decimals
+
+if TYPE_CHECKING:
+    from ....cluster.machine import ClusterMachine
 
 
 def replication(ctx: Context, facts: Facts) -> Fields:
@@ -31,7 +36,7 @@ def replication(ctx: Context, facts: Facts) -> Fields:
                 f"offset={replica.acked},lag={lag}",
             )
     if ctx.sharding.cluster is not None and config.durability == "quorum":
-        yield from _durability(ctx)
+        yield from _durability(ctx, ctx.sharding.cluster.machine)
     yield "master_failover_state", state.failover.state
     yield "master_replid", history.id
     yield "master_replid2", history.id2
@@ -44,15 +49,16 @@ def replication(ctx: Context, facts: Facts) -> Fields:
     yield "repl_backlog_histlen", 0 if backlog is None else backlog.length
 
 
-def _durability(ctx: Context) -> Fields:
-    """The in-sync replicas and their acknowledged offsets."""
+def _durability(ctx: Context, machine: ClusterMachine) -> Fields:
+    """The in-sync set, and the copies that replies wait for: a copy is awaited before it joins the set."""
     state, answers = ctx.replication, ctx.replication.quorum_acks
     order = answers.order
     yield "durability", "quorum"
     if state.address is not None:
+        yield "durability_in_sync", int(machine.is_in_sync)
         return
     yield "durability_state", "refusing" if order.refusal else "waiting" if order.copies is None else "agreed"
-    yield "durability_copies_in_sync", 0 if order.copies is None else 1 + len(order.copies)
+    yield "durability_copies_in_sync", machine.copies_in_sync
     yield "durability_answered_offset", answers.released
     for number, copy in enumerate(order.copies or ()):
         yield f"durability_copy{number}", f"node={copy.node},offset={answers.acknowledged_by(copy)}"
