@@ -29,18 +29,21 @@ help: ## list the targets
 SOURCES := $(shell find shardkv nodes -name '*.pyx' -o -name '*.pxd' -o -name '*.pxi' -o -name '*.h')
 BUILD_REQUIRES := import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["build-system"]["requires"])
 
-# The compiler runs in .venv and not under pip, which would hide its progress and start from scratch each time.
-$(VENV)/.installed: pyproject.toml
+$(VENV)/.created: pyproject.toml
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	  { echo "shardkv needs Python 3.11 or later (make PYTHON=/path/to/python3.11 setup)" >&2; exit 1; }
 	@echo "installing into $(VENV)"
 	@$(BIN)/python -c '' 2>/dev/null || $(PYTHON) -m venv --clear $(VENV) || \
 	  { echo "python3 -m venv failed (Debian package: python3-venv)" >&2; exit 1; }
 	@$(PIP_INSTALL) --no-compile editables $$($(BIN)/python -c '$(BUILD_REQUIRES)')
+	@touch $@
+
+$(VENV)/.installed: $(VENV)/.created
 	@SHARDKV_PURE=1 $(PIP_INSTALL) --no-compile --no-build-isolation --editable .
 	@touch $@
 
-$(VENV)/.compiled: hatch_build.py $(SOURCES) $(VENV)/.installed
+# The compiler runs in .venv and not under pip, which would hide its progress and start from scratch each time.
+$(VENV)/.compiled: hatch_build.py $(SOURCES) $(VENV)/.created
 	@echo "compiling the data plane"
 	@$(BIN)/python hatch_build.py
 	@touch $@
@@ -53,8 +56,8 @@ $(VENV)/.group-%: $(VENV)/.installed
 	@touch $@
 
 .PHONY: install
-install: $(VENV)/$(if $(filter-out 0,$(SHARDKV_PURE)),.installed,.compiled) ## create .venv, install and compile shardkv
-	@:
+install: ## create .venv, install and compile shardkv
+	@$(MAKE) -s -j 2 $(VENV)/.installed $(if $(filter-out 0,$(SHARDKV_PURE)),,$(VENV)/.compiled)
 
 .PHONY: setup
 setup: install $(VENV)/.group-test ## the same, with the packages for the tests
@@ -95,8 +98,14 @@ format: setup ## format the code
 	$(BIN)/ruff format --quiet .
 	$(BIN)/ruff check --quiet --fix .
 
+# Caches the bytecode of the tests, which each worker would otherwise compile for itself.
+.PHONY: collected
+collected:
+	@$(PYTEST) --collect-only $(TESTS) >/dev/null || true  # the run reports what is wrong
+
 .PHONY: test
-test: tools check ## all checks and tests that need no more than Redis 7.0
+test: tools ## all checks and tests that need no more than Redis 7.0
+	@$(MAKE) --no-print-directory -j 3 types house collected
 	$(SUITE) -m "not long and not extended" $(TESTS) $(ARGS)
 	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
 
