@@ -18,7 +18,6 @@ from tests.support.processes import Node
 from .environments import (
     CURRENT,
     VERSIONS,
-    WHEEL_IN_CI,
     check_laws,
     compile_data_plane,
     interpreter,
@@ -28,14 +27,8 @@ from .environments import (
 
 pytestmark = pytest.mark.extended
 
-#: For time, ``make test-all`` runs the laws on the oldest two and on the newest free-threaded Python.
-WITH_WHEELS: Final = [
-    pytest.param(version, marks=pytest.mark.long if version in ("3.13", "3.14") else ())
-    for version in VERSIONS
-    if version not in (CURRENT, WHEEL_IN_CI)
-]
-#: The dependencies have no wheels for it, and to build them takes many minutes.
-WITHOUT_WHEELS: Final = "3.13t"
+#: The dependencies have no wheels for 3.13t, and to build them takes many minutes.
+OTHERS: Final = [version for version in (*VERSIONS, "3.13t") if version != CURRENT]
 
 
 def compiler_for(python: Path) -> tuple[str, ...]:
@@ -47,7 +40,8 @@ def install_dependencies(python: Path) -> None:
     pip_install(python, *wanted)
 
 
-@pytest.mark.parametrize("version", [*WITH_WHEELS, pytest.param(WITHOUT_WHEELS, marks=pytest.mark.long)])
+@pytest.mark.long
+@pytest.mark.parametrize("version", OTHERS)
 def test_the_data_plane_obeys_its_laws_and_serves(version: str, tree: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     python = interpreter(version)
     compile_data_plane(tree, *compiler_for(python))
@@ -61,5 +55,6 @@ def test_the_data_plane_obeys_its_laws_and_serves(version: str, tree: Path, monk
         assert client.pipeline([("SET", "a", 1), ("EVAL", "return redis.call('incr', 'a')", 0)]) == ["OK", 2]
 
 
-def test_the_data_plane_compiles_where_dependencies_have_no_wheels(tree: Path) -> None:
-    compile_data_plane(tree, *compiler_for(interpreter(WITHOUT_WHEELS)), "-fsyntax-only")
+@pytest.mark.parametrize("version", ["3.12", "3.13t"])
+def test_the_data_plane_compiles_between_the_oldest_and_the_newest(version: str, tree: Path) -> None:
+    compile_data_plane(tree, *compiler_for(interpreter(version)), "-fsyntax-only")

@@ -9,7 +9,7 @@ from tests.faults.world import NODE_TIMEOUT_MS, World
 from tests.support.namespaces import Network, why_not
 from tests.support.processes import Node
 
-pytestmark = [pytest.mark.wire, pytest.mark.skipif(bool(why_not()), reason=why_not())]
+pytestmark = [pytest.mark.wire, pytest.mark.extended, pytest.mark.skipif(bool(why_not()), reason=why_not())]
 
 #: Replication is asynchronous: writes acknowledged this many seconds before the cut may be lost.
 ON_THE_WAY = 0.1
