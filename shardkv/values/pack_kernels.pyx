@@ -264,6 +264,15 @@ cdef class Pack(Small):
             at = skip_elements(at, 2)
         return found
 
+    def scores(self):
+        cdef dict found = {}
+        cdef uint8_t *at = pack_first(start_of(self))
+        assert self.kind == AS_ZSET
+        while at[0] != PACK_END:
+            found[bytes_at(at)] = element_score(next_element(at))
+            at = skip_elements(at, 2)
+        return found
+
 
 cdef uint8_t *second_element(Pack pack, bytes key) except? NULL:
     """Of the row that begins with a key; NULL if there is none."""

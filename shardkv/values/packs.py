@@ -132,6 +132,10 @@ class Pack:
         flat = self.slice(start, end)
         return list(zip(map(float, flat[1::2]), flat[::2], strict=True))
 
+    def scores(self) -> dict[bytes, float]:
+        """The score of each member of a sorted set."""
+        return {member: score for score, member in self.entries(0, len(self))}
+
     def copy(self) -> Self:
         """An independent copy."""
         return type(self)(self.kind, self._elements)

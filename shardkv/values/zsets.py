@@ -167,9 +167,15 @@ class ZSetValue(Collection):
         if size > _SCANNED_MAX:
             start = self._searched(low)
             return start, max(start, self._searched(high))
-        members = [member for _, member in self]
-        start = next((place for place in range(size) if _is_past(members[place], low)), size)
-        return start, next((place for place in range(start, size) if _is_past(members[place], high)), size)
+        start = self._scanned(low, 0)
+        return start, self._scanned(high, start)
+
+    def _scanned(self, cut: Cut, start: int) -> int:
+        """The first rank from ``start`` on whose member is past the bound."""
+        if cut[0] is None:
+            return len(self) if cut[1] else start
+        entries = enumerate(self.entries(start, len(self)), start)
+        return next((rank for rank, (_, member) in entries if _is_past(member, cut)), len(self))
 
     def _searched(self, cut: Cut) -> int:
         """Binary search for a rank whose member is past the bound while its predecessor is not."""
@@ -218,7 +224,7 @@ class ZSetValue(Collection):
     def scores(self) -> dict[bytes, float] | Elements[float]:
         """The score of each member, for many lookups. It must not be changed."""
         data = self._data
-        return {member: score for score, member in self} if isinstance(data, Pack) else data
+        return data.scores() if isinstance(data, Pack) else data
 
     def choose(self, rng: Random) -> Entry:
         """A random entry. The set must not be empty."""

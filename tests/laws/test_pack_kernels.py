@@ -47,6 +47,7 @@ def test_scores_are_read_back_exactly_and_ranked(scores: dict[bytes, float], oth
     flat = [word for score, member in entries for word in (member, score_text(score))]
     for held in Pack(ZSET, flat), PlainPack(ZSET, flat):
         assert held.entries(0, len(held)) == entries
+        assert held.scores() == {member: score for score, member in entries}
         assert [(held.bisect_left(entry), held.score(entry[1])) for entry in entries] == [
             (rank, score) for rank, (score, _) in enumerate(entries)
         ]
