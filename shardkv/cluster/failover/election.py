@@ -81,7 +81,7 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
         return False
     if may_stand(core):
         return True
-    _complain(core, "my copy is not in the in-sync set. CLUSTER FAILOVER TAKEOVER takes over regardless.")
+    _complain(core, "my copy is not in the in-sync set. CLUSTER FAILOVER TAKEOVER takes over, but can lose writes.")
     return False
 
 
