@@ -44,7 +44,7 @@ def info(client: Client) -> Fields:
 
 def names(fields: Fields) -> dict[str, list[str]]:
     """Names only, of both servers alike: without what one of them does not have yet."""
-    apart = OURS.keys() | NEW_IN_INFO
+    apart = OURS.keys() | NEW_IN_INFO | {"errorstat_LOADING"}  # the PING that waits for a start may get that error
     return {
         title: sorted({_REPEATED.sub(r"\1", name) for name in section if name not in apart})
         for title, section in fields.items()
