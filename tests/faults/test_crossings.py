@@ -18,6 +18,7 @@ SEED = int(os.environ.get("SHARDKV_SEED") or 1)
 
 
 @pytest.mark.wire
+@pytest.mark.extended
 def test_the_cluster_stays_equal_to_its_model_in_every_scene():
     with Run(SEED) as run:
         for name in SCENES:

@@ -180,6 +180,7 @@ def go_wrong(mutation: Mutation, seed: int, most: int) -> bool:
 
 
 @pytest.mark.parametrize("mutation", OBVIOUS)
+@pytest.mark.extended
 def test_without_a_rule_writes_are_lost(seed: int, mutation: Mutation) -> None:
     assert go_wrong(mutation, seed, 40)
 

@@ -155,6 +155,7 @@ class Story:
         )
 
 
+@pytest.mark.extended
 def test_no_key_is_lost_whatever_the_operator_types(seed: int) -> None:
     for number in range(40):
         story = Story(seed * 1000 + number)

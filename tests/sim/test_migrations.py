@@ -126,6 +126,7 @@ def live_through(seed: int) -> list[str]:
 
 
 @pytest.mark.parametrize("histories", [8, pytest.param(1000, marks=pytest.mark.long)])
+@pytest.mark.extended
 def test_no_fault_during_a_migration_loses_a_write(seed: int, histories: int) -> None:
     for number in range(seed * 10_000, seed * 10_000 + histories):
         assert not live_through(number), f"seed {number}"
@@ -216,6 +217,7 @@ def the_target_restarts_and_only_its_replica_remembers(seed: int) -> list[str]:
         (the_target_restarts_and_only_its_replica_remembers, mutations.believe_the_unsettled),
     ],
 )
+@pytest.mark.extended
 def test_each_rule_of_migrations_is_needed(
     seed: int, monkeypatch: pytest.MonkeyPatch, story: Callable[[int], list[str]], mutation: Mutation
 ) -> None:

@@ -80,6 +80,7 @@ def test_a_node_has_no_more_to_do_than_in_redis_however_many_there_are(seed: int
         assert work < 0.02
 
 
+@pytest.mark.extended
 def test_a_packet_gossips_about_a_tenth_of_the_nodes(seed: int) -> None:
     world = Cluster(60, seed, node_timeout=TIMEOUT)
     world.form()

@@ -76,6 +76,7 @@ def marked(mutation: Mutation) -> object:
 
 
 @pytest.mark.parametrize("mutation", list(map(marked, MUTATIONS)))
+@pytest.mark.extended
 def test_without_a_rule_a_guarantee_breaks(seed: int, mutation: Mutation, monkeypatch: pytest.MonkeyPatch) -> None:
     mutation(monkeypatch)
     for number in seeds(seed, 600):

@@ -188,6 +188,7 @@ def local(verb: str, folder: Path, *words: str) -> subprocess.CompletedProcess[s
     )
 
 
+@pytest.mark.extended
 def test_the_local_cluster_starts_is_found_running_stops_and_comes_back(tmp_path: Path) -> None:
     base = str(free_run_of_ports(6))
     words = ("--port", base, "--node-command", NODE_COMMAND)
@@ -211,6 +212,7 @@ def test_the_local_cluster_starts_is_found_running_stops_and_comes_back(tmp_path
         local("stop", folder)
 
 
+@pytest.mark.extended
 def test_a_local_cluster_whose_launcher_was_killed_is_still_stopped(tmp_path: Path) -> None:
     base = str(free_run_of_ports(6))
     try:

@@ -32,6 +32,7 @@ pytestmark = pytest.mark.wire
 RESUMED = 4.0 + 1.0
 
 
+@pytest.mark.extended
 def test_writes_go_on_soon_after_a_primary_was_killed_and_none_is_lost() -> None:
     with World(Node) as world:
         load, began, ended = tell(world, kill_a_primary)
