@@ -27,7 +27,7 @@ sends requests on it, and replies return on the same link.
     the primary's address changes (reconnect then), and when it has answered there on a new link. While
     ``machine.primary_found`` is false, the address may belong to another node.
 ``PauseWrites``
-    Pause client writes (reads continue) for at most ``seconds``, and report the final offset at once with ``Progress``.
+    Pause client writes (reads continue) for at most ``seconds``, and report the final offset with ``Progress``.
     0 ends the pause.
 ``DropSlots``
     Delete any local keys of these slots. Their new owners have received them.

@@ -91,7 +91,8 @@ class Progress:
     awaited: int = 0
     """The serial of the last ``AwaitCopies``."""
     transferring: bool = False
-    """A MIGRATE or the handover of slots is under way. It ends with writes, even during a pause."""
+    """``offset`` is not final in spite of ``PauseWrites``: a MIGRATE or the handover of slots is under way, which ends
+    with writes, or writes that have begun still await their replies."""
     position: Position | None = None
     """None: ``offset`` stands for it."""
     replicated: SlotState | None = None

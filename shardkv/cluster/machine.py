@@ -168,9 +168,10 @@ class ClusterMachine:
 
     @property
     def failover_pending(self) -> bool:
-        """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up, or this
-        primary for its replicas before it takes slots."""
-        return bool(self._core.taking) or (self._core.manual_until is not None and self._core.view.me.is_replica)
+        """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up or for
+        this primary's final offset, or this primary for its replicas before it takes slots."""
+        core = self._core
+        return bool(core.taking) or (core.manual_until is not None and not core.mflags & PAUSED)
 
     @property
     def slot_state(self) -> SlotState | None:

@@ -251,10 +251,13 @@ class DurableWorld(Cluster):
             Position(state.epoch, store.loaded or size, live=store.whole) if state is not None and own else Position()
         )
         replicated = state if store.quorum_acks.safe >= store.stated else None
-        copies = (store.copy_id, states, serial)
+        copies, transferring = (store.copy_id, states, serial), self._is_transferring(host)
         self._handle(
-            host, Progress(size, size, silence, bool(store.linked), False, *copies, False, position, replicated)
+            host, Progress(size, size, silence, bool(store.linked), False, *copies, transferring, position, replicated)
         )
+
+    def _is_transferring(self, host: Host) -> bool:
+        return False
 
     def save(self, name: str) -> None:
         """What a node holds now is on its disk."""

@@ -17,7 +17,7 @@ from shardkv.cluster.effects import AwaitCopies, Effect, Follow, PauseWrites, Ro
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.view import ClusterView
-from shardkv.state.client_pause import Reason
+from shardkv.engine.cluster.failover_pause import FailoverPause
 from tests.sim.durable_world import DurableWorld
 from tests.sim.transaction_world import Process, TransactionWorld
 
@@ -38,6 +38,7 @@ class Member(Process):
         leads = self.cluster.view(host.name).me.is_primary
         log = [words for key, writes in store.log if key == _ROUND and leads for words in writes]
         super().__init__(world, -1, log, self.cluster.id(host.name))
+        self.failover_pause = FailoverPause(self.engine.context, self.transactions)
         order, store.quorum_acks = store.quorum_acks.order, self.quorum_acks
         self.quorum_acks.begin(len(store.log))
         self.engine.readiness.set_replica(not leads)
@@ -72,9 +73,9 @@ class Member(Process):
 
     def pause(self, seconds: float) -> None:
         if seconds:
-            self.engine.readiness.pause(self.world.now + int(seconds * 1000), True, Reason.FAILOVER)
+            self.failover_pause.begin(self.world.now, int(seconds * 1000))
         else:
-            self.engine.readiness.unpause(Reason.FAILOVER)
+            self.failover_pause.end()
 
 
 class Elections(DurableWorld):
@@ -115,6 +116,13 @@ class Elections(DurableWorld):
                 return
         self.world.later(0, member.handle, lambda: None)
 
+    def _is_transferring(self, host: Host) -> bool:
+        member = self.members.get(host.name)
+        if member is None or not member.alive:
+            return False
+        member.failover_pause.advance(self.world.now)
+        return member.failover_pause.pending
+
     def _release(self, host: Host) -> None:
         member = self.members.get(host.name)
         if member is not None and (member.held or member.transactions.host.awaits_log):
@@ -122,12 +130,14 @@ class Elections(DurableWorld):
 
 
 class ElectedWorld(TransactionWorld):
-    """Shards of a primary and a replica each, under ``durability quorum``."""
+    """Shards with replicas, under ``durability quorum``."""
+
+    replicas = 1
 
     def start(self) -> None:
         self.quorum = False  # no engine has a staged replica
         self.processes: dict[str, Process] = {}
-        self.cluster = cluster = Elections(self, 1)
+        self.cluster = cluster = Elections(self, self.replicas)
         self.now = int(cluster.now * 1000) + 1
         for name in cluster.hosts:
             cluster.start_engine(name)

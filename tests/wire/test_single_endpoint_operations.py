@@ -75,6 +75,25 @@ def test_a_migration_by_keys_waits_for_a_key_that_a_script_has_deleted_and_will_
         assert (runner.reply(), lister.reply(), counter.reply()) == (1, [b"b"], 1)
 
 
+def test_a_planned_failover_lets_a_script_that_has_written_end() -> None:
+    code = """redis.call('incr', KEYS[1])
+        while redis.call('pubsub', 'numsub', 'go')[2] == 0 do for i = 1, 100000 do end end
+        return redis.call('incr', KEYS[2])"""
+    timeouts = {"cluster_node_timeout": 15_000, "cluster_manual_failover_timeout": 100_000}
+    with Cluster(shards=2, replicas=1, single_endpoint=True, **timeouts) as cluster:
+        primary = cluster.primary_of(A)
+        [successor] = cluster.replicas_of(primary)
+        with Client(primary.host, primary.port) as runner, Client(primary.host, primary.port) as gate:
+            runner.send("EVAL", code, 2, A, B)
+            wait_for(lambda: "db0" in primary.request("INFO", "keyspace"))
+            successor.request("CLUSTER", "FAILOVER")
+            wait_for(lambda: "Manual failover requested" in primary.log)
+            gate.must("SUBSCRIBE", "go")
+            assert runner.reply() == 1
+            wait_for(lambda: successor.is_primary)
+            assert runner("MGET", A, B) == [b"1", b"1"]
+
+
 @pytest.mark.parametrize("switch", ["single_endpoint", pytest.param("endpoint", marks=pytest.mark.extended)])
 def test_a_backup_has_no_half_of_a_transaction(tmp_path: Path, switch: str) -> None:
     with (

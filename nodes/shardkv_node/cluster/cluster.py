@@ -37,6 +37,7 @@ from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.shared_config import Entries, SharedConfig
 from shardkv.cluster.view import ClusterView
+from shardkv.engine.cluster.failover_pause import FailoverPause
 from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
@@ -185,6 +186,7 @@ class ClusterNode:
         self._proxy = self._engine.proxy
         self._proxy.configure()
         links.serve(self._proxy.transactions)
+        self._failover_pause = FailoverPause(self._engine.context, self._proxy.transactions)
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
 
@@ -237,6 +239,7 @@ class ClusterNode:
 
     def _report_progress(self) -> None:
         """Report ``Progress`` to the machine periodically."""
+        self._failover_pause.advance(clock.unix_ms())
         self.driver.submit(self._progress())
         self._slot_states.write()
         taking, self._taking = self._taking, []
@@ -261,7 +264,7 @@ class ClusterNode:
                 self.hide()
 
     async def _report_progress_often(self) -> None:
-        """Report it more often while a manual failover waits for this replica to catch up."""
+        """Report it more often while a manual failover waits for this node."""
         while True:
             await self._progress_needed.wait()
             self._progress_needed = trio.Event()
@@ -373,10 +376,10 @@ class ClusterNode:
     def _pause_writes(self, seconds: float) -> None:
         """Pause writes for a manual failover and report the final offset."""
         if seconds:
-            self._engine.readiness.pause(clock.unix_ms() + int(seconds * 1000), True, Reason.FAILOVER)
+            self._failover_pause.begin(clock.unix_ms(), int(seconds * 1000))
             self.driver.submit(self._progress())
         else:
-            self._engine.readiness.unpause(Reason.FAILOVER)
+            self._failover_pause.end()
 
     def _renew_lease_while_ok(self) -> None:
         """Renew the lease while the cluster is up. Once it is down, the machine decides when to resume."""
@@ -405,7 +408,7 @@ class ClusterNode:
         loading = self._loading or not replication.restored
         copies, serial = replication.downstream.copies(), replication.quorum_acks.order.serial
         offset, copy_id = replication.history.offset, "" if loading else replication.copy_id
-        transferring = bool(self._engine.sharding.migrating_keys)
+        transferring = bool(self._engine.sharding.migrating_keys) or self._failover_pause.pending
         silence, linked = replication.silence, replication.linked
         position, replicated = self._slot_states.position(loading=loading), self._slot_states.replicated
         return Progress(

@@ -19,8 +19,14 @@ from .workload import DEFINITIONS, FAR, KINDS, QUERIES, RULE, TAGS, Workload
 
 #: Seconds for anything that the cluster has to do by itself.
 PATIENCE = 60
-#: No node is replaced for being slow: that could lose writes, as replication is asynchronous.
-OPTIONS = {"cluster_node_timeout": 30_000, "appendonly": True, "search_timeout": 0}
+#: No node is replaced for being slow: that could lose writes, as replication is asynchronous. Nor does a
+#: planned failover stop waiting for one.
+OPTIONS = {
+    "cluster_node_timeout": 30_000,
+    "cluster_manual_failover_timeout": 30_000,
+    "appendonly": True,
+    "search_timeout": 0,
+}
 _BATCH = """local replies, at = {}, 1
 while at <= #ARGV do
   local reply = redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))

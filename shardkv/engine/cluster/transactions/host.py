@@ -81,6 +81,7 @@ class Host:
         self.view: ClusterView
         self.leading = False  #: this node may lock and read keys
         self.writable = False  #: and log
+        self.draining = False  #: it is about to be replaced, and leaves new writes to its successor
         self.term = 0  #: see ``Deposed``
         self.layout = 0  #: how often the owners of slots have changed, or a connection was lost
         self.task: Task  #: the one that is running

@@ -144,9 +144,9 @@ class Job:
         return Outcome(End.DONE, reply=self.cancelled)
 
     def _home(self) -> int:
-        """A slot of this node, if possible that of a key; -1 if it has none."""
+        """A slot of this node, if possible that of a key; -1 if it cannot coordinate the request now."""
         served = self._host.ctx.sharding.served
-        if not self._host.leading:
+        if not self._host.leading or (self._host.draining and self.request.writes):
             return -1
         for key in self.request.keys:
             if served[slot := key_slot(key)]:

@@ -229,6 +229,11 @@ class Machine:
             self.host.peers.end_round_soon()
 
     @property
+    def coordinates_writes(self) -> bool:
+        """Whether one of its running transactions may write."""
+        return any(each.request.writes for each in self._running.values())
+
+    @property
     def deadline(self) -> int | None:
         """When ``tick`` is next needed, in Unix milliseconds."""
         host = self.host

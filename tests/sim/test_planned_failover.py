@@ -1,0 +1,88 @@
+"""A manual failover answers the writes that have begun, unless that takes too long."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.cluster.orders import Failover
+from shardkv.keyspace.slots import key_slot
+from tests.sim.elected_world import ElectedWorld
+
+#: Each call is a round trip to the shard of the second key.
+SCRIPT = b"redis.call('incr', KEYS[1]) for i = 1, 2 do redis.call('incr', KEYS[2]) end return 1"
+
+
+class TwoReplicas(ElectedWorld):
+    replicas = 2
+
+
+def owner(world, key):
+    return world.owner(key_slot(key))
+
+
+def replicas_of(world, primary):
+    return [name for name, member in world.cluster.members.items() if member.view.me.primary == primary.id]
+
+
+def begin_script(world, *, stalled_for):
+    """The owner of b has begun to write, and cannot reach the owner of a. Returns the list that gets the reply."""
+    coordinator, replies = owner(world, b"b"), []
+    world.connect(coordinator).request([[b"EVAL", SCRIPT, b"2", b"b", b"a"]], replies.append)
+    world.run(5000, lambda: coordinator.transactions.host.ledger.records)
+    world.isolated[owner(world, b"a")] = world.now + stalled_for
+    return replies
+
+
+def fail_over(world, key):
+    world.cluster.order(replicas_of(world, owner(world, key))[0], Failover())
+
+
+def values(world):
+    return world.ask(world.connect(owner(world, b"c")), "INCRBY b 0", "INCRBY a 0")
+
+
+def test_a_transaction_that_has_begun_is_answered_and_a_later_one_waits_for_the_successor(seed):
+    with ElectedWorld(seed) as world:
+        old, first, later = owner(world, b"b"), begin_script(world, stalled_for=300), []
+        fail_over(world, b"b")
+        world.run(1000, lambda: old.failover_pause.pending)
+        world.connect(old).request([[b"MSET", b"{b}2", b"1", b"c", b"1"]], later.append)
+        world.run(5000, lambda: world.cluster.promotions)
+        assert not later
+        world.run(10_000, lambda: first and later)
+        assert (first, later, world.cluster.promotions) == ([[b":1\r\n"]], [[b"+OK\r\n"]], 1)
+        assert values(world) == [b":1\r\n", b":2\r\n"]
+
+
+def test_a_stalled_transaction_is_left_to_the_successor(seed):
+    with ElectedWorld(seed) as world:
+        replies = begin_script(world, stalled_for=4000)
+        fail_over(world, b"b")
+        world.run(3000)
+        assert world.cluster.promotions == 1
+        world.run(3000)
+        assert replies == [None]
+        assert values(world) == [b":1\r\n", b":2\r\n"]
+
+
+def test_transactions_resume_when_the_failover_times_out(seed):
+    with ElectedWorld(seed) as world:
+        old, replies = owner(world, b"b"), begin_script(world, stalled_for=300)
+        [replica] = replicas_of(world, old)
+        fail_over(world, b"b")
+        world.run(1000, lambda: old.failover_pause.pending)
+        world.cluster.freeze(replica, 6)
+        assert world.ask(world.connect(old), "MSET {b}2 1 c 1") == [b"+OK\r\n"]
+        assert (replies, world.cluster.promotions) == ([[b":1\r\n"]], 0)
+
+
+@pytest.mark.parametrize("seconds", [0.3, 10])
+def test_a_reply_that_waits_for_the_other_replica_is_sent(seed, seconds):
+    with TwoReplicas(seed) as world:
+        old, replies = owner(world, b"b"), []
+        world.cluster.freeze(replicas_of(world, old)[1], seconds)
+        world.connect(old).request([[b"INCR", b"b"]], replies.append)
+        world.run(1000, lambda: old.held)
+        fail_over(world, b"b")
+        world.run(4000, lambda: replies and world.cluster.promotions)
+        assert (replies, world.cluster.promotions) == ([[b":1\r\n"]], 1)
