@@ -187,6 +187,29 @@ def test_a_second_signal_does_not_wait_for_the_last_snapshot(start_node: Start, 
     assert messages(node.log())[-1] == "You insist... exiting now."
 
 
+#: A node that gets SIGINT as soon as it has created a snapshot's temporary file.
+INTERRUPTED_AT_CREATION = """
+import os, runpy, signal
+create = os.open
+def interrupted(path, *rest, **named):
+    descriptor = create(path, *rest, **named)
+    if os.path.basename(path) == f"temp-{os.getpid()}.rdb":
+        signal.raise_signal(signal.SIGINT)
+    return descriptor
+os.open = interrupted
+runpy.run_module("shardkv_cli.node", run_name="__main__")
+"""
+
+
+def test_a_second_signal_removes_a_snapshot_that_was_only_just_created():
+    node = Node(save="3600 1")
+    node.program = (sys.executable, "-c", INTERRUPTED_AT_CREATION)
+    with node:
+        node.signal(signal.SIGTERM)
+        assert node.process.wait(10) == 1
+        assert list(node.directory.glob("*.rdb")) == []
+
+
 def test_shutdown_ends_the_process_with_code_0(start_node: Start) -> None:
     node = start_node()
     with node.client() as client:

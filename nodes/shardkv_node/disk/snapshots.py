@@ -227,6 +227,7 @@ class Snapshots:
             with process.forced_exit_on_sigint(heard=self._engine.replication.stopping.by_signal):
                 self.save()
         except process.ForcedExit:
+            discard(temporary_path(self.path, os.getpid()))  # a signal can also arrive outside the file's ``with``
             self._log("warning", "You insist... exiting now.")
             os._exit(1)
         except OSError:
