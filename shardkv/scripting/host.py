@@ -115,7 +115,7 @@ class Sandbox:
 
     def _prepare_references(self) -> None:
         """Preallocate the registry slots that tables and functions use while Python holds them."""
-        held = [self._lua.table_from([]) for _ in range(REFERENCES)]
+        held = [self._lua.globals() for _ in range(REFERENCES)]  # each wrapper takes a slot of its own
         held.clear()
 
     def attach(self, debugger: Debugger) -> None:
