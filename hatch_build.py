@@ -50,7 +50,7 @@ DIRECTIVES: Final = {
 FLAGS: Final = ["-ffp-contract=off", "-fsigned-char", "-pipe", "-w"]
 #: These modules spend their time in Python's runtime, so -O1 is as fast for them, and compiles a quarter sooner.
 LIGHTLY_OPTIMIZED: Final = (
-    *(f"shardkv.engine.lane.{name}" for name in ("algebra", "geo", "objects", "pubsub", "scans", "scripts", "server")),
+    *(f"shardkv.engine.lane.{name}" for name in ("geo", "objects", "pubsub", "scans", "scripts", "server")),
     "shardkv.engine.lane.forwarding",
     *(f"shardkv.types.search.{name}.kernels" for name in ("aggregate", "results", "tables")),
     "shardkv.engine.lane.streams.",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from itertools import product
 from random import Random
 
 import pytest
@@ -162,6 +163,23 @@ def test_lane_equals_plain_commands_on_existing_data(family: str, variant: str) 
         steps += [pause, [filled_in(rng.choice(TEMPLATES[family]), rng) for _ in range(80)]]
     resp3 = variant == "RESP3"
     compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=resp3, accounted=variant == "maxmemory")
+
+
+@pytest.mark.parametrize("resp3", [False, True])
+def test_algebra_finds_equal_members_across_all_forms(resp3, seed):
+    rng = Random(seed)
+    integers = [b"%d" % number for number in (*range(-20, 140), 2**40, 2**63 - 1, -(2**63))]
+    texts = [b"007", b"-0", *(letter * size for letter in (b"\0", b"\xff") for size in range(40)), b"x" * 300]
+    requests = []
+    for key, (pool, size) in enumerate(product((integers, integers + texts), (1, 30, 100, 160))):
+        members = rng.sample(pool, size)
+        entries = [word for member in members for word in (rng.choice([b"1", b"0.1", b"inf", b"-inf"]), member)]
+        requests += [[b"SADD", b"s%d" % key, *members], [b"ZADD", b"z%d" % key, *entries]]
+    for operation in (b"UNION", b"INTER", b"DIFF") * 40:
+        keys = rng.choices(range(8), k=rng.choice((2, 2, 3, 8)))
+        requests.append([b"S" + operation, *(b"s%d" % key for key in keys)])
+        requests.append([b"Z" + operation, b"%d" % len(keys), *(b"z%d" % key for key in keys), b"WITHSCORES"])
+    compare(LaneClient(resp3=resp3), [requests], [b"PING"], resp3)
 
 
 def test_a_member_moves_from_a_set_to_its_copy() -> None:

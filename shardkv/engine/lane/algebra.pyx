@@ -3,22 +3,26 @@
 Large operands are left to the plain commands, whose time is measured for the slow log.
 """
 
-from cpython.object cimport PyObject
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
 from libc.stdlib cimport qsort
-from libc.string cimport memcmp
+from libc.string cimport memcmp, memcpy, memset
 
-from ...values.sets import SetValue
-from ...values.zsets import ZSetValue
-from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, type_of
+from ...values.compact_buckets cimport Bucket, CompactBuckets, Element, element_at, float_of, key_of
+from ...values.pack_format cimport *
+from .borrowed cimport Py_XDECREF
 from .core cimport Lane
 from .doubles cimport add_reply_double, parse_double
-from .keyspace cimport used
+from .elements cimport Held, Spelled, count_of, find_key, hold, is_large
+from .keyspace cimport hit
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
-from .requests cimport Request, Word, clear_requests, integer, is_word
+from .requests cimport Request, Word, clear_requests, integer, is_word, word
+
+include "member_table.pxi"
 
 cdef enum:
     MAX_OPERANDS = 8
-    MAX_MEMBERS = 2048  #: of the operands that are walked
+    MAX_MEMBERS = 2048  #: of the operands that go into the table
 
 cdef enum Operation:
     UNION, INTERSECTION, DIFFERENCE, INTERSECTION_SIZE
@@ -27,7 +31,7 @@ cdef enum Aggregate:
     SUM, MINIMUM, MAXIMUM, COUNT
 
 cdef struct Operand:
-    PyObject *value
+    Held held
     Py_ssize_t size
     double weight
 
@@ -35,46 +39,41 @@ cdef struct Query:
     Operation operation
     int count
     Operand[MAX_OPERANDS] operands
+    bint scored  #: they are sorted sets
     Aggregate aggregate
     bint with_scores
 
-cdef struct Entry:
-    double score
-    PyObject *member
-
-cdef PyObject *SET = <PyObject *>SetValue
-cdef PyObject *ZSET = <PyObject *>ZSetValue
+ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
 
 
-cdef int combine(Lane lane, Word *names, Query *query, PyObject *kind) except -1:
-    """Look up the operands, which must all exist and be of one class, and reply with the result."""
+cdef int combine(Lane lane, Word *names, Query *query) except -1:
+    """Look up the operands, which must all exist and be of one type, and reply with the result."""
     cdef Request[MAX_OPERANDS] keys
-    cdef Py_ssize_t walked = 0
-    cdef PyObject *value
+    cdef Table table
+    cdef Py_ssize_t capacity, total = 0
     cdef int i
     clear_requests(keys, query.count)
+    table.members = NULL
     try:
         for i in range(query.count):
-            if not lane.seek(&keys[i], &names[i]) or (lane.clustered and keys[i].slot != keys[0].slot):
+            if not lane.seek_entry(&keys[i], &names[i]) or (lane.clustered and keys[i].slot != keys[0].slot):
                 return FALLBACK
-            value = query.operands[i].value = keys[i].value
-            if value == NULL or type_of(value) != kind:
+            if keys[i].value == NULL or not hold(&keys[i], AS_ZSET if query.scored else AS_SET, &query.operands[i].held):
                 return FALLBACK
-            query.operands[i].size = len(<object>value)
-            walked += query.operands[i].size
-        if query.operation != DIFFERENCE and (kind == ZSET or query.operation != UNION):
+            query.operands[i].size = count_of(&query.operands[i].held)
+            total += query.operands[i].size
+        if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
             sort_by_size(query)
-        if (walked if query.operation == UNION else query.operands[0].size) > MAX_MEMBERS:
+        capacity = total if query.operation == UNION else query.operands[0].size
+        if capacity > MAX_MEMBERS:
             return FALLBACK
-        if kind == SET:
-            add_reply_set(lane, query)
-        else:
-            add_reply_sorted(lane, combined_scores(query), query.with_scores)
-        lane.hits += query.count
+        allocate_table(&table, capacity)
+        add_reply_members(lane, query, table.members, evaluate(query, &table))
         for i in range(query.count):
-            used(lane, &keys[i])
+            hit(lane, &keys[i])
         return DONE
     finally:
+        PyMem_Free(table.members)
         for i in range(query.count):
             Py_XDECREF(keys[i].key)
 
@@ -91,66 +90,62 @@ cdef void sort_by_size(Query *query) noexcept:
         query.operands[at] = moved
 
 
-cdef bint parse_key_count(Request *request, Query *query) noexcept:
-    cdef long long count
-    if not integer(&request.word[1], &count) or not 0 < count <= min(<int>MAX_OPERANDS, request.count - 2):
-        return False
-    query.count = <int>count
-    return True
+# ---- the result
 
-
-# ---- sets
-
-cdef int add_reply_set(Lane lane, Query *query) except -1:
-    cdef list members = list(<object>query.operands[0].value)
-    cdef bint wanted = query.operation != DIFFERENCE
-    cdef PyObject *other
-    cdef int i
-    for i in range(1, query.count):
-        other = query.operands[i].value
-        if query.operation == UNION:
-            members.extend(<object>other)
+cdef int evaluate(Query *query, Table *table) noexcept:
+    """Leave the result at the start of ``table.members``, and return its size."""
+    cdef int i, kept = 0
+    for i in range(query.count):
+        if i == 0 or query.operation == UNION:
+            walk(query, i, table, adding=True)
+        elif is_pack(&query.operands[i].held):  # each search in it would be a walk
+            walk(query, i, table, adding=False)
         else:
-            probe = (<object>other).probe()
-            members = [member for member in members if (member in probe) == wanted]
-    if query.operation == INTERSECTION_SIZE:
-        return add_reply_integer(lane, len(members))
+            search(query, i, table)
     if query.operation == UNION:
-        members = list(dict.fromkeys(members))
-    add_reply_number(lane, c"~" if lane.resp3 else c"*", len(members))
-    for member in members:
-        add_reply_bulk(lane, <bytes>member, len(<bytes>member))
-    return DONE
+        return table.count
+    for i in range(table.count):
+        if table.members[i].matches == (0 if query.operation == DIFFERENCE else query.count - 1):
+            table.members[kept] = table.members[i]
+            kept += 1
+    return kept
 
 
-cdef int combine_sets(Lane lane, Request *request, Operation operation) except -1:
-    cdef Query query
-    query.operation, query.count = operation, request.count - 1
-    return query.count <= MAX_OPERANDS and combine(lane, &request.word[1], &query, SET)
+cdef void walk(Query *query, int operand, Table *table, bint adding) noexcept:
+    """Look up each member of an operand in the table."""
+    cdef Cursor cursor = cursor_of(&query.operands[operand].held)
+    for _ in range(query.operands[operand].size):
+        member = read_next(&cursor, table, query.scored)
+        if query.scored:
+            member.score = weighted(query, operand, member.score)
+            if adding:
+                member.score = nan_to_zero(member.score)
+        cell = cell_of(table, member.name)
+        if cell[0]:
+            add_match(query, &table.members[cell[0] - 1], member.score)
+        elif adding:
+            table.count += 1
+            cell[0] = table.count
 
 
-cdef int sunion(Lane lane, Request *request) except -1:
-    return combine_sets(lane, request, UNION)
+cdef void search(Query *query, int operand, Table *table) noexcept:
+    """Look up each member of the table in an intset or a large operand."""
+    cdef Spelled value
+    cdef double score = 0.0
+    cdef int i
+    for i in range(table.count):
+        if find_key(&query.operands[operand].held, &table.members[i].name, &value):
+            if query.scored:
+                memcpy(&score, value.word.text, sizeof(score))
+                score = weighted(query, operand, score)
+            add_match(query, &table.members[i], score)
 
 
-cdef int sinter(Lane lane, Request *request) except -1:
-    return combine_sets(lane, request, INTERSECTION)
+cdef inline void add_match(Query *query, Member *member, double score) noexcept:
+    member.matches += 1
+    if query.scored:
+        member.score = aggregated(query, member.score, score)
 
-
-cdef int sdiff(Lane lane, Request *request) except -1:
-    return combine_sets(lane, request, DIFFERENCE)
-
-
-cdef int sintercard(Lane lane, Request *request) except -1:
-    """Without LIMIT."""
-    cdef Query query
-    query.operation = INTERSECTION_SIZE
-    if not parse_key_count(request, &query) or request.count != query.count + 2:
-        return FALLBACK
-    return combine(lane, &request.word[2], &query, SET)
-
-
-# ---- sorted sets
 
 cdef inline double nan_to_zero(double number) noexcept:
     return number if number == number else 0.0
@@ -168,58 +163,69 @@ cdef inline double aggregated(Query *query, double old, double new) noexcept:
     return nan_to_zero(old + new)
 
 
-cdef dict combined_scores(Query *query):
-    cdef dict found = {}, kept
-    cdef double new
-    cdef int i
-    for i in range(query.count):
-        scores = (<object>query.operands[i].value).scores()
-        if i == 0 or query.operation == UNION:
-            for member, score in scores.items():
-                new = nan_to_zero(weighted(query, i, score))
-                old = found.get(member) if i else None
-                found[member] = new if old is None else aggregated(query, old, new)
-        elif query.operation == DIFFERENCE:
-            found = {member: old for member, old in found.items() if member not in scores}
-        else:
-            kept = {}
-            for member, old in found.items():
-                score = (<dict>scores).get(member) if type(scores) is dict else scores.get(member)
-                if score is not None:
-                    kept[member] = aggregated(query, old, weighted(query, i, score))
-            found = kept
-    return found
-
-
-cdef int compare_entries(const void *left, const void *right) noexcept:
-    cdef Entry *one = <Entry *>left
-    cdef Entry *other = <Entry *>right
+cdef int compare_members(const Member *one, const Member *other) noexcept nogil:
     if one.score != other.score:
         return -1 if one.score < other.score else 1
-    cdef Py_ssize_t size = PyBytes_GET_SIZE(one.member), other_size = PyBytes_GET_SIZE(other.member)
-    cdef int order = memcmp(PyBytes_AS_STRING(one.member), PyBytes_AS_STRING(other.member), min(size, other_size))
-    return order if order else (size > other_size) - (size < other_size)
+    cdef int order = memcmp(one.name.text, other.name.text, min(one.name.size, other.name.size))
+    return order if order else (one.name.size > other.name.size) - (one.name.size < other.name.size)
 
 
-ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
-
-
-cdef int add_reply_sorted(Lane lane, dict scores, bint with_scores) except -1:
-    cdef Entry[MAX_MEMBERS] entries
-    cdef int i, count = 0
-    for member, score in scores.items():
-        entries[count].score = score
-        entries[count].member = <PyObject *>member
-        count += 1
-    qsort(entries, count, sizeof(Entry), <Comparison><void *>compare_entries)
-    add_reply_number(lane, c"*", count * 2 if with_scores and not lane.resp3 else count)
+cdef int add_reply_members(Lane lane, Query *query, Member *members, int count) except -1:
+    cdef int i
+    if query.operation == INTERSECTION_SIZE:
+        return add_reply_integer(lane, count)
+    if query.scored:
+        qsort(members, count, sizeof(Member), <Comparison>compare_members)
+    if lane.resp3:
+        add_reply_number(lane, c"*" if query.scored else c"~", count)
+    else:
+        add_reply_number(lane, c"*", 2 * count if query.with_scores else count)
     for i in range(count):
-        if with_scores and lane.resp3:
+        if query.with_scores and lane.resp3:
             add_reply_number(lane, c"*", 2)
-        add_reply_bulk(lane, PyBytes_AS_STRING(entries[i].member), PyBytes_GET_SIZE(entries[i].member))
-        if with_scores:
-            add_reply_double(lane, entries[i].score)
+        add_reply_bulk(lane, members[i].name.text, members[i].name.size)
+        if query.with_scores:
+            add_reply_double(lane, members[i].score)
     return DONE
+
+
+# ---- the commands
+
+cdef bint parse_key_count(Request *request, Query *query) noexcept:
+    cdef long long count
+    if not integer(&request.word[1], &count) or not 0 < count <= min(<int>MAX_OPERANDS, request.count - 2):
+        return False
+    query.count = <int>count
+    return True
+
+
+cdef int combine_sets(Lane lane, Request *request, Operation operation) except -1:
+    cdef Query query
+    query.scored = query.with_scores = False
+    query.operation, query.count = operation, request.count - 1
+    return query.count <= MAX_OPERANDS and combine(lane, &request.word[1], &query)
+
+
+cdef int sunion(Lane lane, Request *request) except -1:
+    return combine_sets(lane, request, UNION)
+
+
+cdef int sinter(Lane lane, Request *request) except -1:
+    return combine_sets(lane, request, INTERSECTION)
+
+
+cdef int sdiff(Lane lane, Request *request) except -1:
+    return combine_sets(lane, request, DIFFERENCE)
+
+
+cdef int sintercard(Lane lane, Request *request) except -1:
+    """Without LIMIT."""
+    cdef Query query
+    query.scored = query.with_scores = False
+    query.operation = INTERSECTION_SIZE
+    if not parse_key_count(request, &query) or request.count != query.count + 2:
+        return FALLBACK
+    return combine(lane, &request.word[2], &query)
 
 
 cdef bint parse_aggregate(Word *name, Query *query) noexcept:
@@ -241,7 +247,7 @@ cdef int combine_sorted_sets(Lane lane, Request *request, Operation operation) e
     cdef int i, at
     if not parse_key_count(request, &query):
         return FALLBACK
-    query.operation, query.aggregate, query.with_scores = operation, SUM, False
+    query.operation, query.scored, query.aggregate, query.with_scores = operation, True, SUM, False
     for i in range(query.count):
         query.operands[i].weight = 1.0
     at = query.count + 2
@@ -262,7 +268,7 @@ cdef int combine_sorted_sets(Lane lane, Request *request, Operation operation) e
         else:
             return FALLBACK
         at += 1
-    return combine(lane, &request.word[2], &query, ZSET)
+    return combine(lane, &request.word[2], &query)
 
 
 cdef int zunion(Lane lane, Request *request) except -1:

@@ -1,0 +1,100 @@
+# A hash table of members that lives for one request, and refers to the operands' own bytes; part of algebra.pyx.
+
+cdef struct Member:
+    Word name
+    double score
+    int matches  #: how many of the further operands have it
+
+cdef struct Table:  #: its three arrays are one block, which starts at ``members``
+    Member *members  #: in the order of insertion
+    char *digits  #: DIGITS_MAX bytes for each member, and for one that is looked up: names that are stored as integers
+    uint16_t *cells  #: open addressing: a member's index plus one, or 0
+    int count
+    int bits  #: of a cell's index
+
+cdef struct Cursor:
+    Held *held
+    uint8_t *row  #: of a listpack
+    uint32_t bucket, place
+
+#: Random, so that clients cannot choose members that collide.
+cdef uint64_t SEED = <uint64_t><int64_t>hash(b"members")
+
+
+cdef int allocate_table(Table *table, Py_ssize_t capacity) except -1:
+    table.count, table.bits = 0, 2
+    while 1 << table.bits < 4 * capacity:
+        table.bits += 1
+    table.members = <Member *>PyMem_Malloc((capacity + 1) * (sizeof(Member) + DIGITS_MAX) + (sizeof(uint16_t) << table.bits))
+    if table.members == NULL:
+        raise MemoryError
+    table.digits = <char *>(table.members + capacity + 1)
+    table.cells = <uint16_t *>(table.digits + (capacity + 1) * DIGITS_MAX)
+    memset(table.cells, 0, sizeof(uint16_t) << table.bits)
+    return 0
+
+
+cdef inline uint64_t mixed(uint64_t state) noexcept:
+    state *= 0x9E3779B97F4A7C15ULL
+    return (state ^ state >> 32) * 0x9E3779B97F4A7C15ULL
+
+
+cdef inline uint64_t hash_of(Word name) noexcept:
+    cdef uint64_t state = SEED, part
+    cdef Py_ssize_t i
+    while name.size >= 8:
+        memcpy(&part, name.text, 8)
+        state = mixed(state ^ part)
+        name = word(name.text + 8, name.size - 8)
+    part = 1
+    for i in range(name.size):
+        part = part << 8 | <uint8_t>name.text[i]
+    return mixed(state ^ part)
+
+
+cdef inline uint16_t *cell_of(Table *table, Word name) noexcept:
+    """The cell that has this member, or the empty one where it belongs."""
+    cdef size_t at = hash_of(name) >> (64 - table.bits)
+    cdef Word other
+    while table.cells[at]:
+        other = table.members[table.cells[at] - 1].name
+        if other.size == name.size and memcmp(other.text, name.text, name.size) == 0:
+            break
+        at = (at + 1) & ((1 << table.bits) - 1)
+    return table.cells + at
+
+
+cdef inline bint is_pack(Held *held) noexcept:
+    return not is_large(held) and held.kind != AS_INTSET
+
+
+cdef inline Cursor cursor_of(Held *held) noexcept:
+    cdef uint8_t *row = pack_first(held.small.start) if is_pack(held) else NULL
+    return Cursor(held, row, 0, 0)
+
+
+cdef inline Member *read_next(Cursor *cursor, Table *table, bint scored) noexcept:
+    """Read an operand's next member, which must exist, into the place after the table's last one."""
+    cdef Member *member = &table.members[table.count]
+    cdef char *digits = table.digits + table.count * DIGITS_MAX
+    cdef Bucket *buckets
+    cdef Element *element
+    member.score, member.matches = 0.0, 0
+    if cursor.row != NULL:
+        member.name.text = element_text(cursor.row, digits, &member.name.size)
+        cursor.row = next_element(cursor.row)
+        if scored:
+            member.score = element_score(cursor.row)
+            cursor.row = next_element(cursor.row)
+    elif is_large(cursor.held):
+        buckets = (<CompactBuckets>cursor.held.data).buckets
+        while cursor.place == buckets[cursor.bucket].count:
+            cursor.bucket, cursor.place = cursor.bucket + 1, 0
+        element = element_at(&buckets[cursor.bucket], cursor.place)
+        member.name = word(key_of(element).start, key_of(element).size)
+        if scored:
+            member.score = float_of(element)
+    else:
+        member.name.text = spell_integer(intset_member(cursor.held.small.start, cursor.place), digits, &member.name.size)
+    cursor.place += 1
+    return member
