@@ -77,3 +77,7 @@ def test_splitting_gives_the_words_of_the_spans() -> None:
 def test_words_have_their_double_metaphone_codes(pair: str) -> None:
     word, code = pair.encode().split(b" ")
     assert metaphone(word) == code
+
+
+def test_a_latin_word_in_chinese_text_ends_before_the_next_character():
+    assert split("iphone手机 a\nb".encode(), "chinese") == "iphone 手 机 a b".encode().split()

@@ -36,6 +36,7 @@ def test_the_nearest_come_first(kv: EngineClient) -> None:
 def test_filters_choose_by_attributes(kv: EngineClient) -> None:
     assert kv("VSIM", "words", "ELE", "king", "FILTER", ".born < 1300 and .sex != 'm'") == ["queen"]
     assert kv("VSIM", "words", "ELE", "king", "FILTER", ".sex in ['m', 'f']") == ["king", "queen"]
+    assert kv("VSIM", "words", "ELE", "king", "FILTER", ".born in [1200, 1250]") == ["king", "queen"]
     assert kv("VSIM", "words", "ELE", "king", "FILTER", "not .sex") == []  # what has no such field is never wanted
     most = 2**63 - 1
     assert kv("VSIM", "words", "ELE", "king", "FILTER", ".sex", "COUNT", most, "EF", most) == ["king", "queen"]

@@ -24,8 +24,10 @@ _LETTER: Final = rb"(?:\\.?|[^%b\\])" % re.escape(SEPARATORS)
 _HAN: Final = rb"\xe3[\x90-\xbf].|[\xe4-\xe9].."
 _WIDE_PUNCTUATION: Final = rb"\xe3\x80.|\xe2\x80.|\xef\xbc[\x80-\x8f\x9a-\xa0]|[\r\n]"
 _WORD: Final = re.compile(rb"((?:[^%b\\]++|\\.?)++)" % re.escape(SEPARATORS), re.DOTALL)
+#: Without the last alternative, which never matches, Python 3.11.2 takes the character after a word into it.
 _CHINESE_WORD: Final = re.compile(
-    rb"%b|(%b|(?:[0-9A-Za-z]++|(?!%b|%b)%b)++)" % (_WIDE_PUNCTUATION, _HAN, _HAN, _WIDE_PUNCTUATION, _LETTER), re.DOTALL
+    rb"%b|(%b|(?:[0-9A-Za-z]++|(?!%b|%b)%b|(?!))++)" % (_WIDE_PUNCTUATION, _HAN, _HAN, _WIDE_PUNCTUATION, _LETTER),
+    re.DOTALL,
 )
 _ESCAPE: Final = re.compile(rb"\\(.?)", re.DOTALL)
 
