@@ -1,4 +1,4 @@
-"""Nodes of the earlier releases, which all call themselves 0.1.0, from the history of this repository."""
+"""Nodes of the earlier releases, from the history of this repository."""
 
 from __future__ import annotations
 
@@ -49,6 +49,7 @@ class ReleasedNode(Node):
     """A ``shardkv-node`` of that version, with the packages that are installed today."""
 
     commit = COMMIT
+    version = "0.1.0"
 
     def __init__(self, **options: OptionValue) -> None:
         super().__init__(**options)
@@ -73,6 +74,7 @@ class FourthReleasedNode(ReleasedNode):
     """A node of the fourth release, the first with transactions across shards; also not compiled."""
 
     commit = FOURTH_COMMIT
+    version = "0.4.0"
 
 
 #: The releases without those modules; the second runs only in ``make wire-long``.
@@ -80,6 +82,12 @@ BEFORE_MODULES = [
     pytest.param(ReleasedNode, marks=pytest.mark.extended),
     pytest.param(SecondReleasedNode, marks=pytest.mark.long),
 ]
+#: ``make test-all`` runs the oldest and the newest.
 EACH_RELEASE = pytest.mark.parametrize(
-    "release", [*BEFORE_MODULES, pytest.param(ThirdReleasedNode, marks=pytest.mark.extended)]
+    "release",
+    [
+        *BEFORE_MODULES,
+        pytest.param(ThirdReleasedNode, marks=pytest.mark.long),
+        pytest.param(FourthReleasedNode, marks=pytest.mark.extended),
+    ],
 )
