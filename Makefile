@@ -126,7 +126,7 @@ pythons: setup $(VENV)/.group-test-all ## the data plane and its laws on the oth
 
 .PHONY: wheels
 wheels: tools $(VENV)/.group-test-all ## build and test this machine's wheels, into dist; ARGS="-k 3.13" for one
-	$(PYTEST) tests/pythons/test_wheels.py $(ARGS)
+	$(PYTEST) -m long tests/pythons/test_wheels.py $(ARGS)
 
 .PHONY: platforms
 platforms: setup ## Windows under Wine, arm64 under QEMU, musl, an imitation of macOS (Debian on x86-64; downloads; minutes)

@@ -21,8 +21,6 @@ from tests.support.debian_packages import Failed
 #: All other tests run on this one.
 CURRENT: Final = f"3.{sys.version_info.minor}{'t' if sysconfig.get_config_var('Py_GIL_DISABLED') else ''}"
 VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
-#: ``make test-all`` builds a real wheel for this one, and runs the laws on it: it differs most from the oldest.
-WHEEL_IN_CI: Final = "3.14t"
 #: The tests that compare compiled code with its plain Python.
 LAWS: Final = (
     "laws/test_lane*.py",

@@ -29,6 +29,8 @@ pytestmark = pytest.mark.extended
 
 #: The dependencies have no wheels for 3.13t, and to build them takes many minutes.
 OTHERS: Final = [version for version in (*VERSIONS, "3.13t") if version != CURRENT]
+#: ``make test-all`` runs the laws on this one: it differs most from the oldest.
+NEWEST: Final = "3.14t"
 
 
 def compiler_for(python: Path) -> tuple[str, ...]:
@@ -40,8 +42,9 @@ def install_dependencies(python: Path) -> None:
     pip_install(python, *wanted)
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("version", OTHERS)
+@pytest.mark.parametrize(
+    "version", [pytest.param(version, marks=() if version == NEWEST else pytest.mark.long) for version in OTHERS]
+)
 def test_the_data_plane_obeys_its_laws_and_serves(version: str, tree: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     python = interpreter(version)
     compile_data_plane(tree, *compiler_for(python))

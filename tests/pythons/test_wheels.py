@@ -9,20 +9,19 @@ from pathlib import Path
 
 import pytest
 
+from hatch_build import OUTPUT
 from tests.house.sources import ROOT
 from tests.support.ports import free_run_of_ports
 
-from .environments import VERSIONS, WHEEL_IN_CI, check_laws, interpreter, pip_install, run, run_nicely
+from .environments import VERSIONS, check_laws, interpreter, pip_install, run, run_nicely
 
 pytestmark = pytest.mark.extended
 
 
-def build_wheel(python: Path, tree: Path) -> Path:
+def build_wheel(python: Path, tree: Path, **compiler: str) -> Path:
     """A wheel, tagged with the oldest glibc that it runs on."""
     pip = (sys.executable, "-m", "pip", "--python", python)
-    # conda's own way to link would write its folder into the modules.
-    build = (*pip, "wheel", "--no-deps", "-w", tree / "built", tree)
-    run_nicely(*build, SHARDKV_COMPILED="1", CC="cc", LDSHARED="cc -shared -s")
+    run_nicely(*pip, "wheel", "--no-deps", "-w", tree / "built", tree, SHARDKV_COMPILED="1", **compiler)
     path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
     run("auditwheel", "repair", "-w", tree / "dist", *tree.glob("built/*.whl"), PATH=path)
     [wheel] = tree.glob("dist/*.whl")
@@ -43,13 +42,24 @@ def check_cluster(python: Path, folder: Path) -> None:
         run(*local, "stop", "--dir", "cluster", folder=folder)
 
 
-@pytest.mark.parametrize(
-    "version", [pytest.param(version, marks=() if version == WHEEL_IN_CI else pytest.mark.long) for version in VERSIONS]
-)
+def new_environment(python: Path | str, folder: Path) -> Path:
+    run(python, "-m", "venv", "--without-pip", folder / "venv")
+    return folder / "venv/bin/python"
+
+
+def test_a_wheel_of_the_modules_compiled_here_serves_a_cluster(tree: Path, tmp_path: Path) -> None:
+    shutil.copytree(ROOT / OUTPUT, tree / OUTPUT)
+    python = new_environment(sys.executable, tmp_path)
+    pip_install(python, build_wheel(python, tree))
+    check_cluster(python, tmp_path)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("version", VERSIONS)
 def test_a_wheel_serves_a_cluster_and_obeys_the_laws(version: str, tree: Path, tmp_path: Path) -> None:
-    run(interpreter(version), "-m", "venv", "--without-pip", tmp_path / "venv")
-    python = tmp_path / "venv/bin/python"
-    wheel = build_wheel(python, tree)
+    python = new_environment(interpreter(version), tmp_path)
+    # conda's own way to link would write its folder into the modules.
+    wheel = build_wheel(python, tree, CC="cc", LDSHARED="cc -shared -s")
     for sources in ("shardkv", "nodes", "cli"):
         shutil.rmtree(tree / sources)
     pip_install(python, wheel)
