@@ -285,8 +285,9 @@ def test_a_writable_replica_keeps_its_own_times(both: tuple[Server, Server]) -> 
             client.must("REPLICAOF", "127.0.0.1", 1)
             client.must("CONFIG", "SET", "replica-read-only", "no")
             client.must("FLUSHALL")
-            client.must("SET", "own", "value", "PX", 50)
+            client.must("SET", "own", "value", "EX", 1000)
             assert replication(client, "stats")["slave_expires_tracked_keys"] == "1"
+            client.must("PEXPIRE", "own", 50)
             wait_for_data(lambda client=client: client("DBSIZE") == 0, 10)  # type: ignore[misc]  # mypy cannot infer it
             client.must("CONFIG", "SET", "replica-read-only", "yes")
             client.must("REPLICAOF", "NO", "ONE")

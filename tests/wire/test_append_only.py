@@ -360,7 +360,7 @@ def test_a_replica_logs_what_it_was_given_and_what_comes_after(start_node: Start
         client.must("REPLICAOF", oracle.host, oracle.port)
         wait_for_data(lambda: client("DEBUG", "DIGEST") == primary("DEBUG", "DIGEST"))
         # DEBUG is answered during loading too, and the rewrite is scheduled only after that.
-        wait_for(lambda: infos(client, "loading") == ["0"])
+        wait_for(lambda: info(client, "loading") == "0")
         rewritten(client)
         primary.must("SET", "later", 1)
         digest = primary.must("DEBUG", "DIGEST")

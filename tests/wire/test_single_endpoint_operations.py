@@ -20,6 +20,9 @@ from tests.wire.test_single_endpoint import A, B, C, text_of
 
 pytestmark = pytest.mark.wire
 
+#: Lua that waits until a client subscribes to the channel "go".
+WAIT_FOR_GO = "while redis.call('pubsub', 'numsub', 'go')[2] == 0 do for i = 1, 100000 do end end"
+
 
 def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_migrations() -> None:
     events = b"__keyevent@0__:set"
@@ -55,8 +58,8 @@ def test_a_subscriber_hears_events_and_shard_channels_once_after_failovers_and_m
 
 
 def test_a_migration_by_keys_waits_for_a_key_that_a_script_has_deleted_and_will_create() -> None:
-    code = """redis.call('del', KEYS[2])
-        while redis.call('pubsub', 'numsub', 'go')[2] == 0 do for i = 1, 100000 do end end
+    code = f"""redis.call('del', KEYS[2])
+        {WAIT_FOR_GO}
         return redis.call('rpush', KEYS[2], 'new')"""
     with Cluster(shards=3, replicas=0, single_endpoint=True) as cluster, ExitStack() as stack:
         source, target, third = map(cluster.primary_of, (B, C, A))
@@ -76,8 +79,8 @@ def test_a_migration_by_keys_waits_for_a_key_that_a_script_has_deleted_and_will_
 
 
 def test_a_planned_failover_lets_a_script_that_has_written_end() -> None:
-    code = """redis.call('incr', KEYS[1])
-        while redis.call('pubsub', 'numsub', 'go')[2] == 0 do for i = 1, 100000 do end end
+    code = f"""redis.call('incr', KEYS[1])
+        {WAIT_FOR_GO}
         return redis.call('incr', KEYS[2])"""
     timeouts = {"cluster_node_timeout": 15_000, "cluster_manual_failover_timeout": 100_000}
     with Cluster(shards=2, replicas=1, single_endpoint=True, **timeouts) as cluster:

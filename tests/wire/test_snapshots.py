@@ -248,6 +248,7 @@ def test_clients_see_the_loading_state_and_its_progress(start: Start) -> None:
     node = start(save="")
     with node.client() as client:
         client.must("DEBUG", "POPULATE", 3000, "key", 100)
+        client.must("DEBUG", "SET-ACTIVE-EXPIRE", 0)
         client.must("SET", "short", "life", "PX", 1)
         client.must("SAVE")
     node.kill()
