@@ -222,15 +222,19 @@ def test_clients_are_killed(node: Node) -> None:
         assert killer.hung_up()
 
 
-def test_a_pause_holds_writes_back_and_ends_by_itself(node: Node) -> None:
+def test_a_pause_holds_writes_back_and_ends_by_itself(start_node: Start) -> None:
+    node = start_node()  # it stays paused
     with node.client() as boss, node.client() as writer, node.client() as reader:
         number = writer("CLIENT", "ID")
-        started = time.monotonic()
-        boss.must("CLIENT", "PAUSE", 400, "WRITE")
+        boss.must("CLIENT", "PAUSE", 60_000, "WRITE")
         writer.send("SET", "paused", 1)
         wait_for(lambda: fields_of(reader, number)["flags"] == "b")
         assert reader("GET", "paused") is None
+        boss.must("CLIENT", "UNPAUSE")
         assert writer.reply() == "OK"
+        started = time.monotonic()
+        boss.must("CLIENT", "PAUSE", 400, "WRITE")
+        assert writer("SET", "paused", 2) == "OK"
         assert time.monotonic() - started >= 0.39
         boss.must("CLIENT", "PAUSE", 60_000)
         reader.send("PING")
