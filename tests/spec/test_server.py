@@ -75,6 +75,20 @@ def test_swapdb_exchanges_two_databases_for_everybody(kv: EngineClient) -> None:
     assert other("GET", "a") == "in zero"
 
 
+@pytest.mark.parametrize("numbers", [(0, 1), (1, 0)])
+def test_swapdb_serves_the_blocked_clients_of_its_first_database_first(kv, numbers):
+    for number in (0, 1):
+        waiter = kv.other()
+        waiter("SELECT", number)
+        waiter("RPUSH", f"for {1 - number}", "job")
+        waiter.raw("BLPOP", f"for {number}", 0)
+    listener = kv.other()
+    kv("CONFIG", "SET", "notify-keyspace-events", "El")
+    listener.raw("PSUBSCRIBE", "*")
+    kv("SWAPDB", *numbers)
+    assert [message[-1] for message in decode_all(listener.taken())] == [b"for %d" % number for number in numbers]
+
+
 def test_swapdb_inside_a_transaction_counts_from_there_on(kv: EngineClient) -> None:
     kv("SET", "a", "in zero")
     kv("MULTI")

@@ -196,8 +196,8 @@ class BlockedClients:
             self.ready[place] = None
 
     def exchanged(self, one: Database, two: Database) -> None:
-        """After SWAPDB, clients stay blocked on their database number and are retried."""
-        for blocked in self._blocked.values():
+        """After SWAPDB, clients stay blocked on their database number and are retried, those of ``one`` first."""
+        for blocked in sorted(self._blocked.values(), key=lambda blocked: blocked.db is not one):
             if blocked.db is one or blocked.db is two:
                 blocked.db = two if blocked.db is one else one
                 for key in blocked.keys:
