@@ -40,6 +40,8 @@ def test_any_node_will_do_and_a_replica_that_cannot_take_over_is_named(cluster_n
     primary, replica, other, new = (f"127.0.0.1:{node.port}" for node in nodes)
     said("create-cluster", primary, replica, other, "--replicas", 2, "--yes")
     assert "--use-empty" in said("add-node", new, replica, "--yes")
+    with nodes[3].client() as client:
+        assert b"cluster_state:ok" in client.raw("CLUSTER", "INFO")
     assert f"only with --use-empty: {new}" in said("rebalance", replica, "--yes")
     assert f"is a replica of {primary}" in said("replicate", replica, new, other, "--yes", code=1)
 

@@ -107,6 +107,20 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
         await change_voters(grown, best_voters(grown), access)
 
 
+async def wait_until_serving(address: Address, access: Access) -> None:
+    """A node that has just started or joined reports the cluster as failed for a moment, which would stop the next
+    command. It is a member either way, so a failure is only a warning."""
+
+    async def is_serving() -> bool:
+        async with connect(address, access) as client:
+            return "cluster_state:ok" in await client.text("CLUSTER", "INFO")
+
+    try:
+        await until(f"{address} reports the cluster's state as ok", is_serving)
+    except Failure as failure:
+        show(f"Warning: {failure.message}", err=True)
+
+
 def fewest_replicas(seen: Survey) -> NodeReport:
     """The primary with slots that has the fewest replicas."""
     copies = {node.line.id: 0 for node in primaries_of(seen) if node.line.slots}
@@ -148,6 +162,8 @@ def add_node(
             return
         confirmed(f"Add {line}?", yes=yes)
         run(lambda: join(seen, member, head, access))
+        if all(node.cluster_state == "ok" for node in seen.nodes):
+            run(lambda: wait_until_serving(new, access))
     advice = "" if head is not None else f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
     finish("add-node", "done", as_json, f"Added {line}; all nodes know it.{advice}", id=member.id, role=role)
 
