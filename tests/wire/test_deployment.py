@@ -26,13 +26,22 @@ STOP = "--shutdown-on-sigterm failover"
 UNIT = EXAMPLES / "systemd" / "shardkv-node@.service"
 
 
-def test_the_configuration_to_start_from_is_read() -> None:
+def test_the_configuration_to_start_from_takes_only_the_operators_password(tmp_path: Path) -> None:
     text = (EXAMPLES / "node.conf").read_text()
-    for form in (text, re.sub(r"^# (?=[a-z-]+ \d+$)", "", text, flags=re.M)):
-        config = Config()
-        config.load(list(read(form, "node.conf", lambda _: [])))
-        assert config.cluster_enabled
-        assert config.appendonly
+    config = Config()
+    config.load(list(read(re.sub(r"^# (?=[a-z-]+ \d+$)", "", text, flags=re.M), "node.conf", lambda _: [])))
+    assert (config.port, config.endpoint_port, config.shown(Config.bind)) == (7000, 6379, "0.0.0.0 -::")
+    assert config.is_default(Config.dir)
+
+    copy = tmp_path / "node.conf"
+    copy.write_text(text.replace("change-me-too", "a-secret").replace("change-me", "a-password"))
+    node = Node(bind="127.0.0.1")
+    node.program = (*Node.program, str(copy))
+    with node, node.client() as client:
+        assert client("AUTH", "change-me").code == "WRONGPASS"
+        assert client("AUTH", "a-password") == "OK"
+        assert b"aof_enabled:1" in client.must("INFO")
+        assert b"cluster_known_nodes:1" in client.must("CLUSTER", "INFO")
 
 
 # ---- the entry point

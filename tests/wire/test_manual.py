@@ -15,20 +15,14 @@ from shardkv_cli.launcher.processes import read_record
 
 from shardkv.config.conffile import read
 from shardkv.engine.modules.tables import load_config
+from tests.support.manual import BLOCK, ROOT, blocks
 from tests.support.ports import free_run_of_ports
 
 pytestmark = pytest.mark.wire
 
-ROOT = Path(__file__).parents[2]
 PAGES = ["README.md", *sorted(str(path.relative_to(ROOT)) for path in (ROOT / "docs").glob("*.md"))]
-BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 #: The placeholder ports used in the pages.
 PORTS = re.compile(r"\b700(\d)\b")
-
-
-def blocks(page: str, kind: str) -> list[str]:
-    """The code of one kind on a page."""
-    return [code for found, code in BLOCK.findall((ROOT / page).read_text()) if found == kind]
 
 
 #: Most pages start a cluster, which takes seconds. What persistence.md shows has tests of its own.

@@ -1,0 +1,15 @@
+"""The code blocks of the README and the manual."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+
+
+def blocks(page: str, kind: str, after: str = "") -> list[str]:
+    """The code of one kind on a page, from the first occurrence of a text on."""
+    text = (ROOT / page).read_text()
+    return [code for found, code in BLOCK.findall(text, text.index(after)) if found == kind]

@@ -1,0 +1,189 @@
+"""The production configuration of docs/configuring.md, from that page's text: TLS, a user, quorum, the AOF, maxmemory.
+
+    with Production() as cluster, cluster.client() as client:   # the application's user, on an endpoint port
+        cluster.primary().kill()
+
+A host is a loopback address: 10.0.0.N of the manual is 127.0.0.N. Only addresses, paths, passwords and the node timeout
+differ from the page.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+import shutil
+import ssl
+import subprocess
+import tempfile
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Final, Self
+
+from .certificates import Authority
+from .forks import run_admin
+from .manual import blocks
+from .ports import free_ports
+from .processes import Node, OptionValue, wait_for
+from .wire import Client, Word
+from .wire_replies import Reply
+
+PAGE: Final = "docs/configuring.md"
+HEADING: Final = "## A production configuration"
+#: The name and password of the application's user.
+APP: Final = ("app", "app-secret")
+#: A machine that runs tests may be too busy for the manual's node timeout.
+_PATIENT: Final[dict[str, OptionValue]] = {"cluster_node_timeout": 4000, "repl_diskless_sync_delay": 0}
+_ASKING: Final = {"create-cluster", "add-node", "remove-node", "rebalance", "failover", "import", "voters"}
+
+
+def configuration(folder: Path | str, password: str = "first-password", secret: str = "first-secret") -> str:
+    """The manual's file, with the certificates in a folder."""
+    text = blocks(PAGE, "ini", HEADING)[0].replace("/etc/shardkv", str(folder))
+    return text.replace("change-me-too", secret).replace("change-me", password)
+
+
+class Host(Node):
+    """A node with its own copy of the file, ``conf``. ``port`` is its TLS port, ``endpoint`` its endpoint port."""
+
+    def __init__(self, cluster: Production, number: int, **options: OptionValue) -> None:
+        self.host, self.cluster = f"127.0.0.{number}", cluster
+        port, self.endpoint, self.metrics_port = free_ports(3)
+        own = dict.fromkeys(("bind", "bind_source_addr", "cluster_announce_ip"), self.host)
+        ports = {"tls_port": port, "endpoint_port": self.endpoint, "metrics_port": self.metrics_port}
+        super().__init__(port=port, **ports | own | options)
+        del self.options["port"]
+        self.place, self.conf = f"{self.host}:{port}", cluster.folder / f"{port}.conf"
+        self.conf.touch(0o600)
+        self.conf.write_text(configuration(cluster.folder, cluster.password, cluster.secret))
+        self.program = (*Node.program, str(self.conf))
+
+    def connect(self, port: int, *login: str, resp3: bool = False, timeout: float = 20.0) -> Client:
+        """A connection to one of its ports that has logged in."""
+        client = Client(self.host, port, timeout=timeout, tls=self.cluster.context)
+        try:
+            client.must("AUTH", *login)
+            client.greeting = client.must("HELLO", "3") if resp3 else None
+        except BaseException:
+            client.close()
+            raise
+        return client
+
+    def client(self, resp3: bool = False, timeout: float = 20.0) -> Client:
+        """The operator's connection, to the node's own port."""
+        return self.connect(self.port, self.cluster.password, resp3=resp3, timeout=timeout)
+
+    def ask(self, *words: Word) -> Reply:
+        with self.client() as client:
+            return client(*words)
+
+    def answers(self) -> bool:
+        try:
+            with Client(self.host, self.port, tls=self.cluster.context) as client:
+                client("AUTH", self.cluster.password)
+                return not client.raw("PING").startswith(b"-LOADING")
+        except OSError:
+            return False
+
+
+class Production:
+    """Three hosts, made a cluster by the manual's commands. ``options`` override the file's on every host."""
+
+    def __init__(self, **options: OptionValue) -> None:
+        self.folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
+        self.password, self.secret = "first-password", "first-secret"
+        self.options = _PATIENT | options
+        self.authority = self.new_authority("first")
+        self.install([self.authority], self.authority)
+        self.hosts: list[Host] = []
+        self._turn = 0
+        for _ in range(3):
+            self.add_host()
+
+    def __enter__(self) -> Self:
+        try:
+            for host in self.hosts:
+                host.start()
+            self.follow(blocks(PAGE, "text", HEADING)[0])
+        except BaseException:
+            self.__exit__()
+            raise
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for host in self.hosts:
+            host.kill()
+        for host in self.hosts:
+            host.stop()
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def add_host(self, number: int | None = None) -> Host:
+        """A further node, which is not started yet."""
+        self.hosts.append(Host(self, number or len(self.hosts) + 1, **self.options))
+        return self.hosts[-1]
+
+    # ---- certificates
+
+    def new_authority(self, name: str) -> Authority:
+        (self.folder / name).mkdir()
+        return Authority(self.folder / name)
+
+    def install(self, trusted: Sequence[Authority], signing: Authority) -> None:
+        """Replace the certificate files of all nodes and clients."""
+        (self.folder / "ca.crt").write_bytes(b"".join(each.file.read_bytes() for each in trusted))
+        for name in ("node", "client"):
+            for file, suffix in zip(signing.issue(name), ("crt", "key"), strict=True):
+                shutil.copy(file, self.folder / f"{name}.{suffix}")
+        context = ssl.create_default_context(cafile=self.folder / "ca.crt")
+        context.check_hostname = False  # as redis-cli
+        context.load_cert_chain(self.folder / "client.crt", self.folder / "client.key")
+        self.context = context
+
+    # ---- the operator
+
+    def run_admin(self, verb: str, *words: object, **variables: str) -> subprocess.CompletedProcess[str]:
+        tls = shlex.split(re.findall(r"^tls=\((.*)\)$", blocks(PAGE, "text", HEADING)[0], re.MULTILINE)[0])
+        return run_admin(verb, *tls, *words, folder=self.folder, REDISCLI_AUTH=self.password, **variables)
+
+    def admin(self, verb: str, *words: object, code: int = 0) -> str:
+        """What shardkv-admin says, in one line."""
+        done = self.run_admin(verb, *words)
+        assert done.returncode == code, f"{verb} {words}: {done.stdout}{done.stderr}"
+        return " ".join((done.stdout + done.stderr).split())
+
+    def follow(self, text: str, meanings: Mapping[str, object] | None = None) -> str:
+        """Run the lines of the manual that begin with ``shardkv-admin``, and answer their questions with yes.
+        ``meanings`` replace placeholders."""
+        known = {f"10.0.0.{number}:7000": host.place for number, host in enumerate(self.hosts, 1)}
+        known |= {'"${tls[@]}"': "", "/etc/shardkv": str(self.folder)}
+        known |= {word: str(meaning) for word, meaning in (meanings or {}).items()}
+        placeholder = re.compile("|".join(map(re.escape, sorted(known, key=len, reverse=True))))
+        said = []
+        for line in re.findall(r"^ *shardkv-admin (.*)$", text, re.MULTILINE):
+            verb, *words = shlex.split(placeholder.sub(lambda found: known[found[0]], line), comments=True)
+            said.append(self.admin(verb, *words, *["--yes"] * (verb in _ASKING)))
+        assert said, f"no command in {text!r}"
+        return " ".join(said)
+
+    def running(self) -> list[Host]:
+        return [host for host in self.hosts if not host.process_ended()]
+
+    def wait_until_healthy(self, seconds: float = 90) -> None:
+        """Until ``check`` passes."""
+
+        def passes() -> bool:
+            return bool(self.admin("check", self.running()[0].place))
+
+        wait_for(passes, seconds)
+
+    def primary(self) -> Host:
+        """The first of the running primaries."""
+        return next(host for host in self.running() if host.ask("ROLE")[0] == b"master")
+
+    # ---- the application
+
+    def client(self, resp3: bool = False, timeout: float = 20.0, login: Sequence[str] = APP) -> Client:
+        """A connection to the endpoint ports of the running hosts in turns."""
+        self._turn += 1
+        hosts = self.running()
+        host = hosts[self._turn % len(hosts)]
+        return host.connect(host.endpoint, *login, resp3=resp3, timeout=timeout)
