@@ -157,14 +157,14 @@ class MemoryAccounting:
 
     # ---- values that change in place
 
-    def changed(self, database: SlotTables, slot: int, key: bytes, written: int) -> None:
-        """Record that a request of the given size may have changed a value."""
+    def changed(self, database: SlotTables, slot: int, key: bytes, written: int | Sequence[bytes]) -> None:
+        """Record that a request, given by its size or its words, may have changed a value."""
         if self._uncounted and not self.has_counted(database, slot):
             return
         value = database.values[slot].view(key)
         if type(value) not in STRINGS:
             if value is not None:
-                self._settle(value, written)
+                self._settle(value, written if isinstance(written, int) else sum(map(len, written)))
         elif type(value) is bytearray:
             weight = string_weight(value)
             self.used += weight - self._buffers.get((database, key), 0)

@@ -45,7 +45,7 @@ class Observers:
     def signal_modified(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
         """Report a changed key. Blocked clients are retried only if ``wakes``."""
         if database.accounting is not None:
-            database.accounting.changed(database, key_slot(key), key, sum(map(len, self._call.words)))
+            database.accounting.changed(database, key_slot(key), key, self._call.words)
         if database.feed.prefixes:
             database.feed.changed(database.index, key)
         if database.usage is not None and not database.usage.counts_reads and database.get(key) is not None:
