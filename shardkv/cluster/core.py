@@ -346,6 +346,7 @@ class Core:
                 position=self.position,
                 shared=self.settings.shared_digest,
                 takes_secret=self.settings.has_secret,
+                replica_port=me.replica_port,
             )
         return self._header
 

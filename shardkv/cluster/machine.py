@@ -274,10 +274,10 @@ class ClusterMachine:
         elif isinstance(event, KeysLeft):
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
-            endpoint_changed = event.settings.endpoint_port != core.settings.endpoint_port
+            ports = core.settings.endpoint_port, core.settings.replica_port
             core.settings = event.settings
             self._announce_self()
-            if endpoint_changed:
+            if ports != (core.settings.endpoint_port, core.settings.replica_port):
                 announce(core)
             core.health_due = core.search.due = core.now
         tend_manual(core)
@@ -365,6 +365,7 @@ class ClusterMachine:
             human_nodename=settings.announce_human_nodename,
             zone=settings.zone,
             endpoint_port=settings.endpoint_port,
+            replica_port=settings.replica_port,
             shard_id=me.shard_id or me.id,
             flags=me.flags & ~NOFAILOVER | (NOFAILOVER if settings.no_failover else 0),
         )

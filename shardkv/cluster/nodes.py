@@ -67,6 +67,7 @@ class Node:
     slots: int = 0
     zone: str = ""  #: availability zone, for clients that prefer nearby nodes
     endpoint_port: int = 0  #: 0: it has none (``front.py``)
+    replica_port: int = 0  #: likewise. It is not in nodes.conf
 
     @property
     def is_primary(self) -> bool:

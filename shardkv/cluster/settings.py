@@ -43,6 +43,7 @@ class Settings:
     announce_human_nodename: str = ""
     zone: str = ""
     endpoint_port: int = 0
+    replica_port: int = 0
     relay_key: bytes = b""
     """What other nodes sign their greetings to this one with (``front.py``)."""
     shared_digest: bytes = b""

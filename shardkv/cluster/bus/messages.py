@@ -73,6 +73,7 @@ class Header:
     """The digest of the cluster's options and users that it has stored. None: its release has no such."""
     takes_secret: bool = False
     """Whether nodes can log in to it by the cluster's secret."""
+    replica_port: int = 0
 
 
 @dataclass(slots=True)
