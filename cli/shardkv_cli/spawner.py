@@ -38,7 +38,7 @@ class Spawner:
         ours, theirs = socket.socketpair()
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", "shardkv_cli.spawner", str(theirs.fileno())],
+                [sys.executable, "-P", "-m", "shardkv_cli.spawner", str(theirs.fileno())],
                 pass_fds=[theirs.fileno()],
                 stdin=subprocess.DEVNULL,
                 env=os.environ | {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)},

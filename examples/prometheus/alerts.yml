@@ -8,16 +8,34 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "A slot has no primary, or a node is cut off from most voters." }
+      - alert: ShardkvAllNodesDown
+        expr: max by (job) (up{job=~"shardkv.*"}) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "No node of the cluster answers Prometheus." }
       - alert: ShardkvQuorumNotMet
         expr: redis_durability_refusing == 1
         for: 1m
         labels: { severity: critical }
         annotations: { summary: "The primary refuses reads and writes: durability quorum cannot be met." }
       - alert: ShardkvDiskFailing
-        expr: redis_aof_last_write_status == 0 or redis_rdb_last_bgsave_status == 0
+        expr: redis_aof_last_write_status == 0 or redis_aof_last_bgrewrite_status == 0 or redis_rdb_last_bgsave_status == 0
         for: 1m
         labels: { severity: critical }
-        annotations: { summary: "The node cannot write its AOF or snapshot." }
+        annotations: { summary: "The node cannot write its AOF or snapshot. Its disk may be full." }
+      - alert: ShardkvOutOfMemory
+        expr: increase(redis_errors_total{err="OOM"}[5m]) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations: { summary: "The node refuses writes: maxmemory is reached, and no key may be evicted." }
+      - alert: ShardkvMemoryNearlyFull
+        # A cache that evicts is meant to be full.
+        expr: >-
+          redis_memory_used_bytes - redis_mem_not_counted_for_eviction_bytes > 0.9 * (redis_memory_max_bytes > 0)
+          unless on (job) increase(redis_evicted_keys_total[1h]) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "The node has used 90 % of maxmemory." }
       - alert: ShardkvNodeDown
         expr: up{job=~"shardkv.*"} == 0
         for: 2m

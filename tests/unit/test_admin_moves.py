@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import itertools
 from collections import Counter
+from random import Random
 
 import pytest
 from shardkv_cli.cluster.atomic_moves import groups
 from shardkv_cli.cluster.fix import repairs
 from shardkv_cli.cluster.moves import Move, MoveError, drain, rebalance, reshard, shares_of, slots_of
 from shardkv_cli.cluster.survey import NodeReport, Survey
-from shardkv_cli.cluster.view import NodeLine
+from shardkv_cli.cluster.view import NodeLine, to_ranges
 
 ONES = dict.fromkeys(range(16384), 1.0)
 
@@ -56,7 +57,7 @@ def test_more_slots_than_there_are_is_refused(count: int) -> None:
 
 @pytest.mark.parametrize(("keys", "steps"), [(0, 1), (10, 1), (20, 2), (500, 11)])
 def test_slots_between_the_same_two_nodes_migrate_together(keys: int, steps: int) -> None:
-    """A plan that evens nodes out takes from each in turns; ``keys`` are in each slot."""
+    """``keys`` are in each slot."""
     moves = rebalance([*THREE, primary(4)], dict.fromkeys([f"{number}" * 40 for number in (1, 2, 3, 4)], 1.0), ONES, 2)
     together = list(groups(moves, dict.fromkeys(range(16384), keys)))
     assert sorted(move.slot for group in together for move in group) == sorted(move.slot for move in moves)
@@ -94,6 +95,24 @@ def test_by_keys_the_heavy_slots_are_spread() -> None:
     moves = rebalance(THREE, dict.fromkeys((n.line.id for n in THREE), 1.0), costs, 2.0)
     assert len(moves) == 20
     assert Counter(move.target.line.id for move in moves) == {THREE[1].line.id: 10, THREE[2].line.id: 10}
+
+
+@pytest.mark.parametrize(("keys", "most"), [(None, 3), (300, 8), (200_000, 12)])
+def test_one_shard_grows_into_three_with_few_ranges(keys: int | None, most: int, seed: int) -> None:
+    nodes = [primary(1, (0, 16383)), primary(2), primary(3)]
+    costs = ONES if keys is None else Counter(Random(seed).choices(range(16384), k=keys))
+    owners = dict.fromkeys(range(16384), nodes[0])
+    for move in rebalance(nodes, {node.line.id: 1.0 for node in nodes}, costs, 2.0):
+        owners[move.slot] = move.target
+    held = [[slot for slot, owner in owners.items() if owner is node] for node in nodes]
+    assert sum(len(to_ranges(slots)) for slots in held) <= most
+    for slots in held:
+        assert sum(costs[slot] for slot in slots) == pytest.approx(sum(costs.values()) / 3, rel=0.02)
+
+
+def test_a_primary_of_weight_zero_gives_up_its_empty_and_its_heavy_slots_too() -> None:
+    weights = {node.line.id: float(node is not THREE[0]) for node in THREE}
+    assert after(THREE, rebalance(THREE, weights, {7: 1000.0, 9: 1.0, 6000: 5.0}, 2.0))[THREE[0].line.id] == 0
 
 
 def test_shares_add_up() -> None:

@@ -115,12 +115,22 @@ def test_a_replica_that_would_not_be_elected_is_named_and_protects_nothing():
     for broken, words in [
         (but(seen, "b1", ("nofailover",)), "redis-cli -h b -p 1 CONFIG SET cluster-replica-no-failover no"),
         (but(outside, "b1", quorum=False), "shardkv-admin config a:1 set durability quorum"),
-        (outside, "not in the in-sync set"),
     ]:
         replica, host = said(broken)
         assert replica.startswith("b:1 would not replace a:1: ")
         assert words in replica
         assert host.startswith("losing the host a takes a:1 and every replica that could replace it: a:2")
+
+
+def test_check_fails_until_every_replica_could_take_over():
+    seen = cluster("a1 b1 c1", voters="a1 b1 c1", quorum=True)
+    assert examine(seen) == []
+    for behind in (
+        but(seen, "b1", linked=False, copying=True),
+        but(seen, "b1", outside_set=True),
+        but(seen, "a1", in_sync=("c1",)),
+    ):
+        assert [(found.kind, found.nodes, found.serious) for found in examine(behind)] == [("copying", ("b:1",), True)]
 
 
 def test_a_failover_that_cannot_succeed_has_a_reason():

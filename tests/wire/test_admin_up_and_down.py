@@ -27,6 +27,7 @@ def folder(tmp_path: Path) -> Iterator[Path]:
 
 def test_a_single_endpoint_has_sixteen_databases_and_spans_slots(folder: Path) -> None:
     port = free_run_of_ports(3)
+    (folder / "secrets.py").write_text("raise SystemExit('a node has imported from the current folder')\n")
     done = run_admin("up", "--single-endpoint", "--detach", "--replicas", 0, "--port", port, folder=folder)
     assert done.returncode == 0, done.stderr
     with Client("127.0.0.1", port + 1) as client:

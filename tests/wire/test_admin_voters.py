@@ -46,8 +46,9 @@ def test_two_hosts_and_a_witness_fail_over_and_a_new_node_gets_the_lost_vote(nod
     assert admin("check", place(primary))["warnings"] == []
     assert admin("rebalance", place(primary), "--use-empty", "--dry-run")["result"] != "planned"
     with Node(save="") as source:
-        plan = run_admin("import", f"redis://{place(source)}", "--to", place(witness), "--dry-run")
-    assert f"into {place(witness)}: cluster of 1 primaries" in plan.stdout
+        for named in map(place, (witness, replica)):
+            plan = run_admin("import", f"redis://{place(source)}", "--to", named, "--dry-run")
+            assert f"into {named}: cluster of 1 primaries" in plan.stdout
     with Client("127.0.0.1", port + 2) as client:
         assert client.pipeline([("SELECT", 9), ("MSET", "a", 1, "b", 2), ("WAIT", 1, 20_000)]) == ["OK", "OK", 1]
     primary.kill()
@@ -81,3 +82,11 @@ def test_two_nodes_are_no_cluster(nodes, tmp_path):
     assert (refused.returncode, "--witness" in refused.stderr) == (1, True)
     refused = run_admin("up", "--shards", 1, "--replicas", 1, "--dir", tmp_path)
     assert (refused.returncode, "at least 3 nodes" in refused.stderr) == (2, True)
+
+
+def test_a_long_node_timeout_delays_no_step_and_join_adds_no_stranger(cluster_nodes):
+    *peers, stranger = cluster_nodes(4, durability="quorum", cluster_node_timeout=600_000, repl_diskless_sync_delay=0)
+    admin("create-cluster", *map(place, peers), "--replicas", 2, "--yes", "--timeout", 30)
+    refused = run_admin("join", place(stranger), *map(place, peers), "--wait", 0.1)
+    assert (refused.returncode, "is not one of the peers" in refused.stderr) == (1, True)
+    assert len(admin("check", place(peers[0]))["nodes"]) == 3

@@ -35,6 +35,8 @@ def test_nodes_report_their_votes_copies_and_readiness(cluster_nodes):
     wait_for(lambda: value(families(ports[0]), "redis_durability_copies_in_sync") == 3, 20)
     wait_for(lambda: all(value(families(port), "redis_cluster_copy") == 1 for port in ports), 20)
     assert [value(families(port), "redis_cluster_voter", ip="127.0.0.1") for port in ports] == [1, 1, 1]
+    with nodes[0].client() as client:
+        assert client("NOSUCHCOMMAND").code == "ERR"  # errors have a metric once there is one
     found = [sample for port in ports for sample in samples(families(port))]
     assert len({labels["shard"] for name, labels, _ in found if name == "redis_cluster_copy"}) == 1
     of_several_shards = f"redis_{GAUGES['cross_shard_oldest_lock_ms']}"
@@ -61,14 +63,19 @@ def series(layout, changes):
             "redis_cluster_voter": len(votes),
             "redis_cluster_copy": 1,
             "redis_durability_quorum": 1,
+            "redis_memory_used_bytes": 50,
+            "redis_mem_not_counted_for_eviction_bytes": 2,
+            "redis_memory_max_bytes": 100,
         }
         values |= {"redis_slave_info": 1} if shard in shards else {}
         values |= changes if number == len(nodes) - 1 else {}
         shards.add(shard)
         more = {"redis_cluster_voter": f',ip="{ip}"', "redis_cluster_copy": f',ip="{ip}",shard="{shard}"'}
+        more["redis_errors_total"] = ',err="OOM"'
         for name, level in values.items():
             labels = f'job="shardkv",instance="{number}"{more.get(name, "")}'
-            yield {"series": f"{name}{{{labels}}}", "values": f"{level}+0x40"}
+            growth = level if name.endswith("_total") else 0
+            yield {"series": f"{name}{{{labels}}}", "values": f"{level}+{growth}x40"}
 
 
 THREE = "a1* b1* c1*"
@@ -83,6 +90,12 @@ CASES = [
     ("a1* a1 a1", {}, "TooFewVoters"),
     (THREE, {"redis_durability_quorum": 0}, "DurabilityDiffers"),
     (THREE, {"up": 0}, "NodeDown"),
+    ("a1*", {"up": 0}, "NodeDown AllNodesDown"),
+    (THREE, {"redis_errors_total": 1}, "OutOfMemory"),
+    (THREE, {"redis_memory_used_bytes": 95}, "MemoryNearlyFull"),
+    (THREE, {"redis_memory_used_bytes": 95, "redis_evicted_keys_total": 1}, ""),
+    (THREE, {"redis_memory_max_bytes": 0}, ""),
+    (THREE, {"redis_aof_last_bgrewrite_status": 0}, "DiskFailing"),
     (THREE, {"redis_cluster_state": 0}, "ClusterDown"),
     (THREE, {"redis_cluster_slots_assigned": 16383}, "ClusterDown"),
     (THREE, {"redis_durability_refusing": 1}, "QuorumNotMet"),

@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.wire, pytest.mark.extended]
 #: What docs/migration.md says that a user of the source needs.
 RIGHTS = (
     "~* +ping +psync +replconf +info +select +scan +dump +pexpiretime +multi +exec +client|pause "
-    "+client|unpause +cluster|nodes +cluster|info"
+    "+client|unpause +pubsub|channels +cluster|nodes +cluster|info"
 )
 
 

@@ -42,8 +42,8 @@ class Job:
 
 
 def groups(moves: Sequence[Move], keys: Mapping[int, int]) -> Iterator[tuple[Move, ...]]:
-    """Group the moves by source and target; ``keys`` has the slots' key counts. A rebalancing plan alternates between
-    nodes, and would be many times slower slot by slot."""
+    """Group the moves by source and target; ``keys`` has the slots' key counts. Slot by slot they would be many
+    times slower."""
     pairs: dict[tuple[str, str], list[Move]] = {}
     for move in moves:
         pairs.setdefault((move.source.line.id, move.target.line.id), []).append(move)

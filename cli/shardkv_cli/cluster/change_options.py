@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from functools import wraps
 from typing import Any, TypeVar
 
@@ -39,6 +40,17 @@ def confirmed(question: str, *, yes: bool) -> None:
     """Ask for confirmation unless --yes is given. Raises click.Abort if declined."""
     if not yes:
         click.confirm(question, abort=True, err=True)
+
+
+@contextmanager
+def if_unfinished(advice: str) -> Iterator[None]:
+    """Around the steps that change a cluster: a Failure says how to finish or undo them, unless it does already."""
+    try:
+        yield
+    except Failure as failure:
+        if "nothing was changed" in failure.message or "same command again" in failure.message:
+            raise
+        raise Failure(f"{failure.message} ({advice})") from None
 
 
 async def look(address: Address, access: Access, *, sound: bool = True) -> Survey:

@@ -17,7 +17,7 @@ from ..render import emit, errors_as_json, node_document, nodes_table, show
 from .configuration import Configuration, configurations, differences
 from .definitions import Comparison, compare
 from .plan import FEWEST_VOTERS
-from .risks import risks, voters_of
+from .risks import is_catching_up, risks, voters_of
 from .single_endpoint import is_endpoint_option
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
@@ -115,16 +115,18 @@ def open_slots(seen: Survey) -> Iterator[Finding]:
 
 
 def unlinked(seen: Survey) -> Iterator[Finding]:
-    """Replicas that are not replicating, and so would not protect their primary's data."""
-    for node in seen.nodes:
-        if node.failure is not None or node.linked:
-            continue
-        place = (str(node.address),)
-        if node.copying:
-            yield Finding("copying", f"{node.address} is still copying its primary's data", place, serious=False)
-        else:
+    """Replicas that could not take over yet, and so would not protect their primary's data."""
+    members = {node.line.id: node for node in seen.nodes if node.failure is None}
+    for node in members.values():
+        place, primary = (str(node.address),), members.get(node.line.primary or "")
+        if not node.linked and node.copying:
+            yield Finding("copying", f"{node.address} is still copying its primary's data", place)
+        elif not node.linked:
             text = f"{node.address} is not replicating: it has no link to its primary (see its log)"
             yield Finding("unlinked", text, place)
+        elif primary is not None and is_catching_up(node, primary):
+            text = f"{node.address} cannot take over yet: it is not in the in-sync set (if that lasts, see its log)"
+            yield Finding("copying", text, place)
 
 
 def without_quorum(seen: Survey) -> Iterator[Finding]:
@@ -246,10 +248,10 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
 def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> None:
     """Verify that the cluster of HOST:PORT is healthy and that its nodes agree.
 
-    Checks that every slot has exactly one primary, all nodes are reachable and agree, no slot is open, and all shards
-    have the same search definitions and functions. Warns of each host whose loss would stop the cluster or lose data,
-    and of replicas that would not be elected, with the repair. Exit code 0: healthy, perhaps with warnings; 1: problems
-    found, or the node is unreachable.
+    Checks that every slot has exactly one primary, all nodes are reachable and agree, every replica has caught up, no
+    slot is open, and all shards have the same search definitions and functions. Warns of each host whose loss would
+    stop the cluster or lose data, and of replicas whose options keep them from being elected, with the repair. Exit
+    code 0: healthy, perhaps with warnings; 1: problems found, or the node is unreachable.
     """
     if dry_run and not as_json:
         click.echo("A check changes nothing, with or without --dry-run.", err=True)

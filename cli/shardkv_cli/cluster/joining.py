@@ -48,6 +48,8 @@ async def advance(node: Address, peers: Sequence[Address], access: Access) -> st
         ours = {node: own} | {peer: view for peer, view in known.items() if _id_in(own) in {line.id for line in view}}
         seen = await survey(max(ours, key=lambda place: len(ours[place])), access)
         return await _settle(seen, _id_in(own), views, access)
+    if _id_in(own) not in map(_id_in, known.values()):
+        raise Failure("this node is not one of the peers that answer, so nothing was changed")
     for peer, view in known.items():
         if any(line.slots for line in view):
             seen = await survey(peer, access)
@@ -124,7 +126,7 @@ async def converge(node: Address, peers: Sequence[Address], access: Access, wait
         if not news:
             return
         if trio.current_time() > deadline:
-            raise Failure(f"{node} has not joined after {wait:g} s; {news}")
+            raise Failure(f"{node} has not joined after {wait:g} s; {news}. The same command goes on from here")
         if news != last:
             show(news, err=True)
         last = news

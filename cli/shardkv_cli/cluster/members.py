@@ -15,7 +15,16 @@ from ..address import Address, address_word
 from ..client import Client, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, show
-from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
+from .change_options import (
+    changing_options,
+    confirmed,
+    find,
+    if_unfinished,
+    look,
+    not_a_primary,
+    primaries_of,
+    print_lines,
+)
 from .configuration import configurations
 from .create import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
@@ -161,7 +170,9 @@ def add_node(
             finish("add-node", "planned", as_json, f"Would add {line}.", id=member.id, role=role)
             return
         confirmed(f"Add {line}?", yes=yes)
-        run(lambda: join(seen, member, head, access))
+        undo = f"shardkv-admin remove-node {address} {new} if status lists it, or else CLUSTER RESET on {new}"
+        with if_unfinished(f"it may have joined in part: run {undo}, and then add it again"):
+            run(lambda: join(seen, member, head, access))
         if all(node.cluster_state == "ok" for node in seen.nodes):
             run(lambda: wait_until_serving(new, access))
     advice = "" if head is not None else f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
@@ -246,7 +257,11 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
                         await mover.carry_out(moves, progress)
             await remove_from_cluster(await survey(address, access), leaving, access)
 
-        run(go)
+        with if_unfinished(
+            f"it is removed in part: run the same command again at a node that still lists it, or if none does, "
+            f"stop {leaving.address} and empty its directory"
+        ):
+            run(go)
     finish("remove-node", "done", as_json, f"{leaving.address} has left; {len(moves)} slot(s) moved.", slots=len(moves))
 
 
@@ -331,7 +346,9 @@ def failover(
             return
         confirmed(f"{line}: continue?", yes=yes)
 
-        run(lambda: promote_replica(successor, access, *(["TAKEOVER"] if takeover else ["FORCE"] if force else [])))
+        words = ["TAKEOVER"] if takeover else ["FORCE"] if force else []
+        with if_unfinished("a failover happens whole or not at all: status shows which node is the primary"):
+            run(lambda: promote_replica(successor, access, *words))
     finish("failover", "done", as_json, f"Done: {line}.", node=successor.line.id)
 
 
@@ -359,5 +376,6 @@ def replicate(
             return
         confirmed(f"{line}: continue?", yes=yes)
 
-        run(lambda: attach(seen, replica, head, access))
+        with if_unfinished("unless status shows the new role, run the same command again"):
+            run(lambda: attach(seen, replica, head, access))
     finish("replicate", "done", as_json, f"Done: {line}.")

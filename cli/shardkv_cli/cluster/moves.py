@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from .survey import NodeReport
-from .view import SLOTS
+from .view import to_ranges
 
 
 class MoveError(ValueError):
@@ -79,7 +79,8 @@ def rebalance(
     """The moves after which every primary carries its share of the ``costs`` of the slots (1 each: slots are counted).
 
     Nothing moves if all primaries are within ``threshold`` percent of their shares. Slots go from the one that carries
-    most above its share to the one most below, as long as that brings both nearer to it. Raises MoveError.
+    most above its share to the one most below, as long as that brings both nearer to it. They go in ranges, since every
+    gap lengthens the slot tables that nodes and clients exchange. Raises MoveError.
     """
     by_id = {node.line.id: node for node in primaries}
     held = {node.line.id: slots_of(node) for node in primaries}
@@ -90,30 +91,49 @@ def rebalance(
     goal = {node: total * weights[node] / weight for node in by_id}
     if all(abs(load[node] - goal[node]) <= max(goal[node], 1.0) * threshold / 100 for node in by_id):
         return ()
-    queues = {node: sorted(slots, key=lambda slot: (costs.get(slot, 0.0), -slot)) for node, slots in held.items()}
     moves: list[Move] = []
-    # Each move brings two nodes nearer to their goals, so there are never more than there are slots.
-    for _ in range(SLOTS):
-        giver = max(by_id, key=lambda node: (load[node] - goal[node], node))
-        taker = min(by_id, key=lambda node: (load[node] - goal[node], node))
+
+    def neediest() -> str:
+        return min((node for node in by_id if weights[node]), key=lambda node: (load[node] - goal[node], node))
+
+    def give(giver: str, taker: str, slots: Sequence[int]) -> None:
+        cost = sum(costs.get(slot, 0.0) for slot in slots)
+        held[giver] = sorted(set(held[giver]).difference(slots))
+        load[giver] -= cost
+        load[taker] += cost
+        moves.extend(Move(slot, by_id[giver], by_id[taker]) for slot in sorted(slots))
+
+    givers = set(by_id)
+    while givers:
+        giver, taker = max(givers, key=lambda node: (load[node] - goal[node], node)), neediest()
         gap = min(load[giver] - goal[giver], goal[taker] - load[taker])
-        slot = _fitting(queues[giver], costs, gap, forced=weights[giver] == 0)
-        if slot is None or giver == taker:
-            break
-        queues[giver].remove(slot)
-        load[giver] -= costs.get(slot, 0.0)
-        load[taker] += costs.get(slot, 0.0)
-        moves.append(Move(slot, by_id[giver], by_id[taker]))
+        ends = [_fitting(slots, costs, gap) for slots in (held[giver], held[giver][::-1])]
+        if any(ends):
+            give(giver, taker, min(filter(None, ends), key=len))
+        else:
+            givers.remove(giver)
+    for giver in (node for node in by_id if not weights[node]):
+        for first, last in to_ranges(held[giver]):
+            give(giver, neediest(), range(first, last + 1))
     return tuple(moves)
 
 
-def _fitting(queue: list[int], costs: Mapping[int, float], gap: float, *, forced: bool) -> int | None:
-    """The costliest slot that fits the gap, or overshoots by up to half its cost. None if no slot helps."""
-    for slot in reversed(queue):
+def _fitting(slots: Sequence[int], costs: Mapping[int, float], gap: float) -> list[int]:
+    """The first slots that fill the gap; the last may overshoot by up to half its cost. Those that are too costly are
+    left out. Empty slots come along if they lie between two others that are taken."""
+    taken: list[int] = []
+    empty: list[int] | None = None
+    for slot in slots:
         cost = costs.get(slot, 0.0)
-        if 0 < cost < 2 * gap - 1e-9 or (forced and cost > 0):
-            return slot
-    return queue[-1] if forced and queue else None
+        if not cost:
+            if empty is not None:
+                empty.append(slot)
+        elif cost < 2 * gap - 1e-9:
+            taken += [*(empty or ()), slot]
+            gap, empty = gap - cost, []
+        else:
+            empty = None
+    return taken
 
 
 def summary(moves: Iterable[Move]) -> dict[tuple[str, str], list[int]]:

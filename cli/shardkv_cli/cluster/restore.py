@@ -32,7 +32,7 @@ from ..module_data import requests_for
 from ..render import Progress, errors_as_json
 from ..restoring import events_of, restore_request
 from .backup import saved_slots
-from .change_options import changing_options, confirmed, look, primaries_of, print_lines
+from .change_options import changing_options, confirmed, if_unfinished, look, primaries_of, print_lines
 from .members import finish
 from .moves import slots_of
 from .survey import NodeReport, Survey
@@ -192,7 +192,8 @@ def load_backup(
         confirmed(f"Restore {keys} key(s){functions}?", yes=yes)
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
         run(lambda: define(seen, definitions, access))
-        sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json))
+        with if_unfinished("the backup is restored in part: to finish, repeat the command"):
+            sent = run(lambda: restore_keys(seen, files, keys, replace, access, quiet=as_json))
     line = f"{sent.restored} key(s) restored" + (f", {sent.kept} kept as they were." if sent.kept else ".")
     if libraries:
         line += f" {loaded} of {len(libraries)} function library(s) loaded."

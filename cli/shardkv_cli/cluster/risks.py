@@ -66,11 +66,16 @@ def _places(nodes: Sequence[NodeReport]) -> tuple[str, ...]:
 
 
 def _never_elected(replica: NodeReport, primary: NodeReport) -> str:
-    """Why a replica would not stand for election. A missing link is a finding of its own."""
+    """Why a replica would never stand for election. One that has yet to catch up is a finding of its own."""
     if "nofailover" in replica.line.flags:
         return f"it has cluster-replica-no-failover ({_setting(replica, 'cluster-replica-no-failover no')})"
     outside = _outside_the_set(replica, primary)
-    return outside.text if outside is not None and (replica.linked or not outside.passing) else ""
+    return outside.text if outside is not None and not outside.passing else ""
+
+
+def is_catching_up(replica: NodeReport, primary: NodeReport) -> bool:
+    """Whether a replica has yet to join the in-sync set of ``durability quorum``."""
+    return replica.quorum and primary.quorum and bool(primary.line.slots) and not replica.is_in_sync_with(primary)
 
 
 def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | None:

@@ -32,7 +32,10 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
         if isinstance(answers[0], frozenset) and answers[0] != known:
             known, deadline = answers[0], trio.current_time() + STEP_SECONDS
         if trio.current_time() > deadline:
-            raise Failure(f"the nodes have not agreed on the new voters; the log of {places[0]} says why")
+            raise Failure(
+                f"the nodes have not agreed on the new voters; the log of {places[0]} says why. To finish, run "
+                f"shardkv-admin voters {places[0]} {' '.join(each[:8] for each in ids)}"
+            )
         await trio.sleep(_POLL_SECONDS)
 
 

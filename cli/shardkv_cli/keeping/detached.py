@@ -21,9 +21,9 @@ async def until_healthy(place: Address, access: Access) -> Survey:
     deadline = trio.current_time() + WHOLE_SECONDS
     while True:
         seen = await survey(place, access)
-        serious = [finding.text for finding in examine(seen) if finding.serious]
         late = trio.current_time() > deadline
-        if not serious and (late or all(node.linked for node in seen.nodes)):
+        serious = [found.text for found in examine(seen) if found.serious and not (late and found.kind == "copying")]
+        if not serious:
             return seen
         if late:
             raise Failure(

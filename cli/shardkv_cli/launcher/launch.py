@@ -44,7 +44,8 @@ OPENING = {"--requirepass", "--user", "--aclfile", "--protected-mode", "--includ
 #: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
 #: Other nodes keep the defaults, because all hosts of a cluster need the same timeout.
 LOCAL_OPTIONS = "cluster-node-timeout 2000\nrepl-diskless-sync-delay 0\n"
-NODE_COMMAND = (sys.executable, "-m", "shardkv_cli.node")
+#: With -P, modules are not looked up in the current folder.
+NODE_COMMAND = (sys.executable, "-P", "-m", "shardkv_cli.node")
 
 
 @dataclass(frozen=True, slots=True)

@@ -76,7 +76,10 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, wi
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     if following.held:
         path.unlink(missing_ok=True)  # a later import starts from scratch
-        line = f"Nothing is missing. {source} has paused writes for {wishes.hold:g} s: switch the clients to {to} now."
+        line = (
+            f"Nothing is missing. {source} has paused writes for {wishes.hold:g} s: switch the clients to {to} now. "
+            "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
+        )
     else:
         line = f"{to} has everything that {source} had. The same command resumes from here."
     finish(

@@ -20,7 +20,7 @@ from ..exits import Failure
 from .position import Part, Position, write_position
 from .reading import place_in
 from .shard_importer import ShardImporter
-from .source import Shard
+from .source import Shard, refuse_watched
 
 LOOK_SECONDS: Final = 0.2
 SAVE_SECONDS: Final = 1.0
@@ -202,6 +202,7 @@ class Following:
                     for client in clients:
                         if "role:slave" in await client.text("INFO", "replication"):
                             raise Failure(f"{client.address} is a replica: writes can only be paused on its primary")
+                        await refuse_watched(client)
                     for client in clients:
                         await client.ask("CLIENT", "PAUSE", int(seconds * 1000), "WRITE")
                     for gauge, client in zip(self._gauges, clients, strict=True):

@@ -232,12 +232,12 @@ async def reach(address: Address, access: Access) -> Servers:
     """Inspect the target. Raises Failure if it cannot accept data."""
     async with connect(address, access) as client:
         facts = parse_info(await client.text("INFO"))
-    if facts.get("role") == "slave":
-        raise Failure(f"{address} is a replica: import into its primary (nothing was changed)")
     target = Servers(address, access, facts.get("cluster_enabled") == "1", [address])
     target.valkey = "valkey_version" in facts
     if target.clustered:
         target.learn(await look(address, access))
+    elif facts.get("role") == "slave":
+        raise Failure(f"{address} is a replica: import into its primary (nothing was changed)")
     return target
 
 

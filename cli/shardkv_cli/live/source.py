@@ -7,11 +7,12 @@ from dataclasses import dataclass
 
 from ..access import Access
 from ..address import Address
-from ..client import connect
+from ..client import Client, connect
 from ..cluster.change_options import look, primaries_of
 from ..cluster.survey import survey
 from ..cluster.view import parse_info
 from ..exits import Failure
+from ..render import show
 from .position import Ranges
 from .servers import keys_by_database
 
@@ -64,6 +65,21 @@ class Source:
     version: str
     keys: dict[int, int]  #: by database
     runs: frozenset[str]  #: run ids of its primaries
+
+
+async def refuse_watched(client: Client) -> None:
+    """Raises Failure if a Sentinel watches this primary. A pause of its writes also holds up the Sentinels' pings, so
+    they would promote a replica, which takes writes that the target never gets."""
+    if parse_info(await client.text("INFO", "stats")).get("pubsub_channels") == "0":
+        return
+    channels = await client.call("PUBSUB", "CHANNELS", "__sentinel__:hello")
+    if not isinstance(channels, list):
+        show(f"Warning: {client.address} refuses PUBSUB CHANNELS. Make sure that no Sentinel watches it.", err=True)
+    elif channels:
+        raise Failure(
+            f"a Sentinel watches {client.address}, and would fail over while its writes are paused: stop all Sentinels "
+            "first, and run the same command again"
+        )
 
 
 async def examine(address: Address, access: Access) -> Source:

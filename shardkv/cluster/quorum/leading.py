@@ -201,6 +201,8 @@ def _maintain_set(core: Core) -> None:
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
     if _backed(core, noted.number) is not None:
         lead.settled, lead.asked = noted.copies, {}
+    else:  # also when nodes have joined, and the majority has grown
+        lead.ask_at = min(lead.ask_at, core.now + _ASK_AGAIN)
     if core.now >= lead.ask_at:
         pace = core.settings.node_timeout * RENEWAL
         lead.ask_at = core.now + (min(pace, _ASK_AGAIN) if lead.asked else pace)
