@@ -333,10 +333,11 @@ class Node:
     def _open_endpoint(self) -> None:
         """Listen on the endpoint port. On a standalone node it is just another port."""
         reception, config = self.reactor.reception, self.config
-        secure = None if config.port or self.cluster else self.world.tls.welcome
-        door = None if self.cluster is None else self.cluster.endpoint.arrive
-        welcome = partial(reception.listen, secure=secure, door=door)
-        self.world.endpoint_listeners = Listeners(welcome, reception.stop_listening, config.tcp_backlog)
+        if self.cluster is None:
+            welcome = partial(reception.listen, secure=None if config.port else self.world.tls.welcome)
+            self.world.endpoint_listeners = Listeners(welcome, reception.stop_listening, config.tcp_backlog)
+        else:
+            self.world.endpoint_listeners = self.cluster.endpoint.listening.endpoint
         self.world.endpoint_listeners.open(config.bind, config.endpoint_port)
 
     def _show_banner(self) -> None:

@@ -11,6 +11,7 @@ import select
 import socket
 import sys
 import tempfile
+import termios
 from functools import cache
 from typing import Final
 
@@ -61,6 +62,30 @@ def temporary_file() -> tuple[int, str]:
 
 #: The option for the seconds of silence before the first keepalive probe.
 TCP_KEEPIDLE: Final[int] = getattr(socket, "TCP_KEEPALIVE" if _MACOS else "TCP_KEEPIDLE")
+_HUNG_UP: Final[int] = getattr(select, "POLLRDHUP", select.POLLIN)  # macOS reports POLLHUP, along with the input
+_IP_BIND_ADDRESS_NO_PORT: Final = 24
+_SO_NWRITE: Final = 0x1024
+
+
+def has_hung_up(sock: socket.socket) -> bool:
+    """Whether the peer has closed at least its sending side, even if input is still unread."""
+    poll = select.poll()
+    poll.register(sock, _HUNG_UP)
+    return any(events & ~select.POLLIN for _, events in poll.poll(0))
+
+
+def unacknowledged(sock: socket.socket) -> int:
+    """The bytes of output that the peer has not confirmed. Raises OSError."""
+    if sys.platform == "darwin":
+        return sock.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
+    return int.from_bytes(fcntl.ioctl(sock, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+
+
+def bind_without_port(sock: socket.socket, host: str) -> None:
+    """Set a connection's source address. Its port is then reserved for one destination only. Raises OSError."""
+    if sys.platform == "linux":
+        sock.setsockopt(socket.IPPROTO_IP, _IP_BIND_ADDRESS_NO_PORT, 1)
+    sock.bind((host, 0))
 
 
 # ---- the process

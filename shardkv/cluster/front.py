@@ -14,7 +14,7 @@ import msgpack
 
 from .bus.codec import Compiler
 from .bus.validation import valid_address
-from .nodes import Node
+from .nodes import ALL_SLOTS, Node
 from .view import ClusterView
 
 FRONT_SLOT: Final = 8652
@@ -33,10 +33,15 @@ MISMATCH: Final = b"!"
 """Only one of the two nodes has TLS on its endpoint port."""
 
 
+def is_cut_off(view: ClusterView) -> bool:
+    """Whether this node reaches no majority of the voters, and so cannot know which node is the front."""
+    return len(view.reachable_voters()) < view.quorum
+
+
 def serving(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
     """The owner of a slot, or while that has failed, of the next one. None if there is no such primary, or if this node
-    is cut off from most voters and so cannot know."""
-    if len(view.reachable_voters()) < view.quorum:
+    is cut off."""
+    if is_cut_off(view):
         return None
 
     def distance(node: Node) -> int:
@@ -44,6 +49,12 @@ def serving(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
         return (following & -following).bit_length()
 
     return min((node for node in view.nodes.values() if node.slots and not node.failing), key=distance, default=None)
+
+
+def has_all_keys(view: ClusterView, node: Node) -> bool:
+    """Whether a node is a replica of the only shard, so that it can serve reads as a standalone replica does."""
+    primary = view.nodes.get(node.primary or "") if node.is_replica else None
+    return primary is not None and primary.slots == ALL_SLOTS and not view.migrating
 
 
 class Greeting(NamedTuple):
@@ -65,9 +76,10 @@ def pack_greeting(greeting: Greeting, key: bytes) -> bytes:
     return MAGIC + len(signed).to_bytes(HEAD_SIZE - len(MAGIC), "big") + signed
 
 
-def rest_size(head: bytes) -> int:
-    """How many bytes of a greeting follow its head."""
-    return int.from_bytes(head[len(MAGIC) :], "big")
+def missing_from(received: bytes) -> int:
+    """How many more bytes a greeting that begins with these has at least."""
+    rest = int.from_bytes(received[len(MAGIC) : HEAD_SIZE], "big") if len(received) >= HEAD_SIZE else 0
+    return HEAD_SIZE + rest - len(received)
 
 
 def read_greeting(rest: bytes, key: bytes) -> Greeting | None:

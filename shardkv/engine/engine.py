@@ -220,7 +220,7 @@ class Engine:
     def end_shard_channels(self, serves: Callable[[int], bool]) -> None:
         """End the shard subscriptions and unblock the clients of slots that this shard no longer serves."""
         self.context.client = None
-        self.observers.messages.end_shards(lambda channel: serves(key_slot(channel)), self.sharding.is_relayed)
+        self.observers.messages.end_shards(lambda channel: serves(key_slot(channel)))
         if self.statistics.slot_counts is not None:
             self.statistics.slot_counts.stats.keep(serves)
         if self.sharding.cluster is not None and self.observers.waiting:

@@ -12,6 +12,7 @@ from ..errors import Loading, OutOfMemory, ReplyError
 from ..resp.replies import QUEUED
 from ..state.client_pause import POSTPONED
 from ..state.context import Context
+from ..state.mode import Mode
 from ..state.readiness import NO_REPLICAS, READ_ONLY
 from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
@@ -103,7 +104,10 @@ def writable_here(ctx: Context, session: Session, command: Command, words: list[
 
 
 def fresh_enough(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off."""
+    """MASTERDOWN on a replica without a link to its primary, if ``replica-serve-stale-data`` is off. Likewise at the
+    replica port, which cannot redirect, beyond ``cluster-replica-max-lag``."""
+    if session.mode is Mode.REPLICA and ctx.sharding.replica_reads.late and not command.flags & Flags.STALE:
+        return ReplyError("MASTERDOWN This replica lags by more than cluster-replica-max-lag.")
     if not ctx.readiness.is_replica or ctx.config.replica_serve_stale_data or not ctx.replication.stale:
         return None
     stale = command.flags & Flags.STALE and not (

@@ -7,6 +7,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
+from .mode import Mode
+
 if TYPE_CHECKING:
     from ..acl.selector import Selector
     from ..acl.user import User
@@ -81,8 +83,9 @@ class Session:
     watched_bytes: int = 0  #: the memory of ``watching``
     watch_broken: bool = False
     # ---- cluster
-    endpoint: bool = False  #: it has come by an endpoint port, and sees a standalone server
-    relay: str = ""  #: the node of that port, if it is another
+    offered: Mode = Mode.REDIRECTED  #: by the port that it has come by
+    mode: Mode = Mode.REDIRECTED  #: that one, unless it routes its own requests; see ``refresh``
+    relay: str = ""  #: the node whose endpoint port it has come by, if that is another
     shares: bool = False  #: its CONFIG SET and ACL change the whole cluster (CLUSTER SHARE)
     asking: bool = False
     readonly: bool = False
@@ -148,6 +151,11 @@ class Session:
         return size if size > FEW_NAMES_BYTES else 0
 
     @property
+    def hears_all_shards(self) -> bool:
+        """Whether it gets shard channels and keyspace events wherever their slots are, or is a node that listens."""
+        return self.shares_link or self.mode.spans
+
+    @property
     def held(self) -> bool:
         """Whether further requests have to wait."""
         return self.blocked is not None or self.postponed
@@ -169,7 +177,9 @@ class Session:
         return "normal"
 
     def refresh(self) -> None:
-        """Recompute ``plain`` and its variants after one of their inputs has changed."""
+        """Recompute ``mode``, ``plain`` and its variants after one of their inputs has changed."""
+        routes_itself = self.redirects or self.knows_cluster or self.readonly or self.asking or self.imports
+        self.mode = Mode.REDIRECTED if routes_itself and not self.offered.hides_cluster else self.offered
         free = (
             self.authenticated
             and not self.bulky

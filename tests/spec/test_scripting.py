@@ -309,6 +309,13 @@ def test_the_invalidations_of_a_busy_script_follow_its_reply(hasty: EngineClient
     assert replies[0].startswith(b"-BUSY")
 
 
+def test_time_advances_in_a_script_once_that_is_busy(hasty: EngineClient) -> None:
+    hasty.world.microseconds = iter(range(hasty.world.microseconds(), 10**18, 10**6)).__next__
+    script = "local began = redis.call('TIME')[1] for i = 1, %d do end return redis.call('TIME')[1] - began"
+    assert hasty("EVAL", script % 1, 0) == 0
+    assert hasty("EVAL", script % 10**7, 0) > 0
+
+
 def test_other_clients_get_busy_and_may_kill_the_script(hasty: EngineClient) -> None:
     other = hasty.other()
     replies: list[bytes] = []

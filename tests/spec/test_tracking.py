@@ -123,6 +123,14 @@ def test_caching_yes_covers_a_whole_transaction(kv: EngineClient, cache: EngineC
     assert told(cache) == [["a"], ["b"]]
 
 
+def test_caching_no_inside_a_transaction_ends_with_it(kv: EngineClient, cache: EngineClient) -> None:
+    cache("CLIENT", "TRACKING", "ON", "OPTOUT")
+    for request in ("MULTI", "CLIENT CACHING NO", "GET a", "EXEC", "GET b"):
+        cache(*request.split())
+    kv("MSET", "a", 1, "b", 2)
+    assert told(cache) == [["b"]]
+
+
 def test_with_optout_what_follows_caching_no_is_not_remembered(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "OPTOUT")
     cache("CLIENT", "CACHING", "NO")

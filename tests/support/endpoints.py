@@ -4,14 +4,28 @@ from __future__ import annotations
 
 import secrets
 from itertools import cycle
-from typing import Self
+from typing import Any, Self
 
 from shardkv_cli.cluster.newborn import Place, newborn_files
+from shardkv_testing.cluster import Cluster, ClusterServer
 
 from .ports import free_ports
 from .processes import Node, OptionValue, wait_for
 from .replication import link_is_up
 from .wire import Client
+
+
+def endpoint_of(node: ClusterServer, **options: Any) -> Client:
+    return Client(node.host, node.endpoint_port, **options)
+
+
+def info_of(node: ClusterServer) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in node.request("INFO").splitlines() if ":" in line)
+
+
+def front_of(cluster: Cluster) -> ClusterServer:
+    wait_for(lambda: any(info_of(node)["endpoint_front"] == "1" for node in cluster.nodes if not node.ended))
+    return next(node for node in cluster.nodes if not node.ended and info_of(node)["endpoint_front"] == "1")
 
 
 def wait_for_replicas(replicas: list[Node]) -> None:

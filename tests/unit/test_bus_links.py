@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from random import Random
 from time import time
@@ -55,7 +56,8 @@ class Peer:
         listening = listen_tcp([HOST], self.port, 511)
         self.port = listening[0].getsockname()[1]
         async with trio.open_nursery() as nursery:
-            await nursery.start(self.bus.run, listening)
+            await nursery.start(self.bus.run)
+            nursery.start_soon(accept_for, self.bus, listening[0])
             yield self
             nursery.cancel_scope.cancel()
 
@@ -64,6 +66,14 @@ class Peer:
 
     def heard(self) -> list[object]:
         return [event.message for event in self.events if isinstance(event, Received)]
+
+
+async def accept_for(bus: Bus, listening: socket.socket) -> None:
+    with listening:
+        while True:
+            await trio.lowlevel.wait_readable(listening)
+            with suppress(BlockingIOError):
+                bus.take(listening.accept()[0])
 
 
 async def until(condition: Callable[[], object]) -> None:
@@ -564,7 +574,8 @@ def test_three_real_machines_meet_over_real_links_and_agree_on_the_slots(secret:
         members = [Member(number) for number in (1, 2, 3)]
         async with trio.open_nursery() as nursery:
             for member in members:
-                await nursery.start(member.bus.run, member.listening)
+                await nursery.start(member.bus.run)
+                nursery.start_soon(accept_for, member.bus, member.listening[0])
                 nursery.start_soon(member.driver.run)
             for i, member in enumerate(members):
                 start, end = i * SLOTS // 3, (i + 1) * SLOTS // 3 - 1

@@ -8,6 +8,7 @@ import pytest
 
 from shardkv.declaration.reach import Reach
 from shardkv.keyspace.slots import key_slot
+from shardkv.state.mode import Mode
 from shardkv.state.sharding.ways import Way, way_of
 from tests.support.engine_client import EngineClient
 
@@ -34,12 +35,14 @@ class Front:
     def __init__(self, *, endpoint: bool = True, spanning: bool = True) -> None:
         client = EngineClient()
         self.engine, self.session = client.engine, client.session
-        self.session.endpoint, sharding = endpoint, self.engine.sharding
+        self.session.offered = Mode.ENDPOINT if endpoint else Mode.SPANNING if spanning else Mode.FORWARDED
+        self.session.refresh()
+        sharding = self.engine.sharding
         me = SimpleNamespace(id="me", slots=1, primary=None, is_replica=False)
         nodes = {"me": me, "other": SimpleNamespace(id="other", slots=2)}
         sharding.cluster = SimpleNamespace(view=SimpleNamespace(myself="me", me=me, nodes=nodes, migrating={}))
         sharding.forwarder = SimpleNamespace(watching={})
-        sharding.proxying, sharding.proxies_all, sharding.spanning = True, True, spanning
+        sharding.proxying, sharding.spanning = True, spanning
         self.table = self.engine.commands.names.table
 
     def way(self, *texts: str) -> Way:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import socket
 import ssl
+import sys
 import threading
 from contextlib import ExitStack
+from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
@@ -17,6 +19,7 @@ from shardkv_testing.cluster import Cluster
 
 from shardkv.cluster import front
 from tests.support.certificates import Authority
+from tests.support.endpoints import endpoint_of, front_of, info_of
 from tests.support.ports import free_port
 from tests.support.processes import wait_for, wait_for_data
 from tests.support.wire import Client, request
@@ -26,25 +29,17 @@ pytestmark = pytest.mark.wire
 PATIENT = {"cluster_node_timeout": 15_000}
 
 
-def endpoint_of(node, **options):
-    return Client(node.host, node.endpoint_port, **options)
-
-
-def info_of(node):
-    return dict(line.split(":", 1) for line in node.request("INFO").splitlines() if ":" in line)
-
-
-def front_of(cluster):
-    wait_for(lambda: any(info_of(node)["endpoint_front"] == "1" for node in cluster.nodes if not node.ended))
-    return next(node for node in cluster.nodes if not node.ended and info_of(node)["endpoint_front"] == "1")
-
-
 def is_closed(client):
     try:
         client.read()
     except ConnectionError:
         return True
     return False
+
+
+def accepts(node):
+    with socket.socket() as sock:
+        return sock.connect_ex((node.host, node.endpoint_port)) == 0
 
 
 def same_data(cluster):
@@ -135,11 +130,28 @@ def test_the_front_lists_a_relayed_client_by_its_own_addresses(shard, clients):
         assert sock.recv(100) == b""
 
 
+def test_sentinel_is_only_on_the_nodes_own_ports_and_applications_cannot_speak_for_it(shard, clients):
+    assert clients[1]("SENTINEL", "MASTERS").text.startswith("ERR unknown command 'SENTINEL'")
+    with ExitStack() as stack:
+        *own, publisher = [stack.enter_context(Client(node.host, node.port)) for node in (*shard.nodes, shard.nodes[1])]
+        for listener in (*own, clients[1]):
+            listener.must("PSUBSCRIBE", "+*")
+        assert clients[0]("PUBLISH", "+switch-master", "mymaster a 1 b 2") == 1
+        assert clients[0]("EVAL", "return redis.call('publish', '+sdown', 'master')", 0) == 1
+        assert [clients[1].read()[2], clients[1].read()[2]] == [b"+switch-master", b"+sdown"]
+        for sender in (clients[0], publisher):
+            sender.must("PUBLISH", "+switch-master", "mymaster a 1 b 2")
+            sender.must("PUBLISH", "+49301234", "an application's own channel")
+            assert [listener.read()[2] for listener in own] == [b"+49301234"] * 3
+
+
 def test_a_greeting_without_the_fronts_key_is_not_believed(shard):
     primary, replica = shard.nodes[:2]
     greeting = front.Greeting(replica.id, ("127.0.0.9", 1), ("127.0.0.1", 2), False)
     with socket.create_connection(("127.0.0.1", primary.port + 10_000)) as sock:
-        sock.sendall(front.pack_greeting(greeting, b"k" * front.KEY_SIZE))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        for byte in front.pack_greeting(greeting, b"k" * front.KEY_SIZE):
+            sock.sendall(bytes([byte]))
         assert (sock.recv(100), sock.recv(100)) == (front.LATER, b"")
 
 
@@ -173,10 +185,28 @@ def test_large_values_and_a_half_closed_connection_are_relayed_whole(shard, clie
     value = bytes(range(256)) * 40_000
     assert clients[1].pipeline([("SET", "large", value), ("GET", "large")]) == ["OK", value]
     with socket.create_connection(("127.0.0.1", shard.nodes[2].endpoint_port)) as sock, sock.makefile("rb") as replies:
-        sock.sendall(request("INCR", "n") * 1000)
+        sock.sendall(request("PING"))
+        assert replies.readline() == b"+PONG\r\n"
+        sock.sendall(request("INCR", "n") * 1000 + request("GETRANGE", "large", 0, 29_999))
         sock.shutdown(socket.SHUT_WR)
-        assert replies.read() == b"".join(b":%d\r\n" % number for number in range(1, 1001))
+        counts = b"".join(b":%d\r\n" % number for number in range(1, 1001))
+        assert replies.read() == counts + b"$30000\r\n%b\r\n" % value[:30_000]
     wait_for(lambda: info_of(shard.nodes[2])["endpoint_relayed_clients"] == "1")
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="reads /proc/net/tcp")
+@pytest.mark.parametrize("reads", [True, False])
+def test_a_relay_keeps_no_local_port_for_a_client_that_has_left(shard, clients, reads):
+    def to_the_front():
+        rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+        return {row[1] for row in rows if row[2].endswith(f":{shard.nodes[0].port + 10_000:04X}")}
+
+    before = to_the_front()
+    for _ in range(30):
+        with endpoint_of(shard.nodes[1]) as client:
+            client.must("PING")
+            (client.must if reads else client.send)("INCR", "pages")
+    wait_for_data(lambda: clients[0]("GET", "pages") == b"30" and len(to_the_front() - before) < 10)
 
 
 def test_a_client_that_leaves_without_a_request_gets_no_error(shard):
@@ -200,7 +230,7 @@ def test_a_client_that_does_not_read_is_cut_off_by_the_front_and_costs_the_relay
 
 
 @pytest.mark.parametrize("durability", ["local", "quorum"])
-def test_after_kill_a_new_connection_waits_for_the_next_front(durability):
+def test_after_kill_a_new_connection_waits_for_the_next_front_unless_it_leaves(durability):
     with Cluster(shards=1, replicas=2, endpoint=True, durability=durability) as cluster:
         first = front_of(cluster)
         others = [node for node in cluster.nodes if node is not first]
@@ -208,7 +238,13 @@ def test_after_kill_a_new_connection_waits_for_the_next_front(durability):
             wait_for(lambda: all(f"{node.id}=" in (node.folder / "nodes.conf").read_text() for node in others))
         with endpoint_of(others[0]) as client:
             assert client.pipeline([("MSET", "a", 1, "b", 2), ("WAIT", 2, 20_000)]) == ["OK", 2]
+            for node in others:  # so that the election has not ended when these clients give up
+                node.pause()
             cluster.kill(first)
+            for node in others:
+                with endpoint_of(node) as impatient:
+                    impatient.send("INCR", "a")
+            cluster.heal()
             assert is_closed(client)
         with endpoint_of(others[0]) as one, endpoint_of(others[1]) as two:
             assert (one("INCR", "a"), two("MGET", "a", "b")) == (2, [b"2", b"2"])
@@ -255,7 +291,6 @@ def test_a_sentinel_client_gets_the_fronts_endpoint_port_also_after_sigterm():
         sentinel = Sentinel([(node.host, node.port) for node in cluster.nodes])
         first = front_of(cluster)
         assert sentinel.discover_master("mymaster") == (first.host, first.endpoint_port)
-        assert sentinel.discover_slaves("mymaster") == []
         with sentinel.master_for("mymaster", db=2, retry=Retry(ConstantBackoff(0.05), 100)) as client:
             client.mset({"a": 1, "b": 2})
             assert first.terminate() == 0
@@ -281,9 +316,12 @@ def test_a_front_that_is_cut_off_and_a_relay_that_freezes_keep_no_clients():
             client.must("SUBSCRIBE", "news")
             cluster.partition(first)
             assert is_closed(client)
+        wait_for(lambda: not accepts(first))  # so that clients try their next address
         wait_for(lambda: not first.is_primary or front_of(cluster) is not first)
         with endpoint_of(other) as client:
             assert client("LLEN", "jobs") == 1
+        cluster.heal()
+        wait_for(lambda: accepts(first))
 
 
 @pytest.mark.extended
@@ -296,6 +334,7 @@ def test_a_relay_that_was_only_suspected_is_served_again():
         wait_for(lambda: first.request("CLUSTER", "NODES").count("fail?") == 2)  # alone, it cannot mark them as failed
         for node in others:
             node.restart()
+            wait_for(lambda node=node: accepts(node))
             with endpoint_of(node) as client:
                 assert client("PING") == "PONG"
 

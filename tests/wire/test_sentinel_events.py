@@ -6,6 +6,7 @@ import pytest
 from shardkv_testing.cluster import Cluster
 
 from tests.support.certificates import Authority
+from tests.support.endpoints import endpoint_of
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
 from tests.support.processes import wait_for
@@ -66,6 +67,25 @@ def test_failures_are_announced_and_a_node_without_a_majority_sends_clients_on()
 
         wait_for(lambda: isinstance(ask("MASTER"), Refusal), 30)
         assert {ask(name).code for name in ("MASTER", "REPLICAS", "GET-MASTER-ADDR-BY-NAME")} == {"IDONTKNOW"}
+
+
+@pytest.mark.extended
+def test_while_no_primary_is_elected_the_majority_names_the_failed_one() -> None:
+    options = {"cluster_node_timeout": 1000, "cluster_replica_no_failover": True}
+    with Cluster(shards=1, replicas=2, endpoint=True, **options) as cluster:
+        primary, asked, _ = cluster.nodes
+        with Client(asked.host, asked.port) as listener, Client(asked.host, asked.port) as client:
+            listener.must("PSUBSCRIBE", "[-+]*")
+            cluster.pause(primary)
+            while not heard(listener, "+sdown").startswith("master"):
+                pass
+            assert b"master,s_down,o_down" in client("SENTINEL", "MASTER", "mymaster")
+            assert client(*ASK) == [primary.host.encode(), b"%d" % primary.endpoint_port]
+            assert len(client("SENTINEL", "REPLICAS", "mymaster")) == 2
+        with endpoint_of(asked) as waiting:
+            waiting.send("PING")
+            cluster.heal()
+            assert waiting.reply() == "PONG"
 
 
 @pytest.mark.extended

@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
 
 from shardkv.resp.parser import RequestParser
+from shardkv.state.mode import Mode
 
 from ..platforms import TCP_KEEPIDLE
 from ..process.clock import stopwatch
@@ -48,12 +49,13 @@ _DENIED: Final = (
 
 
 class Arrival(NamedTuple):
-    """A client of the endpoint port. If a node relays it: where it has connected to, that node, and its address."""
+    """A client of the endpoint. If a node relays it: where it has connected to, that node, and its address."""
 
     client: tuple[str, int]
     local: tuple[str, int] | None = None
     relay: str = ""
     relay_address: tuple[str, int] | None = None
+    mode: Mode = Mode.ENDPOINT
 
 
 class Acceptor:
@@ -183,7 +185,8 @@ class Acceptor:
             sock.close()
             return
         if arrival is not None:
-            session.endpoint, session.relay = True, arrival.relay
+            session.offered, session.relay = arrival.mode, arrival.relay
+            session.refresh()
             session.local_address = session.local_address if arrival.local is None else show_address(arrival.local)
         taken: socket.SocketType | SecureSocket = sock
         if secure is not None:

@@ -10,6 +10,7 @@ from shardkv.state.faults import contained
 
 from ..process.clock import stopwatch, unix_ms
 from .poller import READ, WRITE
+from .resets import Resets
 
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
@@ -45,6 +46,7 @@ class Connections:
         self.rounds: Rounds | None = None
         self._unswept: list[Connection] = []
         self._sweep_size = SWEEP_MIN
+        self._resets = Resets()
 
     def add(self, connection: Connection) -> None:
         """Start serving a new client."""
@@ -60,14 +62,16 @@ class Connections:
         if self.rounds is not None:
             self.rounds.add(fd, connection)
 
-    def drop(self, connection: Connection) -> None:
-        """Close a connection and end its session."""
+    def drop(self, connection: Connection, *, has_left: bool = False) -> None:
+        """Close a connection and end its session. ``has_left``: the client has just closed its side."""
         session = connection.session
         if session.closed:
             return
         fd = connection.sock.fileno()
         if not connection.ended:
             self._stop_polling(fd)
+        if session.relay and (has_left or connection.ended):
+            self._resets.add(fd)
         connection.sock.close()
         self.writers -= bool(connection.interest & WRITE)
         del self.by_fd[fd]
@@ -90,7 +94,7 @@ class Connections:
             self._stop_polling(connection.sock.fileno())
             self.linger(connection)
         else:
-            self.drop(connection)
+            self.drop(connection, has_left=True)
 
     def linger(self, connection: Connection) -> None:
         """Keep a client without further input for its remaining requests, or else only for its replies."""
@@ -155,6 +159,7 @@ class Connections:
 
     def sweep(self) -> None:
         """Close idle clients, and apply soft output limits and changed options."""
+        self._resets.sweep()
         if self._config.maxmemory_clients:
             self._engine.clients.limits.evict()
         timeout = self._config.timeout

@@ -111,7 +111,7 @@ class Listeners:
         self._close = close
         self._backlog = backlog
         self._sockets: list[socket.socket] = []
-        self._where: tuple[tuple[str, ...], int] = ((), 0)
+        self.where: tuple[tuple[str, ...], int] = ((), 0)
         self._before: tuple[tuple[str, ...], int] = ((), 0)
 
     def __bool__(self) -> bool:
@@ -120,7 +120,7 @@ class Listeners:
 
     def open(self, addresses: Sequence[str], port: int) -> None:
         """Replace the listeners; port 0 means none. Raises ListenFault and then keeps the old addresses."""
-        before, old = self._where, self._sockets
+        before, old = self.where, self._sockets
         if port == before[1]:
             # A specific and a wildcard address conflict on one port, so the old sockets close first.
             self._close(old)
@@ -133,7 +133,7 @@ class Listeners:
                 self._watch(self._sockets)
             raise
         self._close(old)
-        self._sockets, self._where, self._before = made, (tuple(addresses), port), before
+        self._sockets, self.where, self._before = made, (tuple(addresses), port), before
         self._watch(made)
 
     def go_back(self) -> None:

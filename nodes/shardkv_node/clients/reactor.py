@@ -381,6 +381,11 @@ class Reactor:
         """A duplicate of a client's socket, which the caller closes; None if the client is gone."""
         return self.connection_of(session).duplicate() if session.id in self._connections.by_session else None
 
+    def has_left(self, session: Session) -> bool:
+        """Whether a client has closed its side, and is only kept for the requests that it has sent."""
+        connection = self._connections.by_session.get(session.id)
+        return connection is not None and bool(connection.ended)
+
     def close(self, session: Session) -> None:
         """Close a client's connection now."""
         connection = self._connections.by_session.get(session.id)

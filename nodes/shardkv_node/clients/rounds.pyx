@@ -284,7 +284,7 @@ cdef class Rounds(ClientTable):
         sharding = self.engine.sharding
         if self.holds or sharding.locks.changed or self.reactor.has_forwarded:
             return 0
-        if sharding.proxying and (sharding.proxies_all or not sharding.whole):
+        if sharding.proxying and (sharding.own_ports.forwards or not sharding.whole):
             return 0
         for session in self.woken:
             if not self.only_has_output(<PyObject *>session):

@@ -1,4 +1,4 @@
-"""The cluster bus: TCP links to peers. Connects, accepts, runs handshakes, and passes messages to the machine.
+"""The cluster bus: TCP links to peers. Connects, runs handshakes, and passes messages to the machine.
 
 The cluster machine decides when to connect and disconnect (see ``shardkv.cluster.effects``). This module protects the
 node from its peers: handshakes time out, inbound links are limited, buffers are bounded in both directions, and invalid
@@ -7,17 +7,15 @@ input closes the link, is counted and logs one line.
 
 from __future__ import annotations
 
-import errno
 import os
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from ipaddress import ip_address
-from socket import MSG_PEEK, SO_KEEPALIVE, SOL_SOCKET, socket
+from socket import SO_KEEPALIVE, SOL_SOCKET, socket
 
 import trio
 from trio.socket import from_stdlib_socket
 
-from shardkv.cluster import front
 from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
 from shardkv.cluster.bus.messages import COUNTER_NAMES, Message
 from shardkv.cluster.bus.wire import BUS, HEADER, FrameReader, frame, length
@@ -31,9 +29,6 @@ RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall c
 BURST = 0.002  # seconds: messages that follow each other sooner are queued and share a system call
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
-
-# Out of descriptors or buffers: wait and keep the listener.
-_SHORTAGE = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS})
 
 
 class Bus:
@@ -51,12 +46,10 @@ class Bus:
         source: Callable[[], str | None] = lambda: None,
         nonce: Callable[[int], bytes] = os.urandom,
         tls: Callable[[], Tls | None] = lambda: None,
-        relayed: Callable[[trio.SocketStream], Awaitable[None]] | None = None,
     ) -> None:
         """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
         empty for none; then new links prove one of the current ``passwords``. ``source``: an optional local address to
         connect from. ``nonce(n)`` returns n random bytes. ``tls``: the current TLS setup for new links, if any.
-        ``relayed`` takes the connections that another node opens for a client of its endpoint port.
         """
         self.limits = limits or BusLimits()
         self._deliver = deliver
@@ -67,7 +60,6 @@ class Bus:
         self._source = source
         self._nonce = nonce
         self._tls = tls
-        self._relayed = relayed
         self._nursery: trio.Nursery | None = None
         self._links: dict[LinkId, Link] = {}
         self._strangers: dict[Link, None] = {}  # oldest first
@@ -80,15 +72,9 @@ class Bus:
         self._bytes_sent = self._bytes_received = 0
         self._refused = self._garbage = self._exceeded = self._skipped = self._oversized = 0
 
-    async def run(
-        self, listening: Sequence[socket], *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED
-    ) -> None:
-        """Serve until cancelled; reports started once it can connect. Closes ``listening`` (from ``listen_tcp``) at the
-        end."""
-        async with trio.open_nursery() as nursery:
-            self._nursery = nursery
-            for sock in listening:
-                nursery.start_soon(self._accept, trio.SocketListener(from_stdlib_socket(sock)))
+    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Serve until cancelled; reports started once it can connect and ``take``."""
+        async with trio.open_nursery() as self._nursery:
             task_status.started()
             await trio.sleep_forever()
 
@@ -215,19 +201,15 @@ class Bus:
 
     # ---------------------------------------------------------------- inbound links
 
-    async def _accept(self, listener: trio.SocketListener) -> None:
-        assert self._nursery is not None
-        async with listener:
-            while True:
-                try:
-                    stream = await listener.accept()
-                except OSError as why:
-                    if why.errno not in _SHORTAGE:
-                        raise
-                    self._warn("warning", "", f"Accepting a cluster node: {why.strerror}")
-                    await trio.sleep(0.1)
-                    continue
-                self._nursery.start_soon(self._serve_inbound, stream)
+    def take(self, sock: socket) -> None:
+        """Serve a connection that has been accepted on the bus port."""
+        assert self._nursery is not None, "the bus is not running"
+        try:
+            stream = trio.SocketStream(from_stdlib_socket(sock))
+        except OSError:
+            sock.close()
+        else:
+            self._nursery.start_soon(self._serve_inbound, stream)
 
     async def _serve_inbound(self, accepted: trio.SocketStream) -> None:
         link = Link(0, "", self._clock())
@@ -237,8 +219,6 @@ class Bus:
             with link.scope:
                 async with accepted:
                     deadline = trio.current_time() + self.limits.setup_timeout
-                    if await self._is_for_a_client(accepted, deadline):
-                        return
                     tls = self._tls()
                     async with accepted if tls is None else tls.accepted(accepted) as stream:
                         if await self._set_up(link, stream, Role.ACCEPTOR, deadline) and self._admit(link):
@@ -248,14 +228,6 @@ class Bus:
             self._inbound -= link.ready
         if link.ready:
             self._ended(link)
-
-    async def _is_for_a_client(self, stream: trio.SocketStream, deadline: float) -> bool:
-        """Pass a connection on if it begins with a relay's greeting."""
-        greets = False
-        with trio.move_on_at(deadline), suppress(OSError, trio.BrokenResourceError):
-            if self._relayed is not None and (greets := await stream.socket.recv(1, MSG_PEEK) == front.MAGIC):
-                await self._relayed(stream)
-        return greets
 
     def _make_room(self) -> None:
         """Close the oldest link in handshake, so that silent connections cannot lock out real nodes."""

@@ -111,7 +111,7 @@ class ClusterNode:
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
         self._relay_key = secrets.token_bytes(KEY_SIZE)
-        self.endpoint = EndpointPort(engine, reactor, tls, log, self._relay_key, self._relay_key_of)
+        self.endpoint = EndpointPort(engine, reactor, tls, log, self._relay_key, self._relay_key_of, self._reconfigure)
         self.dialler = Dialler(config, tls, lambda node: login_of(config, by_secret=self.machine.shares_secret(node)))
         self.shared = ConfigSync(
             SharedConfig(shared), shared_path(self._path), self.dialler, reactor, log, self._reconfigure
@@ -146,7 +146,6 @@ class ClusterNode:
             limits=BusLimits(sendbuf=self._config.cluster_link_sendbuf_limit),
             source=lambda: self._config.bind_source_addr or None,
             tls=lambda: self._tls if self._config.tls_cluster else None,
-            relayed=self.endpoint.take_relayed,
         )
         self.bus.use_secrets(secret, self._config.cluster_auth_secret_accepted)
         self.driver = ClusterDriver(
@@ -222,10 +221,10 @@ class ClusterNode:
         """Serve the bus and the machine's deadlines until cancelled."""
         async with trio.open_nursery() as nursery:
             await nursery.start(self._file.run)
-            await nursery.start(self.endpoint.run)
             await nursery.start(self.shared.run)
-            await nursery.start(self.bus.run, self._listening)
+            await nursery.start(self.bus.run)
             self.driver.submit(self._progress())
+            await nursery.start(self.endpoint.run, self._listening, self.bus.take)
             nursery.start_soon(self.driver.run)
             nursery.start_soon(repeat, PROGRESS_SECONDS, self._report_progress)
             nursery.start_soon(self._report_progress_often)
@@ -467,10 +466,12 @@ class ClusterNode:
     # ---- options
 
     def _reconfigure(self) -> None:
-        self.driver.submit(Reconfigured(settings_of(self._config, self._relay_key, self.shared.digest)))
+        settings = settings_of(self._config, self._relay_key, self.shared.digest, self.endpoint.listening.replica_port)
+        self.driver.submit(Reconfigured(settings))
 
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
+        self.endpoint.update_ports()
         if names & {"port", "tls-port", "endpoint-port", "availability-zone", "durability"} or any(
             name.startswith("cluster-") for name in names
         ):

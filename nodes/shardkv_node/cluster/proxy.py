@@ -241,7 +241,7 @@ class RequestForwarder:
         node = None if to is None else view.nodes.get(to)
         if node is None or node.failing:
             remote.to, remote.asking = "", False
-            self._refused(remote)
+            self._unreachable(remote)
             return
         job = remote.job
         if not asked.repeatable:
@@ -272,7 +272,7 @@ class RequestForwarder:
             elif delivery.left and not remote.repeatable:
                 self._end(job, None)
             else:
-                self._refused(delivery)
+                self._unreachable(delivery)
             return
         verdict, reply = judge(remote, replies)
         if verdict is Verdict.DONE:
@@ -303,6 +303,12 @@ class RequestForwarder:
         if not job.open:
             self._advance(job, job.replies)
             self._flush()
+
+    def _unreachable(self, remote: _PendingRequest) -> None:
+        """``_refused`` for a request that has to wait for an election, which no client that has left does."""
+        self._refused(remote)
+        if remote.remote.node is None and self._reactor.has_left(remote.job.session):
+            self._reactor.close(remote.job.session)
 
     def _refused(self, remote: _PendingRequest) -> None:
         """Retry a request that no node can serve now. One for a specific node returns to the plan instead."""

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 SHORTEST_NODE_TIMEOUT = 0.2
 
 
-def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b"") -> Settings:
+def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b"", replica_port: int = 0) -> Settings:
     """The cluster's options as the machine reads them."""
     return Settings(
         node_timeout=max(config.cluster_node_timeout / 1000, SHORTEST_NODE_TIMEOUT),
@@ -38,6 +38,7 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         seeds=tuple((seed.host, seed.bus_port) for seed in config.cluster_seeds),
         zone=config.availability_zone if valid_name(config.availability_zone) else "",
         endpoint_port=config.endpoint_port,
+        replica_port=replica_port,
         relay_key=relay_key,
         shared_digest=shared_digest,
         has_secret=bool(config.cluster_auth_secret),

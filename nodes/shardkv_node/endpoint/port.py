@@ -1,229 +1,215 @@
-"""A node's endpoint port. The front serves its clients; any other node relays them there.
+"""A node's endpoint port and replica port. The front serves their clients; any other node relays them there. Only a
+replica that has all keys serves those of its replica port itself.
 
-A connection stays with the front that it has reached. When that node is no longer the front, both it and the relays
-close its connections, so that an application is never split between two. A new connection waits for a front.
+A connection stays with the node that serves it. When that node loses its role, both it and the relays close its
+connections, so that an application is never split between two fronts. A new connection waits for a front.
 """
 
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 import trio
 
 from shardkv.cluster import front
 from shardkv.cluster.nodes import FAILING, Node, NodeId
-from shardkv.errors import FAULTS
+from shardkv.state.mode import Mode
 
 from ..clients.accepting import TOO_MANY, Arrival
-from ..process.faults import Faults
-from .relays import Relays, Unreachable
+from ..clients.listeners import Listeners
+from ..process.periodic import repeat
+from .greetings import Greetings
+from .listening import Listening
+from .relays import Relays, refuse, speaks_tls
 
 if TYPE_CHECKING:
     from shardkv.cluster.view import ClusterView
     from shardkv.engine.engine import Engine
+    from shardkv.state.session import Session
 
     from ..clients.reactor import Reactor
     from ..clients.tls import Tls
     from ..process.logs import Log
 
-#: Seconds between two attempts to reach one front.
-_PAUSE_LEAST: Final = 0.005
-_PAUSE_MOST: Final = 0.5
-#: A connection waits for a front for two node timeouts and this many seconds, as a forwarded request does.
-_PATIENCE_SECONDS: Final = 10.0
+#: Seconds between two checks of the ports and of the connections that wait.
+_LOOK_SECONDS: Final = 0.5
+_CUT_OFF: Final = "this node reaches no majority"
 
 
 class EndpointPort:
-    """``key``: what relays sign their greetings with. ``key_of`` returns another node's."""
+    """``key``: what relays sign their greetings with. ``key_of`` returns another node's. See also ``Listening``."""
 
     def __init__(
-        self, engine: Engine, reactor: Reactor, tls: Tls, log: Log, key: bytes, key_of: Callable[[NodeId], bytes | None]
+        self,
+        engine: Engine,
+        reactor: Reactor,
+        tls: Tls,
+        log: Log,
+        key: bytes,
+        key_of: Callable[[NodeId], bytes | None],
+        announce: Callable[[], None],
     ) -> None:
         self._engine = engine
         self._config = engine.config
         self._reactor = reactor
         self._tls = tls
         self._log = log
-        self._faults = Faults(log)
         self._key = key
-        self._relays = Relays(engine.config, key_of)
-        self._nursery: trio.Nursery | None = None
+        self._key_of = key_of
+        self._relays = Relays(engine.config, reactor, log, key_of)
+        listeners = self._listeners(self._arrive), self._listeners(self._arrive_to_read)
+        self.listening = Listening(engine.config, log, *listeners, announce)
         self._view: ClusterView | None = None
         self._remote: Node | None = None  #: the front, if that is another node and reachable
-        self._failing: frozenset[NodeId] = frozenset()
-        self._attempts: set[trio.CancelScope] = set()  #: of the connections that wait for a front
-        self._waiting = 0
-        self._told = ""  #: the logged reason why connections are given up
+        self._relayed_by: dict[NodeId, bytes | None] = {}  #: the nodes that have brought clients, with their keys
+        self._has_all_keys = self._cut_off = self._running = False
         self.is_front = False
 
-    @property
-    def secure(self) -> bool:
-        """Whether clients speak TLS. With ``tls-cluster`` they must, because their bytes are relayed as they are."""
-        return self._config.tls_cluster or not self._config.port
+    def _listeners(self, door: Callable[[socket.socket, tuple[str, int]], None]) -> Listeners:
+        reception = self._reactor.reception
+        return Listeners(partial(reception.listen, door=door), reception.stop_listening, self._config.tcp_backlog)
 
     def statistics(self) -> list[tuple[str, int]]:
         """Fields for INFO."""
         return [
             ("endpoint_port", self._config.endpoint_port),
+            ("endpoint_replica_port", self.listening.replica_port),
             ("endpoint_front", int(self.is_front)),
-            ("endpoint_relayed_clients", len(self._relays)),
-            ("endpoint_waiting_clients", self._waiting),
+            ("endpoint_relayed_clients", self._relays.relayed),
+            ("endpoint_waiting_clients", self._relays.waiting),
         ]
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Relay connections until cancelled."""
-        async with trio.open_nursery() as self._nursery:
-            await self._nursery.start(self._relays.run)
-            task_status.started()
+    async def run(
+        self,
+        bus_port: Sequence[socket.socket],
+        bus: Callable[[socket.socket], None],
+        *,
+        task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
+    ) -> None:
+        """Serve until cancelled. That includes accepting on the bus port: ``bus`` gets what is not for a client."""
+        greetings = Greetings(self._reactor, self._take_relayed, bus)
 
-    # ---- the front changes
+        def look() -> None:
+            greetings.expire()
+            self._relays.expire()
+            self.update_ports()
+
+        async with trio.open_nursery() as nursery:
+            await nursery.start(self._relays.run)
+            self._reactor.reception.listen(bus_port, door=greetings.arrive)
+            self._running = True
+            self.update_ports()
+            task_status.started()
+            await repeat(_LOOK_SECONDS, look)
+
+    def update_ports(self) -> None:
+        """Call after the options have changed."""
+        if self._running:
+            self.listening.update(cut_off=self._cut_off)
+
+    # ---- the cluster changes
 
     def notice(self, view: ClusterView) -> None:
         """``view_changed`` if it has. Suspicions begin and end without a new route, and they count here."""
         if view is not self._view:
             self.view_changed(view)
+        else:
+            self._forget_lost_relays(view)
 
     def view_changed(self, view: ClusterView) -> None:
         """Follow the front. A node becomes it once it may serve, and then stays it while its lease is renewed."""
         self._view = view
-        if not (self._config.endpoint_port or self.is_front or self._remote):
+        enabled = bool(self._config.endpoint_port)
+        if not (enabled or self.is_front or self._remote or self._has_all_keys):
             return
-        node = front.serving(view) if self._config.endpoint_port else None
+        had_all_keys, self._has_all_keys = self._has_all_keys, enabled and front.has_all_keys(view, view.me)
+        if had_all_keys and not self._has_all_keys:
+            self._close_sessions(lambda session: session.mode is Mode.REPLICA)
+        node = front.serving(view) if enabled else None
         is_front = node is view.me and (self.is_front or view.state == "ok")
         remote = None if node is None or node is view.me or node.flags & FAILING else node
-        moved = (is_front, _place(remote)) != (self.is_front, _place(self._remote))
-        failing = frozenset(each.id for each in view.nodes.values() if each.flags & FAILING)
-        if self.is_front and (moved or failing - self._failing):
-            # The clients of a failed relay have gone elsewhere. Their blocked requests must not take any more jobs.
-            self._close_sessions(lambda relay: moved or relay in failing)
-        self.is_front, self._remote, self._failing = is_front, remote, failing
-        if moved:
-            self._relays.close_all()
-            for attempt in self._attempts:
-                attempt.cancel()
-            where = "this node" if is_front else "no node for now" if remote is None else remote.address
-            self._log("notice", f"Connections to the endpoint port go to {where}.")
+        if (is_front, _place(remote)) != (self.is_front, _place(self._remote)):
+            self._move(view, remote, is_front=is_front)
+        self._forget_lost_relays(view)
+        if self._cut_off != (cut_off := node is None and bool(view.size) and front.is_cut_off(view)):
+            self._cut_off = cut_off
+            self.update_ports()
+            if cut_off:
+                self._log("warning", f"The endpoint port is closed while {_CUT_OFF}.")
+                self._relays.turn_away(_CUT_OFF)
 
-    def _close_sessions(self, relayed_by: Callable[[str], bool]) -> None:
-        for session in list(self._engine.clients.sessions.values()):
-            if session.endpoint and relayed_by(session.relay):
-                self._reactor.close(session)
+    def _move(self, view: ClusterView, remote: Node | None, *, is_front: bool) -> None:
+        if self.is_front:
+            self._close_sessions(lambda session: session.mode is Mode.ENDPOINT)
+            self._relayed_by.clear()
+        self.is_front, self._remote = is_front, remote
+        where = "this node" if is_front else "no node for now" if remote is None else remote.address
+        self._log("notice", f"Connections to the endpoint port go to {where}.")
+        if is_front:
+            for sock, peer in self._relays.release():
+                self._serve(sock, Arrival(peer))
+        else:
+            self._relays.follow(view.myself, remote)
+
+    def _forget_lost_relays(self, view: ClusterView) -> None:
+        """Close the clients of a relay that is suspected, has been removed or has restarted. They have gone elsewhere,
+        and their blocked requests must not take any more jobs."""
+        lost = {id for id, key in self._relayed_by.items() if not _is_healthy(view, id) or self._key_of(id) != key}
+        if lost:
+            self._relayed_by = {id: key for id, key in self._relayed_by.items() if id not in lost}
+            self._close_sessions(lambda session: session.relay in lost)
+
+    def _close_sessions(self, chosen: Callable[[Session], bool]) -> None:
+        for session in list(filter(chosen, self._engine.clients.sessions.values())):
+            self._reactor.close(session)
 
     # ---- new connections
 
-    def arrive(self, sock: socket.socket, peer: tuple[str, int]) -> None:
-        """Take a client that has connected to this node's endpoint port."""
+    def _arrive(self, sock: socket.socket, peer: tuple[str, int]) -> None:
+        """Take a client of the endpoint port."""
         if self.is_front:
             self._serve(sock, Arrival(peer))
-        elif self._nursery is None or len(self._relays) + self._waiting >= self._config.maxclients:
+        elif self._relays.relayed + self._relays.waiting >= self._config.maxclients:
             self._engine.statistics.stats.rejected_connections += 1
-            self._refuse(sock, TOO_MANY)
+            refuse(self._config, sock, TOO_MANY)
         else:
-            self._waiting += 1
-            self._nursery.start_soon(self._find_front, sock, peer)
+            self._relays.take(sock, peer)
+            if self._cut_off:
+                self._relays.turn_away(_CUT_OFF)
+
+    def _arrive_to_read(self, sock: socket.socket, peer: tuple[str, int]) -> None:
+        """Take a client of the replica port."""
+        if self._has_all_keys and self._engine.readiness.is_replica:
+            self._serve(sock, Arrival(peer, mode=Mode.REPLICA))
+        else:
+            self._arrive(sock, peer)
 
     def _serve(self, sock: socket.socket, arrival: Arrival) -> None:
-        self._reactor.reception.admit(sock, arrival.client, self._tls.welcome if self.secure else None, arrival)
+        welcome = self._tls.welcome if speaks_tls(self._config) else None
+        self._reactor.reception.admit(sock, arrival.client, welcome, arrival)
 
-    def _refuse(self, sock: socket.socket, error: bytes) -> None:
-        with sock, suppress(OSError):
-            sock.setblocking(False)
-            if not self.secure:
-                sock.send(error)
-                sock.recv(65536)  # unread input would reset the connection, and the error with it
-
-    async def _find_front(self, sock: socket.socket, peer: tuple[str, int]) -> None:
-        """Try until the connection is the front's, the client has left, or time is up."""
-        deadline = trio.current_time() + 2 * self._config.cluster_node_timeout / 1000 + _PATIENCE_SECONDS
+    def _take_relayed(self, sock: socket.socket, relay_address: tuple[str, int], signed: bytes) -> None:
+        """Answer a relay's greeting."""
+        greeting, answer = front.read_greeting(signed, self._key), front.LATER
+        if greeting is not None and self.is_front and self._view and _is_healthy(self._view, greeting.relay):
+            answer = front.ACCEPTED if greeting.secure == speaks_tls(self._config) else front.MISMATCH
         try:
-            while not self.is_front:
-                with trio.CancelScope() as attempt:
-                    self._attempts.add(attempt)
-                    try:
-                        await self._relay(sock, peer, deadline)
-                        return
-                    finally:
-                        self._attempts.discard(attempt)
-            self._serve(sock, Arrival(peer))
-        except Unreachable as fault:
-            self._give_up(sock, str(fault))
-        except FAULTS as error:
-            sock.close()
-            self._faults.report("Relaying a connection", error)
-        finally:
-            self._waiting -= 1
-
-    async def _relay(self, sock: socket.socket, peer: tuple[str, int], deadline: float) -> None:
-        """Hand a connection to the present front; cancelled when that changes. Raises Unreachable."""
-        pause, reason = _PAUSE_LEAST, "no primary serves"
-        with trio.move_on_at(deadline):
-            while not _has_left(sock):
-                try:
-                    if self._remote is not None and self._view is not None:
-                        await self._relays.open(sock, peer, self._view.myself, self._remote, secure=self.secure)
-                        self._told = ""
-                        return
-                except Unreachable as fault:
-                    if fault.final:
-                        raise
-                    reason = str(fault)
-                await trio.sleep(pause)
-                pause = min(2 * pause, _PAUSE_MOST)
-        raise Unreachable(reason)
-
-    def _give_up(self, sock: socket.socket, reason: str) -> None:
-        if _has_left(sock):  # it may still read, and would take an error for the reply to its next request
+            sock.send(answer, socket.MSG_DONTWAIT)  # a new socket has room for a byte
+        except OSError:
+            answer = front.LATER
+        if greeting is None or answer != front.ACCEPTED:
             sock.close()
             return
-        if reason != self._told:
-            self._told = reason
-            self._log("warning", f"Closing connections to the endpoint port: {reason}.")
-        self._refuse(sock, f"-CLUSTERDOWN The endpoint cannot be served: {reason}\r\n".encode())
-
-    async def take_relayed(self, stream: trio.SocketStream) -> None:
-        """Answer a connection to the bus port that begins with a greeting. The caller closes the stream."""
-        head = await _receive(stream, front.HEAD_SIZE)
-        greeting = front.read_greeting(await _receive(stream, front.rest_size(head)), self._key)
-        relay = None if greeting is None or self._view is None else self._view.nodes.get(greeting.relay)
-        if greeting is None or relay is None or relay.flags & FAILING or not self.is_front:
-            await stream.send_all(front.LATER)
-        elif greeting.secure != self.secure:
-            await stream.send_all(front.MISMATCH)
-        else:
-            # Without a checkpoint, so that this node is still the front. A new socket has room for a byte.
-            relay_address = stream.socket.getpeername()
-            sock = socket.socket(fileno=stream.socket.detach())
-            try:
-                sock.send(front.ACCEPTED)
-            except OSError:
-                sock.close()
-            else:
-                self._serve(sock, Arrival(greeting.client, greeting.local, relay.id, relay_address))
+        self._relayed_by.setdefault(greeting.relay, self._key_of(greeting.relay))
+        self._serve(sock, Arrival(greeting.client, greeting.local, greeting.relay, relay_address))
 
 
 def _place(node: Node | None) -> tuple[object, ...] | None:
     return None if node is None else (node.id, node.ip, node.bus_port)
 
 
-def _has_left(sock: socket.socket) -> bool:
-    """Whether a client has closed its connection without a request."""
-    try:
-        return not sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
-    except BlockingIOError:
-        return False
-    except OSError:
-        return True
-
-
-async def _receive(stream: trio.SocketStream, size: int) -> bytes:
-    """Exactly this many bytes. Raises BrokenResourceError."""
-    data = b""
-    while len(data) < size:
-        piece = await stream.receive_some(size - len(data))
-        if not piece:
-            raise trio.BrokenResourceError
-        data += piece
-    return data
+def _is_healthy(view: ClusterView, id: NodeId) -> bool:
+    return id in view.nodes and not view.nodes[id].flags & FAILING

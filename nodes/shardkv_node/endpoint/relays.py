@@ -1,10 +1,19 @@
-"""The connections that this node relays to the front."""
+"""The connections that this node relays to the front, and those that wait for one.
+
+None of a client's bytes is read before a front has accepted it, so it can be offered to one front after another. A
+client that gives up meanwhile has often sent a request already. That must not run: its sender takes it for failed.
+"""
 
 from __future__ import annotations
 
+import errno
+import os
 import socket
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -12,6 +21,9 @@ from shardkv.cluster import front
 from shardkv.extensions import is_compiled
 
 from ..clients.accepting import keepalive
+from ..platforms import bind_without_port, has_hung_up
+from ..process.clock import stopwatch
+from ..process.periodic import Alarm
 from ..process.process import raise_descriptor_limit
 from .pipes import Pipes, TaskPipes
 
@@ -19,71 +31,235 @@ if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
     from shardkv.config import Config
 
+    from ..clients.reactor import Reactor
+    from ..process.logs import Log
 
-class Unreachable(Exception):
-    """The front has not taken a connection; ``str()`` says why. ``final``: another attempt would not help."""
+#: Seconds between two attempts to reach a front that does not accept. One connection makes them for all.
+_RETRY_SECONDS: Final = 0.01
+#: A connection waits for a front for two node timeouts and this many seconds, as a forwarded request does.
+_PATIENCE_SECONDS: Final = 10.0
+#: A client that the first front accepts within this many seconds has not waited. If it has closed its sending side, it
+#: may well be reading, as ``nc -N`` does.
+_PROMPT_SECONDS: Final = 1.0
+_NO_PRIMARY: Final = "no primary serves"
 
-    def __init__(self, reason: str, *, final: bool = False) -> None:
-        super().__init__(reason)
-        self.final = final
+
+def speaks_tls(config: Config) -> bool:
+    """Whether the endpoint's clients do. With ``tls-cluster`` they must, since their bytes are relayed as they are."""
+    return config.tls_cluster or not config.port
+
+
+def refuse(config: Config, sock: socket.socket, error: bytes) -> None:
+    """Close a new connection, after an error if that needs no TLS."""
+    with sock, suppress(OSError):
+        sock.setblocking(False)
+        if not speaks_tls(config):
+            sock.send(error)
+            sock.recv(65536)  # unread input would reset the connection, and the error with it
+
+
+@dataclass(slots=True, eq=False)
+class _Client:
+    """A connection that no front has accepted yet."""
+
+    sock: socket.socket
+    peer: tuple[str, int]
+    since: float
+    delayed: bool = False  #: an attempt has failed, or there was no front
+    reason: str = _NO_PRIMARY  #: why
+    upstream: socket.socket | None = None  #: of the running attempt
+    greeting: bytes = b""  #: what is still to be sent there
+
+    @property
+    def has_given_up(self) -> bool:
+        return (self.delayed or stopwatch() - self.since > _PROMPT_SECONDS) and has_hung_up(self.sock)
 
 
 class Relays:
     """``key_of`` returns the key for a node's greetings: None while that node has not been heard."""
 
-    def __init__(self, config: Config, key_of: Callable[[NodeId], bytes | None]) -> None:
+    def __init__(self, config: Config, reactor: Reactor, log: Log, key_of: Callable[[NodeId], bytes | None]) -> None:
         self._config = config
+        self._reactor = reactor
+        self._log = log
         self._key_of = key_of
+        self._myself = ""
+        self._front: Node | None = None
+        self._waiting: dict[_Client, None] = {}  #: oldest first
+        self._refused: dict[_Client, None] = {}  #: those of them without a running attempt
+        self._retry = Alarm(self._try_oldest)
+        self._retry_is_set = False
+        self._told = ""  #: the logged reason why connections are given up
         self._pipes: Pipes | None = None
         self._nursery: trio.Nursery
 
-    def __len__(self) -> int:
+    @property
+    def relayed(self) -> int:
+        """How many clients are connected to the front."""
         return 0 if self._pipes is None else len(self._pipes)
+
+    @property
+    def waiting(self) -> int:
+        """How many are not yet."""
+        return len(self._waiting)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Keep the connections until cancelled."""
         try:
             async with trio.open_nursery() as self._nursery:
                 task_status.started()
-                await trio.sleep_forever()
+                await self._retry.run()
         finally:
-            self.close_all()
+            self._close_relayed()
 
-    async def open(
-        self, client: socket.socket, peer: tuple[str, int], myself: str, node: Node, *, secure: bool
-    ) -> None:
-        """Join a client to the front. Raises Unreachable, and then none of its bytes has been read."""
-        key = self._key_of(node.id)
-        if key is None:
-            raise Unreachable(f"the primary {node.address} has not been heard")
-        if not key:
-            raise Unreachable(f"the primary {node.address} has no endpoint-port", final=True)
+    def take(self, sock: socket.socket, peer: tuple[str, int]) -> None:
+        """Connect a new client to the front, as soon as there is one."""
+        client = _Client(sock, peer, stopwatch())
+        self._waiting[client] = None
+        self._attempt(client)
+
+    def follow(self, myself: NodeId, node: Node | None) -> None:
+        """Close the relayed connections, and take those that wait to another front, or to none."""
+        self._myself, self._front = myself, node
+        self._close_relayed()
+        for client in list(self._waiting):
+            client.delayed = True
+            self._end_attempt(client)
+            self._attempt(client)
+
+    def release(self) -> list[tuple[socket.socket, tuple[str, int]]]:
+        """This node is the front now. Returns the clients that still wait, with their addresses."""
+        self.follow(self._myself, None)
+        clients = [(client.sock, client.peer) for client in self._waiting]
+        self._waiting.clear()
+        self._refused.clear()
+        return clients
+
+    def turn_away(self, reason: str) -> None:
+        """Give up on all clients that wait."""
+        for client in list(self._waiting):
+            self._give_up(client, reason)
+
+    def expire(self) -> None:
+        """Close the connections that have waited too long, or whose clients have left. Call it regularly."""
+        limit = stopwatch() - 2 * self._config.cluster_node_timeout / 1000 - _PATIENCE_SECONDS
+        for client in list(self._waiting):
+            if client.has_given_up:
+                self._dismiss(client)
+            elif client.since < limit:
+                self._give_up(client, client.reason)
+
+    # ---- attempts
+
+    def _attempt(self, client: _Client) -> None:
+        self._refused.pop(client, None)
+        node = self._front
+        if client.has_given_up:
+            self._dismiss(client)
+        elif node is None:
+            self._failed(client, _NO_PRIMARY)
+        elif (key := self._key_of(node.id)) is None:
+            self._failed(client, f"the primary {node.address} has not been heard")
+        elif not key:
+            self._give_up(client, f"the primary {node.address} has no endpoint-port")
+        else:
+            self._step(client, node, partial(self._connect, key=key))
+
+    def _step(self, client: _Client, node: Node, step: Callable[[_Client, Node], None]) -> None:
         try:
-            greeting = front.Greeting(myself, peer[:2], client.getsockname()[:2], secure)
-            with trio.socket.socket(socket.AF_INET6 if ":" in node.ip else socket.AF_INET) as upstream:
-                await self._greet(upstream, node, front.pack_greeting(greeting, key))
-                await trio.lowlevel.checkpoint_if_cancelled()  # the front may have changed meanwhile
-                pipes = self._pipes = self._pipes if self._pipes is not None else self._start_pipes()
-                sock: socket.socket | trio.socket.SocketType
-                for sock in (client, upstream):
-                    sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    keepalive(sock, self._config.tcp_keepalive)
-                client.setblocking(False)
-                pipes.add(client.detach(), upstream.detach())
+            step(client, node)
+        except BlockingIOError:
+            pass
         except OSError as error:
-            raise Unreachable(f"the primary {node.address} is not reachable: {error.strerror or error}") from None
+            self._failed(client, f"the primary {node.address} is not reachable: {error.strerror or error}")
 
-    async def _greet(self, upstream: trio.socket.SocketType, node: Node, greeting: bytes) -> None:
-        """Connect without ``dial``, which would make a relayed connection cost a quarter more."""
-        if self._config.bind_source_addr:
-            await upstream.bind((self._config.bind_source_addr, 0))
-        await upstream.connect((node.ip, node.bus_port))
-        await upstream.send(greeting)
-        answer = await upstream.recv(1)
-        if answer == front.MISMATCH:
-            raise Unreachable(f"only one of this node and the primary {node.address} uses TLS for it", final=True)
-        if answer != front.ACCEPTED:
-            raise Unreachable(f"the primary {node.address} does not serve")
+    def _connect(self, client: _Client, node: Node, key: bytes) -> None:
+        config = self._config
+        greeting = front.Greeting(self._myself, client.peer[:2], client.sock.getsockname()[:2], speaks_tls(config))
+        client.greeting = front.pack_greeting(greeting, key)
+        upstream = client.upstream = socket.socket(socket.AF_INET6 if ":" in node.ip else socket.AF_INET)
+        upstream.setblocking(False)
+        if config.bind_source_addr:
+            bind_without_port(upstream, config.bind_source_addr)
+        if (code := upstream.connect_ex((node.ip, node.bus_port))) not in (0, errno.EINPROGRESS):
+            raise OSError(code, os.strerror(code))
+        ready = partial(self._step, client, node, self._greet)
+        self._reactor.add_reader(upstream.fileno(), ready, partial(self._give_up, client, "an internal error"))
+        self._reactor.poll_writable(upstream.fileno(), True)
+
+    def _greet(self, client: _Client, node: Node) -> None:
+        """Send the greeting once the connection stands, and then read the answer."""
+        upstream = client.upstream
+        assert upstream is not None
+        if client.greeting:
+            client.greeting = client.greeting[upstream.send(client.greeting) :]
+            self._reactor.poll_writable(upstream.fileno(), bool(client.greeting))
+        elif (answer := upstream.recv(1)) == front.MISMATCH:
+            self._give_up(client, f"only one of this node and the primary {node.address} uses TLS for it")
+        elif answer != front.ACCEPTED:
+            self._failed(client, f"the primary {node.address} does not serve")
+        else:
+            self._join(client, upstream)
+            self._told = ""
+            for other in list(self._refused):
+                self._attempt(other)
+
+    def _join(self, client: _Client, upstream: socket.socket) -> None:
+        if client.has_given_up:
+            self._dismiss(client)
+            return
+        pipes = self._pipes = self._pipes if self._pipes is not None else self._start_pipes()
+        for sock in (client.sock, upstream):
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            keepalive(sock, self._config.tcp_keepalive)
+        client.sock.setblocking(False)
+        self._reactor.remove_reader(upstream.fileno())
+        del self._waiting[client]
+        pipes.add(client.sock.detach(), upstream.detach())
+        if isinstance(pipes, TaskPipes):
+            self._reactor.yield_soon()
+
+    def _failed(self, client: _Client, reason: str) -> None:
+        self._end_attempt(client)
+        client.delayed, client.reason = True, reason
+        self._refused[client] = None
+        self._retry_soon()
+
+    def _retry_soon(self) -> None:
+        if self._front is not None and not self._retry_is_set:
+            self._retry_is_set = True
+            self._retry.set(_RETRY_SECONDS)
+            self._reactor.yield_soon()
+
+    def _try_oldest(self) -> None:
+        self._retry_is_set = False
+        if self._refused:
+            self._attempt(next(iter(self._refused)))
+        if self._refused:
+            self._retry_soon()
+
+    def _end_attempt(self, client: _Client) -> None:
+        if client.upstream is not None:
+            self._reactor.remove_reader(client.upstream.fileno())
+            client.upstream.close()
+            client.upstream = None
+
+    # ---- ends
+
+    def _give_up(self, client: _Client, reason: str) -> None:
+        if reason != self._told:
+            self._told = reason
+            self._log("warning", f"Closing connections to the endpoint port: {reason}.")
+        self._dismiss(client, reason)
+
+    def _dismiss(self, client: _Client, reason: str = "the client has left before a primary served") -> None:
+        self._end_attempt(client)
+        self._waiting.pop(client, None)
+        self._refused.pop(client, None)
+        with suppress(OSError):
+            if not client.sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
+                client.sock.close()  # it has asked nothing, and would take an error for the reply to its next request
+        refuse(self._config, client.sock, f"-CLUSTERDOWN The endpoint cannot be served: {reason}\r\n".encode())
 
     def _start_pipes(self) -> Pipes:
         raise_descriptor_limit(3 * self._config.maxclients)  # its own clients, and two for each relayed one
@@ -93,7 +269,6 @@ class Relays:
             return ThreadPipes()
         return TaskPipes(self._nursery)
 
-    def close_all(self) -> None:
-        """Close every relayed connection."""
+    def _close_relayed(self) -> None:
         if self._pipes is not None:
             self._pipes.close_all()

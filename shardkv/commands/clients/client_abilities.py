@@ -29,6 +29,7 @@ def client_capa(ctx: Context, *capabilities: bytes) -> Simple:
     ctx.session.knows_cluster |= b"cluster" in words
     ctx.session.shares_link |= b"shared-link" in words
     ctx.session.unlimited |= b"unlimited" in words and _may_act_as_node(ctx)
+    ctx.session.refresh()
     return OK
 
 

@@ -49,7 +49,7 @@ def database_index(word: bytes) -> int:
 
 def mode_of(ctx: Context) -> str:
     """``standalone`` or ``cluster``, for HELLO and INFO."""
-    return "standalone" if ctx.sharding.cluster is None or ctx.session.endpoint else "cluster"
+    return "standalone" if ctx.sharding.cluster is None or ctx.session.mode.hides_cluster else "cluster"
 
 
 def has_one_database(ctx: Context) -> bool:

@@ -165,7 +165,7 @@ def sunsubscribe(ctx: Context, *channels: bytes) -> Reply:
 
 def _publish(ctx: Context, channel: bytes, message: bytes, *, sharded: bool) -> int:
     count = ctx.observers.messages.publish(channel, message, sharded=sharded)
-    one_server = ctx.session.endpoint and ctx.sharding.stands_alone(ctx.session)
+    one_server = ctx.session.mode.hides_cluster and ctx.sharding.stands_alone(ctx.session)
     if ctx.sharding.cluster is not None and not one_server and not ctx.applying_stream:
         ctx.sharding.cluster.order(SendPublish(channel, message, sharded))
     else:

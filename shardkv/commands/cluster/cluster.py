@@ -25,7 +25,7 @@ container("CLUSTER", group="cluster", since="3.0.0", doc="A container for Redis 
 def cluster_port(ctx: Context) -> ClusterPort:
     """The node's cluster interface. Raises ReplyError outside cluster mode, and on the endpoint port."""
     port = ctx.sharding.cluster
-    if port is None or ctx.session.endpoint:
+    if port is None or ctx.session.mode.hides_cluster:
         raise ReplyError("ERR This instance has cluster support disabled")
     return port
 

@@ -86,7 +86,7 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
 def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
     """In cluster mode, every key that a pattern can form must be in the sorted key's slot, unless a transaction
     across shards has brought them here."""
-    in_one_slot = ctx.sharding.confines(ctx.session) and not (ctx.sharding.locks.stepping or ctx.applying_stream)
+    in_one_slot = not (ctx.sharding.stands_alone(ctx.session) or ctx.sharding.locks.stepping or ctx.applying_stream)
     if in_one_slot and pattern_slot(template) != key_slot(ctx.words[1]):
         raise ReplyError(
             f"ERR {option} option of SORT denied in Cluster mode "

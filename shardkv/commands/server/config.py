@@ -38,7 +38,7 @@ container("CONFIG", group="server", reach=Reach.NODE, since="2.0.0", doc="A cont
 def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
     """Returns options, found by name or glob pattern, with their values."""
     found = ctx.config.get(patterns)
-    if ctx.session.endpoint and "cluster-enabled" in found:
+    if ctx.session.mode.hides_cluster and "cluster-enabled" in found:
         found["cluster-enabled"] = "no"
     return {to_bytes(name): to_bytes(shown) for name, shown in found.items()}
 

@@ -20,6 +20,7 @@ from ...state.context import Context
 from ...state.sharding import ledger, revisions
 from ...values.corruption import Malformed
 from .debug import debug
+from .peer_addresses import primary_address, replica_address
 
 _FOLLOW: Final = Flags.ADMIN | Flags.NO_ASYNC_LOADING | Flags.NOSCRIPT | Flags.STALE
 _SYNC: Final = Flags.ADMIN | Flags.NO_ASYNC_LOADING | Flags.NO_MULTI | Flags.NOSCRIPT
@@ -100,16 +101,16 @@ def role(ctx: Context) -> Reply:
     replication = ctx.replication
     replication.flush()
     if replication.address is not None:
-        host, port = replication.address
+        host, port = primary_address(ctx)
         link = replication.link
         word = "connect" if link is None else link.state.word
         offset = replication.history.offset if replication.history.known else -1
         return [b"slave", host.encode("utf-8", "surrogateescape"), port, word.encode(), offset]
-    replicas: list[Reply] = [
-        [replica.shown_address.encode(), b"%d" % replica.port, b"%d" % replica.acked]
-        for replica in replication.primary.replicas.values()
-        if replica.phase is Phase.ONLINE
-    ]
+    replicas: list[Reply] = []
+    for replica in replication.primary.replicas.values():
+        if replica.phase is Phase.ONLINE:
+            host, port = replica_address(ctx, replica)
+            replicas.append([host.encode(), b"%d" % port, b"%d" % replica.acked])
     return [b"master", replication.history.offset, replicas]
 
 

@@ -111,7 +111,7 @@ def _check_flush_type(words: list[bytes]) -> None:
 )
 def swapdb(ctx: Context, first: bytes, second: bytes) -> Simple:
     """Swaps two databases: clients of one see the keys of the other at once."""
-    if ctx.sharding.confines(ctx.session) and not (ctx.sharding.locks.stepping or ctx.applying_stream):
+    if not (ctx.sharding.stands_alone(ctx.session) or ctx.sharding.locks.stepping or ctx.applying_stream):
         raise ReplyError("ERR SWAPDB is not allowed in cluster mode")
     numbers = [_named_index(first, "first"), _named_index(second, "second")]
     selected = ctx.session.db.index
@@ -139,8 +139,10 @@ def _named_index(word: bytes, which: str) -> int:
     tips=("nondeterministic_output",),
 )
 def time(ctx: Context) -> list[bytes]:
-    """Returns the Unix time as seconds and microseconds. The time is frozen within a script or transaction."""
-    seconds, micros = divmod(ctx.now * 1000 if ctx.inside else ctx.world.microseconds(), 1_000_000)
+    """Returns the Unix time as seconds and microseconds. The time is frozen within a transaction, and within a script
+    until that has run for `busy-reply-threshold`."""
+    frozen = ctx.inside and ctx.readiness.busy is None
+    seconds, micros = divmod(ctx.now * 1000 if frozen else ctx.world.microseconds(), 1_000_000)
     return [b"%d" % seconds, b"%d" % micros]
 
 

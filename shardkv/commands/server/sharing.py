@@ -27,7 +27,7 @@ _CUT_OFF: Final = (
 
 def is_shared(ctx: Context) -> bool:
     """Whether this client changes options and users for the whole cluster."""
-    return ctx.sharding.cluster is not None and (ctx.session.endpoint or ctx.session.shares)
+    return ctx.sharding.cluster is not None and (ctx.session.mode.hides_cluster or ctx.session.shares)
 
 
 def refuse_lockout(ctx: Context, planned: Mapping[bytes, User | None]) -> None:

@@ -72,7 +72,12 @@ class Replication(Table, title="replication"):
         scope=OWN,
         aliases=("slave-priority",),
     )
-    replica_announced = Option(Flag(), True, "Whether Sentinel reports this replica.", scope=OWN)
+    replica_announced = Option(
+        Flag(),
+        True,
+        "Whether Sentinel reports this replica. With endpoint-port: whether it has a replica port.",
+        scope=OWN,
+    )
     replica_announce_ip = Option(
         Text(), "", "The address a replica announces to its primary.", scope=OWN, aliases=("slave-announce-ip",)
     )
@@ -194,7 +199,8 @@ class Cluster(Table, title="cluster"):
         PORT,
         0,
         "A port on which the cluster is one standalone server. It speaks TLS with tls-cluster, or if port is 0. The "
-        "cluster then has as many databases as a standalone server, unless cluster-databases is set. 0: none.",
+        "cluster then has as many databases as a standalone server, unless cluster-databases is set. Replicas serve "
+        "reads on the replica port, which is 10000 higher. 0: none.",
         scope=OWN,
     )
     cluster_auth_secret = Option(
@@ -328,7 +334,7 @@ class Cluster(Table, title="cluster"):
         Integer(0),
         0,
         "Maximum staleness of replica reads, in milliseconds. A replica that lags more redirects reads to its "
-        "primary. 0: no limit.",
+        "primary, or refuses them on its replica port. 0: no limit.",
     )
     cluster_migration_barrier = Option(
         Integer(0),

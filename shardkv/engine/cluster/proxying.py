@@ -26,6 +26,7 @@ from ...resp.encoder import encode
 from ...resp.parser import RequestParser
 from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
+from ...state.mode import Mode
 from ...state.ports import ForwarderPort, Journal, Peers
 from ...state.session import Blocked, Session
 from ...state.sharding.ways import Queued, Way, is_excluded, is_forwarded_as_is, slots_of, uses_patterns, way_of
@@ -67,9 +68,18 @@ class Proxying:
     def configure(self) -> None:
         """Call after the options have changed."""
         sharding, config = self._ctx.sharding, self._ctx.config
-        sharding.proxies_all = config.cluster_proxy
         sharding.proxying = config.cluster_proxy or bool(config.endpoint_port)
         sharding.spanning = (config.cluster_proxy and config.cluster_proxy_cross_slot) or bool(config.endpoint_port)
+        offered = (
+            Mode.REDIRECTED if not config.cluster_proxy else Mode.SPANNING if sharding.spanning else Mode.FORWARDED
+        )
+        if offered is not sharding.own_ports:
+            sharding.own_ports = offered
+            for session in self._ctx.clients.sessions.values():
+                if not session.offered.hides_cluster:
+                    session.offered = offered
+                    session.refresh()
+        self._ctx.observers.messages.is_sentinel = sharding.proxying
         sharding.ordering = config.cluster_proxy_ordered_pipelines
 
     def view_changed(self) -> None:
@@ -201,7 +211,7 @@ class Proxying:
 
         if marks == UNDECIDED:
             self.transactions.start(decide())
-        elif not (cursor or session.forwarded or session.endpoint) and views().me.slots:
+        elif not (cursor or session.forwarded or session.mode.hides_cluster) and views().me.slots:
             self.transactions.start(begin())
         else:
             go_on(cursor - OWN_KEYS if marks == OWN_KEYS else cursor, marks == OWN_KEYS)
@@ -221,10 +231,10 @@ class Proxying:
     def take_run(self, session: Session, requests: list[list[bytes]], at: int) -> int:
         """Forward a plain client's pipeline from index ``at``, continuing into ``session.waiting``. Local requests
         among them run at once. Returns the next index, which is ``at`` if there is only one such request."""
-        if self._ctx.sharding.follows_redirects(session):
+        if not session.mode.forwards:
             return at
         ctx, waiting = self._ctx, session.waiting
-        ordered = ctx.sharding.ordering or session.endpoint
+        ordered = ctx.sharding.ordering or session.mode.hides_cluster
         if ordered and (taken := self._take_together(session, chain(islice(requests, at, None), waiting))):
             for _ in range(at + taken - len(requests)):
                 waiting.popleft()

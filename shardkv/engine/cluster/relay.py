@@ -201,7 +201,7 @@ class Relay:
 
     def _choose_events(self) -> None:
         relayed = self._is_replica and self._kinds & _EVENT_KINDS
-        self._messages.leave_events_to_primary(self._ctx.sharding.is_relayed if relayed else None)
+        self._messages.leave_events_to_primary(bool(relayed))
 
     def _tell_change(self, changed: set[Interest], *, adds: bool) -> None:
         """Subscriptions change one by one, since there may be many. Prefixes may overlap, and are all sent again."""
@@ -301,5 +301,5 @@ class Relay:
 
     def _deliver(self, sessions: Iterable[Session], items: Sequence[bytes]) -> None:
         for session in sessions:
-            if not session.knows_cluster and self._ctx.sharding.is_relayed(session):
+            if not session.knows_cluster and session.hears_all_shards:
                 self._messages.push(session, encode(Push(items), session.resp3))

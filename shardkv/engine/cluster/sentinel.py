@@ -3,7 +3,7 @@ client without cluster support finds another node when its own fails.
 
 A service name stands for the primary that owns the name's slot, or for the next healthy one. All nodes therefore give
 the same answer, and different names spread their clients over the cluster. With endpoint ports every name stands for
-the front, and clients get its endpoint port.
+the front: clients get its endpoint port, and the replica ports of its replicas.
 
 Clients follow a failover in different ways. Some ask again when their connection breaks, some take the address from
 ``+switch-master`` (Jedis, go-redis), and some ask again on other events (node-redis, Lettuce).
@@ -33,7 +33,8 @@ if TYPE_CHECKING:
 
 #: How many other nodes SENTINEL SENTINELS lists at most. Clients connect to all of them.
 _LISTED_MAX: Final = 8
-#: Clients go on to their next Sentinel after this error, and not after a null or an entry that is marked as down.
+#: Clients go on to their next Sentinel after this error, and not after a null or an entry that is marked as down. It is
+#: only for a node that is cut off: during an election the next may be the frozen primary, which never answers.
 _UNKNOWN: Final = "IDONTKNOW This node knows no healthy master now; ask another"
 #: Connections that have last sent one of these belong to tools, which may be moving the name's slot.
 _OF_TOOLS: Final = ("cluster", "migrate", "restore-asking", "sentinel")
@@ -54,30 +55,37 @@ def _view(ctx: Context) -> ClusterView:
     return view
 
 
-def _serving(view: ClusterView, name: bytes) -> Node | None:
-    """The node for a service. None if this node is cut off from the majority, so that clients ask another."""
-    return front.serving(view, front.FRONT_SLOT if view.me.endpoint_port else key_slot(name))
+def _slot(view: ClusterView, name: bytes) -> int:
+    return front.FRONT_SLOT if view.me.endpoint_port else key_slot(name)
 
 
-def _address(ctx: Context, node: Node, client: Session, *, as_sentinel: bool = False) -> list[bytes]:
-    """The host and port at which a client reaches a node."""
+def _named(view: ClusterView, name: bytes) -> Node | None:
+    """The node for a service; while none is healthy, the failed one. None if this node is cut off."""
+    slot = _slot(view, name)
+    return None if front.is_cut_off(view) else front.serving(view, slot) or view.owner_of(slot)
+
+
+def _address(ctx: Context, node: Node, client: Session, role: bytes = b"master") -> list[bytes]:
+    """The host and port at which a client reaches a node in a role."""
     assert ctx.sharding.cluster is not None
     by_name = ctx.sharding.cluster.machine.settings.preferred_endpoint is Endpoint.HOSTNAME
     host = (by_name and node.hostname) or node.ip or client.local_address.rpartition(":")[0].strip("[]")
-    port = node.endpoint_port if node.endpoint_port and not as_sentinel else client_port(node, client.secure)
-    return [host.encode(), b"%d" % port]
+    port = {b"master": node.endpoint_port, b"slave": node.replica_port or node.endpoint_port}.get(role)
+    return [host.encode(), b"%d" % (port or client_port(node, client.secure))]
 
 
 def _entry(ctx: Context, node: Node, role: bytes, name: bytes = b"") -> dict[bytes, bytes]:
-    host, port = _address(ctx, node, ctx.session, as_sentinel=role == b"sentinel")
-    flags = role + b",s_down" if node.failing else role
-    return {
+    host, port = _address(ctx, node, ctx.session, role)
+    entry = {
         b"name": name or host + b":" + port,
         b"ip": host,
         b"port": port,
         b"runid": node.id.encode(),
-        b"flags": flags,
+        b"flags": role,
     }
+    if node.failing:  # some clients look for the flag, and others for the field
+        entry |= {b"flags": role + b",s_down", b"s-down-time": b"%d" % ctx.config.cluster_node_timeout}
+    return entry
 
 
 def _others(view: ClusterView) -> list[Node]:
@@ -88,14 +96,19 @@ def _others(view: ClusterView) -> list[Node]:
 
 
 def _readable(view: ClusterView, primary: Node) -> list[Node]:
-    """The replicas that clients may read from. A replica's endpoint port would only lead them to the primary."""
-    return [node for node in view.replicas_of(primary.id) if not node.endpoint_port]
+    """The replicas that clients may read from. With several shards, a replica port only leads them to the front."""
+    replicas = view.replicas_of(primary.id)
+    return [
+        node for node in replicas if not node.endpoint_port or (node.replica_port and front.has_all_keys(view, node))
+    ]
 
 
 def _master(ctx: Context, name: bytes) -> dict[bytes, bytes]:
     view = _view(ctx)
-    node = _serving(view, name)
-    entry = _entry(ctx, node or view.me, b"master" if node else b"master,s_down,o_down", name)
+    node = _named(view, name)
+    entry = _entry(ctx, node or view.me, b"master", name)
+    if node is None or node.failing:
+        entry[b"flags"] = b"master,s_down,o_down"
     return entry | {
         b"role-reported": b"master",
         b"config-epoch": b"%d" % view.current_epoch,
@@ -108,13 +121,14 @@ def _master(ctx: Context, name: bytes) -> dict[bytes, bytes]:
 
 def _replicas(ctx: Context, primary: Node) -> list[dict[bytes, bytes]]:
     host, port = _address(ctx, primary, ctx.session)
-    link = {b"role-reported": b"slave", b"master-link-status": b"ok", b"master-host": host, b"master-port": port}
+    status = b"err" if primary.failing else b"ok"
+    link = {b"role-reported": b"slave", b"master-link-status": status, b"master-host": host, b"master-port": port}
     return [_entry(ctx, node, b"slave") | link for node in _readable(_view(ctx), primary)]
 
 
 def _sentinel(ctx: Context, words: list[bytes]) -> Any:
     """Answers the discovery commands of Sentinel clients with a healthy node of the cluster."""
-    if not ctx.sharding.proxying:
+    if not ctx.sharding.proxying or ctx.session.mode.hides_cluster:
         raise ctx.commands.names.unknown(words, known=False)
     asked = words[1].lower() if len(words) > 1 else b""
     if _ARITY.get(asked) != len(words):
@@ -136,7 +150,7 @@ def _sentinel(ctx: Context, words: list[bytes]) -> Any:
         raise ReplyError("ERR No such master with that name")
     if asked == b"sentinels":
         return [_entry(ctx, other, b"sentinel", other.id.encode()) for other in _others(view)]
-    node = _serving(view, words[2])
+    node = _named(view, words[2])
     if node is None:
         raise ReplyError(_UNKNOWN)
     if asked == b"get-master-addr-by-name":
@@ -145,7 +159,13 @@ def _sentinel(ctx: Context, words: list[bytes]) -> Any:
 
 
 SENTINEL: Final = make_command(
-    "SENTINEL", _sentinel, flags=Flags.NOSCRIPT | Flags.STALE, group="connection", since="8.2.0", arity=-1, raw=True
+    "SENTINEL",
+    _sentinel,
+    flags=Flags.NOSCRIPT | Flags.LOADING | Flags.STALE,
+    group="connection",
+    since="8.2.0",
+    arity=-1,
+    raw=True,
 )
 SENTINEL.internal = True
 
@@ -155,12 +175,12 @@ class _Service:
     """What clients were last told of a name."""
 
     master: Node
-    replicas: dict[object, Node]  #: the healthy ones, by ``_place``
+    replicas: dict[object, Node]  #: the healthy ones, by address
     down: bool = False
 
 
 def _place(node: Node) -> object:
-    """All that ``_address`` takes from a node."""
+    """All that ``_address`` takes from a master."""
     return node.ip, node.hostname, node.port, node.tls_port, node.endpoint_port
 
 
@@ -181,10 +201,11 @@ class Announcer:
             return
         self._seen = view.token
         for name in _names(ctx):
-            old, master = self._services.get(name), _serving(view, name)
+            old, master = self._services.get(name), front.serving(view, _slot(view, name))
             was_here = old is not None and old.master.id == view.myself and not old.down
             if master is not None:
-                replicas = {_place(node): node for node in view.replicas_of(master.id) if not node.failing}
+                healthy = (node for node in view.replicas_of(master.id) if not node.failing)
+                replicas: dict[object, Node] = {(_place(node), node.replica_port): node for node in healthy}
                 new = self._services[name] = _Service(master, replicas)
                 if old is not None:
                     self._announce(name, old, new)
@@ -196,14 +217,14 @@ class Announcer:
 
     def _announce(self, name: bytes, old: _Service, new: _Service) -> None:
         def of_replica(event: bytes, node: Node) -> None:
-            self._publish(event, b"slave", node.id.encode(), node, b"@", name, new.master)
+            self._publish(event, b"slave", node.id.encode(), (node, b"slave"), b"@", name, new.master)
 
         if old.master.id != new.master.id or _place(old.master) != _place(new.master):
             former = _view(self._ctx).nodes.get(old.master.id)
             if not old.down and (former is None or former.failing or former.id == new.master.id):
                 self._publish(b"+sdown", b"master", name, old.master)
             self._publish(b"+switch-master", name, old.master, new.master)
-            for node in ({_place(old.master): old.master} | new.replicas).values():  # as Sentinel, even if it is down
+            for node in {each.id: each for each in (old.master, *new.replicas.values())}.values():  # even if it is down
                 of_replica(b"+slave", node)
             return
         if old.down:
@@ -212,14 +233,17 @@ class Announcer:
             if (place in old.replicas) != (place in new.replicas):
                 of_replica(b"+slave" if place in new.replicas else b"+sdown", node)
 
-    def _publish(self, event: bytes, *parts: bytes | Node) -> None:
-        """A node stands for its host and port, which depend on how the subscriber is connected."""
+    def _publish(self, event: bytes, *parts: bytes | Node | tuple[Node, bytes]) -> None:
+        """A master, or a node with its role, stands for a host and a port. They depend on the subscriber."""
         ctx = self._ctx
 
-        def text(client: Session) -> bytes:
-            return b" ".join(b" ".join(_address(ctx, p, client)) if isinstance(p, Node) else p for p in parts)
+        def word(client: Session, part: bytes | Node | tuple[Node, bytes]) -> bytes:
+            if isinstance(part, bytes):
+                return part
+            node, role = (part, b"master") if isinstance(part, Node) else part
+            return b" ".join(_address(ctx, node, client, role))
 
-        ctx.observers.messages.deliver_each(event, text)
+        ctx.observers.messages.announce(event, lambda client: b" ".join(word(client, part) for part in parts))
 
     def _disconnect_clients(self) -> None:
         """Make applications ask again, so that all their connections are on one node. Nothing tells Sentinel clients
@@ -230,7 +254,7 @@ class Announcer:
             return
         for client in list(ctx.clients.sessions.values()):
             internal = client.is_replica or client.is_primary or client.unlimited or client.monitoring
-            if not (internal or ctx.sharding.is_redirected(client) or client.last_command.startswith(_OF_TOOLS)):
+            if client.mode.forwards and not (internal or client.last_command.startswith(_OF_TOOLS)):
                 client.close_after_reply = True
                 client.refresh()
                 ctx.world.wake(client)

@@ -36,6 +36,7 @@ from ...commands import TABLE
 from ...state.batch_time import BatchTime
 from ...state.context import Context
 from ...state.upgrades import outdated_replica
+from ...state.mode import Mode
 from ...state.session import Session
 from ...declaration.flags import Flags
 from ...declaration.rights import patterns_for
@@ -80,7 +81,7 @@ cdef enum:
 
 include "core_parts/fields.pxi"
 
-cdef object ZERO = 0, ONE = 1, ERROR = ReplyError, ENCODED = Encoded
+cdef object ZERO = 0, ONE = 1, ERROR = ReplyError, ENCODED = Encoded, ENDPOINT = Mode.ENDPOINT, REPLICA = Mode.REPLICA
 cdef long STEPS = FINE  #: of the histogram of short durations
 cdef double STEPS_PER_MICROSECOND = FINE_SCALE
 cdef long long LONGEST_NANOSECONDS = LONGEST
@@ -230,7 +231,7 @@ cdef class Lane(Keyspace):
         self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
         self.routing = engine.sharding.routing
         self.clustered = engine.sharding.cluster is not None
-        self.whole = engine.sharding.whole
+        self.whole = engine.sharding.whole or (self.clustered and engine.readiness.is_replica)
         self.slow = engine.statistics.instruments.slow
         self.large_reply = engine.statistics.instruments.large_reply
         self.slot_counts = engine.statistics.slot_counts
@@ -414,11 +415,13 @@ cdef class Lane(Keyspace):
         return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
 
     cdef int route_for(self, PyObject *session) except -1:
-        """Turn routing off for a client of the endpoint port if all slots are here, and on for any other. Locks and
-        remote watches are left to Python, which routed requests go to."""
+        """Turn routing off for a client of the endpoint or replica port that ``stands_alone``, and on for any other.
+        Locks and remote watches are left to Python, which routed requests go to."""
+        cdef PyObject *mode
         if self.whole:
+            mode = field_get(session, SESSION.mode)
             self.routing = self.clustered = (
-                field_get(session, SESSION.endpoint) != Py_True
+                (mode != <PyObject *>ENDPOINT and mode != <PyObject *>REPLICA)
                 or has_locks(self)
                 or len(<dict>self.engine.sharding.forwarder.watching)
             )

@@ -12,6 +12,7 @@ from libc.stdint cimport uint64_t
 from ...cluster.proxy.remote_requests import RUN_BYTES, RUN_MAX, is_refusal
 from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
+from ...state.mode import Mode
 from ...state.session import Blocked, Session
 from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
 from .core cimport CommandEntry, Lane
@@ -25,8 +26,8 @@ cdef enum:
 cdef Py_ssize_t REQUESTS_MOST = RUN_MAX, BYTES_MOST = RUN_BYTES
 cdef Py_ssize_t INDEX = field_offset(Database, b"index")
 cdef Py_ssize_t DB = field_offset(Session, b"db"), OUT = field_offset(Session, b"out")
-cdef Py_ssize_t ENDPOINT = field_offset(Session, b"endpoint")
-cdef Py_ssize_t REDIRECTS = field_offset(Session, b"redirects"), KNOWS_CLUSTER = field_offset(Session, b"knows_cluster")
+cdef Py_ssize_t MODE = field_offset(Session, b"mode")
+cdef object REDIRECTED = Mode.REDIRECTED, ENDPOINT = Mode.ENDPOINT
 cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking"), FORWARDED = field_offset(Session, b"forwarded")
 cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands"), LAST_COMMAND = field_offset(Session, b"last_command")
 cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked"), PLAIN = field_offset(Session, b"plain")
@@ -122,7 +123,6 @@ cdef class Forwarding:
     cdef dict repeatable  #: by command; see ``Proxying.repeatable``
     cdef dict blocked  #: that of ``BlockedClients``
     cdef list spare  #: ``Blocked`` records to use again
-    cdef bint proxies_all
     cdef uint64_t runs
     #: by slot: the latest run that has forwarded a request for it, and the latest that has forwarded a write
     cdef uint64_t[SLOTS] used_by, written_by
@@ -138,9 +138,7 @@ cdef class Forwarding:
         cdef PyObject *session = turn.session
         if not self.bundles and not self.look():
             return False
-        if field_get(session, REDIRECTS) == Py_True or field_get(session, KNOWS_CLUSTER) == Py_True:
-            return False
-        if not (self.proxies_all or field_get(session, ENDPOINT) == Py_True):
+        if field_get(session, MODE) == <PyObject *>REDIRECTED:
             return False
         if field_get(session, TRACKING) != Py_None or lane.reads_only:
             return False
@@ -151,7 +149,7 @@ cdef class Forwarding:
             return False
         cdef Turn rest = turn[0]
         rest.at, rest.cut_short = request.end, False
-        cdef bint ordered = self.ordering or field_get(session, ENDPOINT) == Py_True
+        cdef bint ordered = self.ordering or field_get(session, MODE) == <PyObject *>ENDPOINT
         while rest.at < rest.end and not ordered and self.take_next(run, turn, &rest):
             pass
         self.block(run, turn)
@@ -168,7 +166,6 @@ cdef class Forwarding:
             return False
         self.view = self.sharding.cluster.view
         self.owners, self.ordering = self.view.owners, self.sharding.ordering
-        self.proxies_all = self.sharding.proxies_all
         return self.view.state == "ok"
 
     cdef bint take_next(self, Run run, Turn *turn, Turn *rest) except -1:

@@ -6,7 +6,7 @@ from ...state.session import NAME_BYTES, Session
 from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
 from .core cimport Lane
 from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer
-from .requests cimport Request
+from .requests cimport Request, Word
 from .sessions cimport add_names_bytes
 
 cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels"), PATTERNS = field_offset(Session, b"patterns")
@@ -16,8 +16,13 @@ cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted"), PLAIN = field
 cdef long NAME = NAME_BYTES
 
 
+cdef inline bint may_be_sentinels(Word *channel) noexcept:
+    """Whether a channel may be one of ``SENTINEL_CHANNELS``, which not every subscriber hears."""
+    return channel.size > 0 and (channel.text[0] == c"+" or channel.text[0] == c"-")
+
+
 cdef int publish(Lane lane, Request *request) except -1:
-    if lane.clustered:
+    if lane.clustered or (lane.whole and may_be_sentinels(&request.word[1])):
         return FALLBACK
     if lane.propagation.has_listeners():
         if not lane.propagation.takes_messages():

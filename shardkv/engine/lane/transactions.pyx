@@ -34,6 +34,7 @@ cdef Py_ssize_t INDEX = field_offset(Database, b"index"), NOW = field_offset(Dat
 cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command")
 
 cdef object EXEC = TABLE["exec"], ENCODED = Encoded
+cdef object CLIENT_CACHING = TABLE["client|caching"], CLIENT_REPLY = TABLE["client|reply"]
 cdef long NAME = NAME_BYTES
 
 
@@ -100,7 +101,7 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
             lane.queued += request.word[i].size
         field_set(turn.session, LAST_COMMAND, known.name)
         return add_reply(lane, b"+QUEUED\r\n", 9)
-    if known.command is EXEC and not lane.routing:
+    if known.command is EXEC and not lane.routing and not affects_next_request(<list>field_get(turn.session, QUEUE)):
         lane.queued = 0  # it is not kept
         lane.ended = <object>field_get(turn.session, QUEUE)
         try:
@@ -108,6 +109,14 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
         finally:
             lane.ended = None
     return lane.perform(turn, words)
+
+
+cdef bint affects_next_request(list queue) except -1:
+    """Whether a transaction sets a switch that ``Processor.perform`` has to end afterwards."""
+    for each in queue:
+        if (<tuple>each)[0] is CLIENT_CACHING or (<tuple>each)[0] is CLIENT_REPLY:
+            return True
+    return False
 
 
 cdef object encoded_array(list replies, Py_ssize_t size):

@@ -49,6 +49,7 @@ class Clients:
 
     def open(self, **facts: Any) -> Session:
         """Register a new client. ``facts`` are fields of ``Session``, such as addresses."""
+        facts.setdefault("offered", self._sharding.own_ports)
         session = Session(id=self.next_session, db=self._databases.open(0), created=self._time.now, **facts)
         self.next_session += 1
         session.last_seen = self._time.now

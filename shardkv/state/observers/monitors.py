@@ -55,12 +55,12 @@ class Monitors:
             session.address == STEPS or (session.blocked is not None and session.blocked.elsewhere)
         )
         for monitor in list(self.sessions.values()):
-            if not (is_part if monitor.endpoint else leaves):
+            if not (is_part if monitor.mode.hides_cluster else leaves):
                 self._messages.push(monitor, shown)
 
     def show_call(self, database: int, command: Command, words: Sequence[bytes]) -> None:
         """Send the monitors of the endpoint port a command of a script that runs as a transaction."""
         if not command.flags & Flags.ADMIN:
             shown = line(self._time.now / 1000, database, "lua", redacted(command.name, words))
-            for monitor in [each for each in self.sessions.values() if each.endpoint]:
+            for monitor in [each for each in self.sessions.values() if each.mode.hides_cluster]:
                 self._messages.push(monitor, shown)

@@ -17,6 +17,7 @@ from ...declaration.flags import Flags
 from ...pubsub.channels import Channels, Way
 from ...pubsub.field_events import field_messages
 from ...pubsub.notify import Wanted, event_channel, key_channel, wanted
+from ...pubsub.sentinel_channels import SENTINEL_CHANNELS
 from ...pubsub.tracking import InvalidationTable
 from ...resp.encoder import encode
 from ...resp.replies import Push
@@ -33,6 +34,11 @@ if TYPE_CHECKING:
 #: On a RESP2 connection with subscriptions an invalidation looks like a message of this channel.
 INVALIDATE_CHANNEL: Final = b"__redis__:invalidate"
 _is_node: Final = attrgetter("shares_link")
+_hears_all_shards: Final = attrgetter("hears_all_shards")
+
+
+def _may_ask_sentinel(session: Session) -> bool:
+    return not session.mode.hides_cluster
 
 
 class Messages:
@@ -44,14 +50,15 @@ class Messages:
         "_interests",
         "_invalid",
         "_late",
+        "_leaves_events",
         "_outer",
-        "_relayed",
         "_round_open",
         "_served",
         "_sessions",
         "_world",
         "channels",
         "held",
+        "is_sentinel",
         "tracking",
         "wanted",
     )
@@ -65,26 +72,27 @@ class Messages:
         self.channels: Channels[Session] = Channels()
         self.tracking = InvalidationTable()
         self.wanted: Wanted | None = None
+        self.is_sentinel = False  #: the node's own ports answer Sentinel clients
         self.held: Session | None = None  #: the running client, if messages are deferred until after its reply
         self._late: list[bytes] = []
         self._invalid: list[bytes] = []  #: invalidations come last
         self._outer: Session | None = None  #: the client whose command unblocked the one being served
         #: deferred messages and invalidations of the client being served
         self._served: tuple[list[bytes], list[bytes]] | None = None
-        self._relayed: Callable[[Session], bool] | None = None  #: see ``leave_events_to_primary``
+        self._leaves_events = False  #: see ``leave_events_to_primary``
         self._round_open = False  #: keys have changed that are to be broadcast at the end of the round
 
     def configure(self) -> None:
         """Call after ``notify-keyspace-events`` or a client's tracking has changed."""
         self.wanted = wanted(self._config.notify_keyspace_events)
         self._interests.declare(Interest.MESSAGES, bool(self.tracking) or self.wanted is not None)
-        in_python = self.wanted is not None and (self.wanted.detailed or self._relayed is not None)
+        in_python = self.wanted is not None and (self.wanted.detailed or self._leaves_events)
         self._interests.declare(Interest.DETAILS, in_python)
 
-    def leave_events_to_primary(self, relayed: Callable[[Session], bool] | None) -> None:
-        """On a replica: publish no keyspace events to these clients, who hear those of the primary. None ends that."""
-        if relayed != self._relayed:
-            self._relayed = relayed
+    def leave_events_to_primary(self, on: bool) -> None:
+        """On a replica: publish no keyspace events to the clients that hear those of the primary."""
+        if on != self._leaves_events:
+            self._leaves_events = on
             self.configure()
 
     def disconnect(self, session: Session) -> None:
@@ -104,6 +112,8 @@ class Messages:
         channels = self.channels
         if sharded:
             return self._spread(channels.listeners(channel, Way.SHARD), (b"smessage", channel, payload))
+        if self.is_sentinel and channel in SENTINEL_CHANNELS:
+            return self._publish(channel, payload, _may_ask_sentinel)
         # Other nodes listen here for events. A published message reaches them by the bus.
         return self._publish(channel, payload, _is_node if channel.startswith(b"__") else None)
 
@@ -118,12 +128,12 @@ class Messages:
         self._call.client = None
         self.publish(channel, payload, sharded=sharded)
 
-    def deliver_each(self, channel: bytes, payload: Callable[[Session], bytes]) -> None:
-        """Deliver a message of this node whose text depends on the subscriber."""
-        for session in self.channels.listeners(channel, Way.EXACT):
+    def announce(self, channel: bytes, payload: Callable[[Session], bytes]) -> None:
+        """Publish on one of Sentinel's channels, at the node's own ports. The text depends on the subscriber."""
+        for session in filter(_may_ask_sentinel, self.channels.listeners(channel, Way.EXACT)):
             self._spread([session], (b"message", channel, payload(session)))
         for pattern, subscribers in self.channels.matching(channel):
-            for session in subscribers:
+            for session in filter(_may_ask_sentinel, subscribers):
                 self._spread([session], (b"pmessage", pattern, channel, payload(session)))
 
     def _spread(
@@ -139,9 +149,9 @@ class Messages:
             self._send(session, data)
         return len(sessions)
 
-    def end_shards(self, serves: Callable[[bytes], bool], stays: Callable[[Session], bool]) -> None:
-        """Unsubscribe clients from the shard channels that this node no longer serves, unless they stay."""
-        for session, channel, left in self.channels.drop_shards(lambda name: not serves(name), stays):
+    def end_shards(self, serves: Callable[[bytes], bool]) -> None:
+        """Unsubscribe clients from the shard channels that this node no longer serves, unless they hear all shards."""
+        for session, channel, left in self.channels.drop_shards(lambda name: not serves(name), _hears_all_shards):
             session.refresh()
             session.subscribed_bytes -= NAME_BYTES + len(channel)
             self._send(session, encode(Push([b"sunsubscribe", channel, left]), session.resp3))
@@ -163,7 +173,7 @@ class Messages:
                 self._publish_event(*message)
 
     def _publish_event(self, channel: bytes, payload: bytes) -> None:
-        self._publish(channel, payload, self._relayed)
+        self._publish(channel, payload, _hears_all_shards if self._leaves_events else None)
 
     # ---- caches
 

@@ -259,7 +259,7 @@ class Scripts:
     def _run(self, ctx: Call, run: Running, sandbox: Sandbox, function: Any, keys: int) -> Any:
         """Run a script or function, and return its reply. Raises ReplyError."""
         session, selected = ctx.session, ctx.db.index
-        if keys and self._sharding.confines(session):
+        if keys and not self._sharding.stands_alone(session):
             run.slot = key_slot(run.words[3])
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
@@ -302,7 +302,7 @@ class Scripts:
             raise _MASTER_DOWN
         if flags & ScriptFlags.COMPATIBLE:
             return
-        if flags & ScriptFlags.NO_CLUSTER and self._sharding.confines(run.session):
+        if flags & ScriptFlags.NO_CLUSTER and not self._sharding.stands_alone(run.session):
             raise ReplyError("ERR Can not run script on cluster, 'no-cluster' flag is set.")
         if flags & ScriptFlags.NO_WRITES:
             run.read_only = True

@@ -1,7 +1,7 @@
 """Which reads a replica may serve without the gates.
 
 A replica is never *calm*, because a gate has to refuse writes. While it holds its primary's data and may serve them,
-the lane answers its reads. In a cluster that applies to sessions that sent READONLY, and to the slots of the shard.
+the lane answers its reads. In a cluster that applies to the replica port, and after READONLY to the shard's slots.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from ...keyspace.slots import SLOT_COUNT
+from ..mode import Mode
 from ..readiness import Readiness
 
 if TYPE_CHECKING:
@@ -50,6 +51,8 @@ class ReplicaReads:
         """The slots that a session may read without the gates (1 by slot), or None."""
         if not self.open or not session.on_lane:
             return None
+        if session.mode is Mode.REPLICA:
+            return _EVERYWHERE
         if self.clustered:
             return self._shard if session.readonly else None
         return _EVERYWHERE if session.readonly or not session.redirects else None

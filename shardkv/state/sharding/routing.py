@@ -63,7 +63,7 @@ class Routes:
         """What Redis Cluster makes of a request's keys: None if they are served here; otherwise a redirection, or
         POSTPONED for a write to migrating keys. EXEC is routed by its queued commands. ``admitted``: the slot of the
         running request, for which its ASKING still holds."""
-        if self._sharding.stands_alone(session):
+        if not self._sharding.routes(session):
             return None
         keys = _keys_of(session, command, words)
         if not keys:
@@ -100,7 +100,7 @@ class Routes:
         ordinary = (
             command.first == 1 and command.queueable and not command.pinned and command.reach is not Reach.ONE_SLOT
         )
-        return ordinary and self._sharding.spanning and self._sharding.may_forward(session, command)
+        return ordinary and session.mode.spans
 
     def writes_migrating(self, session: Session, command: Command, words: list[bytes]) -> bool:
         """Whether a request may write a migrating key that it names, or names a sealed one. In a cluster a script names

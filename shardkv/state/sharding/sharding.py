@@ -11,6 +11,7 @@ from ...config import Config
 from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ..batch_time import BatchTime
+from ..mode import Mode
 from ..ports import ClusterPort, ForwarderPort, Journal, TransactionsPort
 from ..readiness import Objection, Readiness
 from ..session import Session
@@ -47,9 +48,9 @@ class Sharding:
         self.transactions: TransactionsPort | None = None
         #: blocks the client of a script that has strayed, and finishes that as a transaction
         self.take_over: Callable[[Session, Command, list[bytes], Journal], Any] | None = None
-        self.proxying = False  #: requests for other nodes are forwarded: those of the endpoint port
-        self.proxies_all = False  #: and those of the node's own ports (``cluster-proxy``)
-        self.spanning = False  #: and may span slots (``cluster-proxy-cross-slot``)
+        self.own_ports = Mode.REDIRECTED  #: the mode that the node's own ports offer
+        self.proxying = False  #: a port offers a mode that forwards
+        self.spanning = False  #: a port offers one that spans
         self.ordering = False  #: a pipeline has requests of only one slot in flight
         #: the clients that have fetched the slot map from this node, as far as ``identity_of`` tells them apart
         self.map_readers: dict[bytes, None] = {}
@@ -93,18 +94,14 @@ class Sharding:
         self.configure()
 
     def stands_alone(self, session: Session) -> bool:
-        """Whether a client's keys are treated as on a standalone server, although this is a cluster."""
-        if not self.whole or not (session.endpoint or (self.spanning and not self.is_redirected(session))):
-            return False
+        """Whether a client's keys are treated as on a standalone server, without such rules as one slot a request."""
+        if not (self.whole and session.mode.spans):
+            return self.cluster is None or session.mode is Mode.REPLICA
         return self.forwarder is None or session not in self.forwarder.watching
 
     def routes(self, session: Session) -> bool:
         """Whether a client's requests may have to be redirected or postponed."""
-        return self.routing and not self.stands_alone(session)
-
-    def confines(self, session: Session) -> bool:
-        """Whether the rules of a cluster apply to a command that runs here, such as one slot for its keys."""
-        return self.cluster is not None and not self.stands_alone(session)
+        return self.routing and (self.cluster is None or not self.stands_alone(session))
 
     def inherit(self, packed: bytes | None) -> None:
         """A primary's stream, a snapshot or the AOF sets ``slot_state``. Raises Malformed."""
@@ -155,16 +152,14 @@ class Sharding:
 
     def may_forward(self, session: Session, command: Command) -> bool:
         """Whether ``cluster-proxy`` may forward this client's command."""
-        if self.is_redirected(session):
-            return False
-        if self.spanning:
-            return True
+        if session.mode is not Mode.FORWARDED:
+            return session.mode.forwards
         limited = session.user is not None and not session.user.unrestricted
         return session.tracking is None and not (limited and command.checks_permissions)
 
     def could_take_over(self, session: Session, words: list[bytes]) -> bool:
         """Whether a transaction could finish a client's script, at any of its calls, without waiting for a lock."""
-        if not self.spanning or self.is_redirected(session) or session.is_primary or self.stands_alone(session):
+        if not session.mode.spans or session.is_primary or self.stands_alone(session):
             return False
         if session.tracking is not None or session.script_debug or len(words) < 4 or words[2] == b"0":
             return False
@@ -176,21 +171,9 @@ class Sharding:
         """See ``Readiness``."""
         return self._readiness.calm
 
-    def is_relayed(self, session: Session) -> bool:
-        """Whether a subscriber hears shard channels wherever their slots are, or is a node that listens for such."""
-        return session.shares_link or (self.spanning and not self.is_redirected(session))
-
-    def is_redirected(self, session: Session) -> bool:
-        """Whether a client gets the redirections of Redis Cluster."""
-        return not session.endpoint and (not self.proxies_all or _is_cluster_aware(session))
-
-    def follows_redirects(self, session: Session) -> bool:
-        """Whether a client is redirected whatever it asks: by its port, or because it has said so (CLIENT CAPA)."""
-        return not session.endpoint and (not self.proxies_all or session.redirects or session.knows_cluster)
-
     def gave_map(self, session: Session) -> None:
         """A client has fetched the slot map, so it probably routes its own requests."""
-        if self.proxies_all and not session.knows_cluster:
+        if self.own_ports.forwards and not session.knows_cluster:
             self.map_readers[identity_of(session)] = None
             if len(self.map_readers) > _MAP_READERS_MAX:
                 del self.map_readers[next(iter(self.map_readers))]
@@ -200,8 +183,3 @@ def identity_of(session: Session) -> bytes:
     """What all connections of one client have in common: its host, library and user."""
     host, user = session.address.rpartition(":")[0].encode(), b"" if session.user is None else session.user.name
     return b" ".join((host, session.library_name, session.library_version, user))
-
-
-def _is_cluster_aware(session: Session) -> bool:
-    """Whether a client has shown that it routes its own requests."""
-    return session.redirects or session.knows_cluster or session.readonly or session.asking or session.imports

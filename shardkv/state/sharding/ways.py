@@ -75,12 +75,12 @@ def way_of(
     unaided = Way.HERE if served else Way.REDIRECT
     if not sharding.may_forward(session, command):
         return unaided
-    if sharding.stands_alone(session) and (session.endpoint or command.reach not in _ALL_NODES):
+    if sharding.stands_alone(session) and (session.mode.hides_cluster or command.reach not in _ALL_NODES):
         return unaided
     if command.name == "exec":
         return _way_of_exec(sharding, store, session, command, served=served)
     if command.reach in PER_SHARD:
-        return _way_on_endpoint(session, command) if session.endpoint and sharding.sharded else unaided
+        return _way_on_endpoint(session, command) if session.mode.hides_cluster and sharding.sharded else unaided
     ways = _BY_REACH.get(command.reach)
     way = ways and ways[spanning]
     if session.queue is not None:
@@ -96,7 +96,11 @@ def way_of(
         return unaided
     if command.reach is Reach.OPTIONS:
         sets_events = len(words) == 4 and words[2].lower() == b"notify-keyspace-events"
-        return Way.ALL_SHARDS if spanning and sets_events and not (session.endpoint or session.shares) else Way.HERE
+        return (
+            Way.ALL_SHARDS
+            if spanning and sets_events and not (session.mode.hides_cluster or session.shares)
+            else Way.HERE
+        )
     if spanning and reaches_further(store, command, words):
         return Way.HERE if served and _begins_here(sharding, store, session, command, words) else Way.TRANSACTION
     if served and not _is_for_primary(sharding, store, session, command, words):
@@ -175,7 +179,11 @@ def _needs_transaction(sharding: Sharding, store: ScriptStore, session: Session,
             return True
         if not command.keys and command.reach is not Reach.MESSAGE and command.name != "ping":
             return True  # it concerns this node or this connection
-        if session.endpoint and command.runs_script and needs_front(sharding, _body_of(store, command, words) or b""):
+        if (
+            session.mode.hides_cluster
+            and command.runs_script
+            and needs_front(sharding, _body_of(store, command, words) or b"")
+        ):
             return True
     return False
 

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from shardkv.errors import ReplyError
+from shardkv.state.mode import Mode
 from shardkv.state.modules import stepped_command
 from shardkv.types.search import backlog, documents
 from shardkv.types.search.commands import definitions
@@ -203,6 +204,7 @@ def test_a_proxy_client_s_write_starts_again_if_its_slot_moves_between_two_slice
     assert not client.session.out
     moved = iter([ReplyError("MOVED 1 127.0.0.1:7000")])
     monkeypatch.setattr(stepped_command.SteppedCommand, "_refusal", lambda self, ctx: next(moved, None))
-    client.engine.sharding.proxying = client.engine.sharding.proxies_all = True
+    client.engine.sharding.proxying, client.session.offered = True, Mode.FORWARDED
+    client.session.refresh()
     assert _reply(client).count(b"1,") == 29_999
     assert next(moved, None) is None

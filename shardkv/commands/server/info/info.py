@@ -11,6 +11,7 @@ from ....cluster.proxy.reports import MERGED_SECTIONS, lacking
 from ....pubsub.channels import Way
 from ....resp.info_text import field_lines, one_word
 from ....state.context import Context
+from ....state.mode import Mode
 from ....state.versions import REDIS_VERSION, SHARDKV_VERSION
 from ....state.world import Facts
 from ...hashes.expired_fields import hashes_that_expire
@@ -300,14 +301,16 @@ def render(ctx: Context, sections: Iterable[str]) -> str:
     if ctx.statistics.instruments.hot_keys.latest is None:
         wanted.discard("hotkeys")
     facts = ctx.world.facts()
-    if ctx.session.endpoint:
-        facts = facts | {"by_endpoint": True, "tcp_port": ctx.config.endpoint_port}
+    if ctx.session.mode.hides_cluster:
+        assert ctx.sharding.cluster is not None
+        port = ctx.config.endpoint_port if ctx.session.mode.forwards else ctx.sharding.cluster.view.me.replica_port
+        facts = facts | {"by_endpoint": True, "tcp_port": port}
     texts = []
     for name, title in _TITLES.items():
         if name in wanted:
             fields = SECTIONS[title](ctx, facts)
             texts.append(_module_text(title, fields) if name == "modules" else f"# {title}\r\n{field_lines(fields)}")
-    if ctx.session.endpoint and ctx.sharding.sharded and not wanted.isdisjoint(MERGED_SECTIONS):
+    if ctx.session.mode is Mode.ENDPOINT and ctx.sharding.sharded and not wanted.isdisjoint(MERGED_SECTIONS):
         assert ctx.sharding.cluster is not None
         texts.append(lacking(ctx.sharding.cluster.view.size - 1))
     for module in ctx.modules.listing() if wanted - _ALL else ():

@@ -9,6 +9,7 @@ from ....replication.replica import ReplicaLink, State
 from ....resp.info_text import one_word
 from ....state.context import Context
 from ....state.world import Facts
+from ..peer_addresses import primary_address, replica_address
 from .fields import Fields, two_decimals
 
 if TYPE_CHECKING:
@@ -30,10 +31,10 @@ def replication(ctx: Context, facts: Facts) -> Fields:
     for number, replica in enumerate(state.primary.replicas.values()):
         if replica.phase is not None:
             lag = replica.lag(ctx.now) if replica.phase is Phase.ONLINE else 0
+            host, port = replica_address(ctx, replica)
             yield (
                 f"slave{number}",
-                f"ip={one_word(replica.shown_address)},port={replica.port},state={replica.shown_phase},"
-                f"offset={replica.acked},lag={lag}",
+                f"ip={one_word(host)},port={port},state={replica.shown_phase},offset={replica.acked},lag={lag}",
             )
     if ctx.sharding.cluster is not None and config.durability == "quorum":
         yield from _durability(ctx, ctx.sharding.cluster.machine)
@@ -67,13 +68,11 @@ def _durability(ctx: Context, machine: ClusterMachine) -> Fields:
 def _primary(ctx: Context) -> Fields:
     """A replica's fields about its primary."""
     state = ctx.replication
-    assert state.address is not None
     link, now, config = state.link, ctx.time.stopwatch(), ctx.config
     up = link is not None and link.state is State.CONNECTED
     applied = state.history.offset if state.history.known else 1
     unapplied = 0 if state.feed_in is None else state.feed_in.unapplied
-    yield "master_host", state.address[0]
-    yield "master_port", state.address[1]
+    yield from zip(("master_host", "master_port"), primary_address(ctx), strict=True)
     yield "master_link_status", "up" if up else "down"
     yield "master_last_io_seconds_ago", int(now - link.last_io) if up and link is not None else -1
     yield "master_sync_in_progress", int(link is not None and link.state.syncing)

@@ -357,7 +357,9 @@ class Machine:
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
         client = self._clients[session] = _Client(
-            request, session.endpoint and self._needs_front(request), cancelled=False if session.closed else None
+            request,
+            session.mode.hides_cluster and self._needs_front(request),
+            cancelled=False if session.closed else None,
         )
         client.task = self.host.start(self._route(session, client, done))
 

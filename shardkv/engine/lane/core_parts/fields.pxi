@@ -3,7 +3,7 @@
 cdef struct SessionSlots:
     Py_ssize_t db, plain, on_lane, resp3, waiting, out, last_seen, last_command, commands, written, ends
     Py_ssize_t queues_on_lane, queue, queue_broken, watch_broken, queue_bytes
-    Py_ssize_t id, readonly, restricted, user, tracking, channels, patterns, shard_channels, endpoint
+    Py_ssize_t id, readonly, restricted, user, tracking, channels, patterns, shard_channels, mode
 cdef struct ContextSlots:
     Py_ssize_t session, db, dirty, effects, inside, command, words, client
 cdef struct MessagesSlots:
@@ -35,7 +35,7 @@ SESSION.queue = field_offset(Session, b"queue")
 SESSION.queue_broken = field_offset(Session, b"queue_broken")
 SESSION.watch_broken = field_offset(Session, b"watch_broken")
 SESSION.queue_bytes = field_offset(Session, b"queue_bytes")
-SESSION.endpoint = field_offset(Session, b"endpoint")
+SESSION.mode = field_offset(Session, b"mode")
 SESSION.id = field_offset(Session, b"id")
 SESSION.readonly = field_offset(Session, b"readonly")
 SESSION.restricted = field_offset(Session, b"restricted")

@@ -1,0 +1,60 @@
+"""Which of a node's ports for standalone clients are open.
+
+A node that is cut off closes its endpoint port, so that a client with several addresses tries the next. The replica
+port follows from the endpoint port, as the bus port does from the node's own. A node that cannot have it runs without.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Final
+
+from ..clients.listeners import Listeners, ListenFault
+
+if TYPE_CHECKING:
+    from shardkv.config import Config
+
+    from ..process.logs import Log
+
+REPLICA_PORT_OFFSET: Final = 10_000
+
+
+class Listening:
+    """``announce`` is called when ``replica_port`` has changed."""
+
+    def __init__(
+        self, config: Config, log: Log, endpoint: Listeners, replica: Listeners, announce: Callable[[], None]
+    ) -> None:
+        self._config = config
+        self._log = log
+        self.endpoint = endpoint
+        self._replica = replica
+        self._announce = announce
+        self._faults: dict[str, str] = {}  #: the logged reason why a port is not open
+        self.replica_port = 0
+
+    def update(self, *, cut_off: bool) -> None:
+        """Open and close the ports. Call it regularly, since a port that is taken may become free."""
+        config = self._config
+        self._open(self.endpoint, "endpoint port", 0 if cut_off else config.endpoint_port)
+        wanted = config.endpoint_port + REPLICA_PORT_OFFSET if config.endpoint_port and config.replica_announced else 0
+        port = self._open(self._replica, "replica port", wanted)
+        if port != self.replica_port:
+            self.replica_port = port
+            self._announce()
+
+    def _open(self, listeners: Listeners, name: str, port: int) -> int:
+        """Returns the port if it is open now, or else 0."""
+        try:
+            if port > 0xFFFF:
+                raise ListenFault(f"{port} is no port number")
+            if listeners.where != (tuple(self._config.bind), port):
+                listeners.open(self._config.bind, port)
+        except ListenFault as fault:
+            listeners.open(self._config.bind, 0)
+            if self._faults.get(name) != str(fault):
+                self._faults[name] = str(fault)
+                self._log("warning", f"This node has no {name}: {fault}")
+            return 0
+        self._faults.pop(name, None)
+        return port
