@@ -19,7 +19,7 @@ import trio
 from shardkv.cluster.shared_config import Entries
 from shardkv.config import Config, ConfigFault, Line, cmdline, conffile
 from shardkv.config.texts import encoding_warning
-from shardkv.engine.cluster.adopting import adopt_users, start_with_options
+from shardkv.engine.cluster.adopting import start_with_options, start_with_users
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules import redis_libraries
 from shardkv.engine.modules.tables import load_config, tables_of
@@ -35,7 +35,8 @@ from .cluster.nodes_file import NodesFileFault
 from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
 from .disk.aof import AppendOnly
 from .disk.loading import LoadFault
-from .disk.shared_config_file import SharedConfigFault, read_shared, shared_path
+from .disk.secret_file import take_secrets, warn_of_readable_secrets
+from .disk.shared_config_file import SharedConfigFault, read_shared
 from .disk.snapshots import Snapshots
 from .metrics.server import MetricsServer
 from .process import clock, process
@@ -114,7 +115,7 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
 
 
 def prepare(config: Config, lines: Sequence[Line]) -> Log:
-    """Change to ``dir`` and open the log. Raises ConfigFault with the offending configuration line."""
+    """Change to ``dir``, open the log and read the secrets. Raises ConfigFault with the offending line."""
     refuse_renames(config, lines)
     refuse_bad_users(config, lines)
     try:
@@ -134,6 +135,11 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
         log.probe()
     except OSError as error:
         raise fault_of("logfile", lines, error) from error
+    try:
+        take_secrets(config, log)
+    except (OSError, ValueError) as error:
+        raise fault_of("cluster-auth-secret-file", lines, error) from error
+    warn_of_readable_secrets(config, lines, log)
     for line in lines:
         if remark := encoding_warning(line.source, line.number, line.text):
             log("warning", remark)
@@ -145,9 +151,7 @@ def prepare(config: Config, lines: Sequence[Line]) -> Log:
 def take_shared_options(config: Config, log: Log) -> Entries:
     """Let the cluster's options override the node's own. Returns them with its users. Raises StartFault."""
     try:
-        entries = (
-            read_shared(shared_path(Path(config.cluster_config_file).absolute())) if config.cluster_enabled else {}
-        )
+        entries = read_shared(Path(config.cluster_config_file).absolute(), log) if config.cluster_enabled else {}
     except SharedConfigFault as fault:
         raise StartFault(str(fault)) from fault
     start_with_options(config, entries, log)
@@ -155,9 +159,9 @@ def take_shared_options(config: Config, log: Log) -> Entries:
     return entries
 
 
-def fault_of(option: str, lines: Sequence[Line], error: OSError) -> ConfigFault | StartFault:
+def fault_of(option: str, lines: Sequence[Line], error: OSError | ValueError) -> ConfigFault | StartFault:
     """A ConfigFault for the line that set ``option``."""
-    reason = error.strerror or str(error)
+    reason = getattr(error, "strerror", None) or str(error)
     for line in reversed(lines):
         if line.words[0].lower() == option:
             return ConfigFault(line.source, line.number, line.text, reason)
@@ -261,7 +265,7 @@ class Node:
         except ValueError as fault:
             raise StartFault(f"locale-collate: {fault}") from fault
         load_users(self.engine.clients.access, config, log)
-        adopt_users(self.engine.clients.access, self._shared, log)
+        start_with_users(self.engine.clients.access, config, self._shared, log)
         self.world.user_lines = partial(kept_lines, self.engine.clients.access, config)
         self.reactor = Reactor(self.engine, log)
         self.world.reactor = self.reactor

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 import platform
+import re
 import secrets
 import sys
 from collections.abc import Callable, Container, Iterable
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -33,6 +34,7 @@ from .disk import acl_file
 from .disk.durable_files import close, write_atomically
 from .disk.loading import LoadFault
 from .disk.saving_child import Children
+from .disk.secret_file import PRIVATE, SECRETS, keep_secrets, parse_secrets
 from .process import clock, collation, process
 from .process.allocator import Allocations
 from .process.shutdown import Shutdown
@@ -106,13 +108,24 @@ class NodeWorld:
             except FileNotFoundError:
                 old = ""
             modules = [f"loadmodule {quote(name)}" for name, *_ in self.config.loadmodule]
-            text = rewrite.rewrite(old, self.config, extra={"loadmodule": modules, "user": self.user_lines()})
+            extra = {"loadmodule": modules, "user": self.user_lines()}
+            extra |= {option.name: [] for option in SECRETS if self.config.cluster_auth_secret_file}
+            text = rewrite.rewrite(old, self.config, extra=extra)
             self._refuse_unusable(text)
-            write_atomically(self.config_file, text.encode("utf-8", "surrogateescape"))
+            write_atomically(self.config_file, text.encode("utf-8", "surrogateescape"), self._config_mode(text))
         except OSError as error:
             self._log("warning", f"CONFIG REWRITE failed: {error.strerror}")
             raise ReplyError(f"ERR Rewriting config file: {error.strerror}") from error
         self._log("notice", "CONFIG REWRITE executed with success.")
+
+    def _config_mode(self, text: str) -> int:
+        """Only its owner may read a file with a secret, or one that only the owner could read before."""
+        assert self.config_file is not None
+        config = self.config
+        has_secret = any(option.sensitive and not config.is_default(option) for option in config.options.values())
+        if has_secret or re.search(r"^user .*#", text, re.MULTILINE) or not self.config_file.exists():
+            return PRIVATE
+        return self.config_file.stat().st_mode & 0o777
 
     def _refuse_unusable(self, text: str) -> None:
         """Raise ReplyError if a node could not start from this configuration file."""
@@ -155,8 +168,26 @@ class NodeWorld:
         undo.callback(self.tls.restorer())
         self._renew_tls(changed)
         self._move_listeners(changed, undo)
+        if self.config.cluster_auth_secret_file:
+            self._keep_secrets(changed, undo)
         for apply in self.on_options_changed:
             apply(changed)
+
+    def _keep_secrets(self, changed: frozenset[str], undo: ExitStack) -> None:
+        """Write changed secrets to their file first, so that the node restarts with them."""
+        names = [option.name for option in SECRETS if option.name in changed]
+        if not names:
+            return
+        path = Path(self.config.cluster_auth_secret_file)
+        try:
+            with suppress(FileNotFoundError, ValueError):
+                undo.callback(keep_secrets, path, parse_secrets(path.read_bytes()))
+            keep_secrets(path, (self.config.cluster_auth_secret, self.config.cluster_auth_secret_accepted))
+        except OSError as error:
+            reason = f"{path} cannot be written ({error.strerror}): put the new secrets into it first"
+            raise set_failed(names[0], reason) from error
+        except ValueError as error:
+            raise set_failed(names[0], f"{path} cannot hold this value: {error}") from error
 
     def _collate(self) -> None:
         try:

@@ -62,6 +62,7 @@ class Option(Generic[T]):
         awaits: str | None = None,
         sensitive: bool = False,
         hidden: bool = False,
+        guarded: bool = False,
         file_only: bool = False,
         awaits_data: bool = False,
         rereads: bool = False,
@@ -69,9 +70,10 @@ class Option(Generic[T]):
         """``check`` gives the reason why a value is refused, or None.
 
         ``no_effect``: why the option is accepted but ignored. ``awaits``: the unimplemented feature that will use it.
-        ``sensitive``: never logged. ``hidden``: CONFIG GET matches only its full name. ``file_only``: not available
-        through CONFIG. ``awaits_data``: cannot be changed while the dataset is loading. ``rereads``: it names a file,
-        which may have changed, so setting the same value counts as a change.
+        ``sensitive``: never logged. ``hidden``: CONFIG GET matches only its full name. ``guarded``: likewise, but it is
+        documented, and only users who may set it see its value. ``file_only``: not available through CONFIG.
+        ``awaits_data``: cannot be changed while the dataset is loading. ``rereads``: it names a file, which may have
+        changed, so setting the same value counts as a change.
         """
         self.kind = kind
         self.default = default
@@ -84,6 +86,7 @@ class Option(Generic[T]):
         self.awaits = awaits
         self.sensitive = sensitive
         self.hidden = hidden
+        self.guarded = guarded
         self.file_only = file_only
         self.awaits_data = awaits_data
         self.rereads = rereads
@@ -191,8 +194,8 @@ class Table:
     def get(self, patterns: Iterable[bytes]) -> dict[str, str]:
         """CONFIG GET: the names and values that match any of the globs, ignoring case.
 
-        A hidden option is found only by its full name. Both names of an aliased option are given when both match. A
-        plain name comes back as it was spelt.
+        A hidden or guarded option is found only by its full name. Both names of an aliased option are given when both
+        match. A plain name comes back as it was spelt.
         """
         found: dict[str, str] = {}
         seen: set[str] = set()
@@ -201,7 +204,9 @@ class Table:
         for pattern in texts:
             if is_pattern(pattern):
                 match = matcher(pattern).fullmatch
-                spellings = [name for name, option in self.names.items() if not option.hidden and match(name)]
+                spellings = [
+                    name for name, each in self.names.items() if not (each.hidden or each.guarded) and match(name)
+                ]
             else:
                 spellings = [pattern] if pattern.lower() in self.names else []
             for spelling in spellings:

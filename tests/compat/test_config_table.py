@@ -81,6 +81,7 @@ LATER = {
     "cluster-auth-secret": "shardkv",
     "cluster-proxy": "shardkv",
     "cluster-auth-secret-accepted": "shardkv",
+    "cluster-auth-secret-file": "shardkv",
     "cluster-seeds": "shardkv",
     "endpoint-port": "shardkv",
     "durability": "shardkv",

@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import os
+import shlex
 from pathlib import Path
 
-from shardkv_cli.keeping.kept_options import OPTIONS_FILE, keep, merged
+from shardkv_cli.keeping.kept_options import merged
+from shardkv_cli.launcher.launch import plan_launch, prepare
 
 
 def test_options_stay_until_others_replace_them(tmp_path: Path) -> None:
     first = ["--appendonly", "yes", "--save", "", "--masterauth", "--se cret#", "--slave-priority", "5"]
     assert merged(tmp_path, first, password=False) == (first, [])
-    keep(tmp_path, first)
-    assert (tmp_path / OPTIONS_FILE).stat().st_mode & 0o077 == 0
+    (tmp_path / "node-options").write_text(f"# As earlier releases kept them.\n{shlex.join(first)}\n")
+    assert merged(tmp_path, [], password=False)[0] == first
+    prepare(plan_launch(1, 7000, tmp_path, first), "bind 127.0.0.2\n")
+    assert not (tmp_path / "node-options").exists()
     assert merged(tmp_path, first, password=False) == (first, [])
     options, remarks = merged(tmp_path, ["--replica-priority", "7", "--hz", "5"], password=False)
     assert options == [*first[:6], "--replica-priority", "7", "--hz", "5"]

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import json
+from itertools import permutations
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.configuration import Configuration, Shared, differences
+from shardkv_cli.cluster.configuration import Configuration, Shared, differences, foreign
 from shardkv_cli.keeping.shared_options import share
-from shardkv_node.disk.shared_config_file import SharedConfigFault, read_shared, write_shared
+from shardkv_node.disk.shared_config_file import NEXT_NODE, SharedConfigFault, read_shared, write_shared
 
-from shardkv.cluster.shared_config import Entry, Kind, SharedConfig, pack, unpack, values_of
+from shardkv.cluster.shared_config import DELETED, Entry, Kind, SharedConfig, pack, passwords_in, unpack, values_of
 from shardkv.config import Config
 from shardkv.engine.cluster.adopting import start_with_options
 
@@ -42,12 +45,70 @@ def test_nodes_end_up_equal_and_a_change_supersedes_all_that_its_node_has_seen(s
     assert len({node.digest for node in nodes}) == 1
 
 
+@given(st.lists(st.tuples(NODES, st.sampled_from(["password", "rule"])) | st.tuples(NODES, NODES)))
+def test_a_user_ends_up_with_the_latest_password_whatever_nodes_that_missed_it_change(steps):
+    name, nodes, latest = (Kind.USER, "app"), [SharedConfig() for _ in range(3)], "#file"
+
+    def user(node):
+        return node.entries[name].value if node.entries else "on #file +0"
+
+    for now, (at, step) in enumerate(steps, 1):
+        if isinstance(step, int):
+            send(nodes[at], nodes[step])
+            continue
+        latest = f"#{now}" if step == "password" else latest
+        [password] = [latest] if step == "password" else passwords_in(user(nodes[at]))
+        nodes[at].change({name: f"on {password} +{now}"}, str(at), now, {name: user(nodes[at])})
+    for source, target in permutations(nodes, 2):
+        send(source, target)
+    for source, target in permutations(nodes, 2):
+        send(source, target)
+    assert len({user(node) for node in nodes}) == len({node.digest for node in nodes}) == 1
+    assert passwords_in(user(nodes[0])) == {latest}
+
+
+def test_a_node_that_missed_a_deletion_does_not_bring_the_user_back():
+    name, most, cut_off = (Kind.USER, "app"), SharedConfig(), SharedConfig()
+    most.change({name: DELETED}, "a", 1)
+    cut_off.change({name: "on #leaked +get"}, "b", 2, {name: "on #leaked"})
+    send(cut_off, most)
+    send(most, cut_off)
+    assert most.entries[name].value == cut_off.entries[name].value == DELETED
+
+
+@pytest.mark.parametrize(
+    ("writer", "members", "counts"),
+    [("a" * 40, "b" * 40 + "\n" + "a" * 40, True), ("a" * 40, "b" * 40, False), ("a" * 40, None, False),
+     (None, "b" * 40, True), (None, "", False), (None, None, False)],
+)  # fmt: skip
+def test_the_file_counts_only_in_its_cluster_also_that_of_an_earlier_release(tmp_path, writer, members, counts):
+    row = {"kind": "option", "name": "hz", "stamp": 1, "author": "c", "value": "5"}
+    file, log = tmp_path / "nodes.conf.shared", []
+    file.write_text(json.dumps({"format": 1, "entries": [row]} | ({"node": writer} if writer else {})))
+    if members is not None:
+        (tmp_path / "nodes.conf").write_text(members)
+    entries = read_shared(tmp_path / "nodes.conf", lambda level, text: log.append(text))
+    assert (values_of(entries, Kind.OPTION), file.exists(), len(log)) == (
+        {"hz": "5"} if counts else {},
+        counts,
+        1 - counts,
+    )
+
+
+def test_a_new_node_may_have_only_what_the_cluster_has_or_overrides():
+    told = {Address("a", 1): Configuration(Shared("", ["hz"], ["app"], []), {"hz": "5", "durability": "quorum"}, {})}
+    same = Shared("", ["durability"], [], [], ["user app", "option hz"])
+    assert foreign(Configuration(same, {"durability": "quorum"}, {}), told) == []
+    other = Shared("", ["hz"], ["app"], [], ["user tester"])
+    assert foreign(Configuration(other, {"hz": "6"}, {}), told) == ["option hz", "user app", "user tester"]
+
+
 @pytest.mark.parametrize(
     "text", [b"", b"\xff", b"[" * 100_000, b'{"format": 2, "entries": []}', b'{"format": 1, "entries": [{"kind": 1}]}'],
     ids=range(5),
 )  # fmt: skip
 def test_a_damaged_file_is_refused_with_what_to_do(tmp_path, text):
-    (tmp_path / "file").write_bytes(text)
+    (tmp_path / "file.shared").write_bytes(text)
     with pytest.raises(SharedConfigFault, match="copy it from another node"):
         read_shared(tmp_path / "file")
 
@@ -68,13 +129,13 @@ def test_up_shares_what_it_is_given_anew_and_leaves_later_changes_alone(tmp_path
 
     def up(options, earlier):
         share(tmp_path, [tmp_path], options.split(), earlier.split())
-        return values_of(read_shared(file), Kind.OPTION)
+        return values_of(read_shared(tmp_path / "nodes.conf"), Kind.OPTION)
 
     given = "--durability quorum --cluster-node-timeout 3000 --maxmemory 1gb"
     assert up(given, "") == {"durability": "quorum", "cluster-node-timeout": "3000"}
-    config = SharedConfig(read_shared(file))
+    config = SharedConfig(read_shared(tmp_path / "nodes.conf"))
     config.change({(Kind.OPTION, "cluster-node-timeout"): "4000"}, "an operator", 0)
-    write_shared(file, config.entries)
+    write_shared(file, config.entries, NEXT_NODE)
     assert up(given, given) == {"durability": "quorum", "cluster-node-timeout": "4000"}
     assert up("--cluster-node-timeout 5000", given) == {"cluster-node-timeout": "5000"}
 

@@ -25,10 +25,13 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("redis-server") is None, reason="needs redis-server"),
 ]
 
-# redis-server has no cluster secret, so this wrapper drops the private files and execs it.
+# redis-server has no cluster secret and no seeds, so this wrapper execs it with the rest of launch.conf.
 NODE = """\
 import os, sys
-os.execvp("redis-server", ["redis-server", *sys.argv[4:], "--save", "", "--cluster-node-timeout", "2000"])
+own = sys.argv[1] + ".redis"
+with open(sys.argv[3]) as launched, open(own, "w") as file:
+    file.writelines(line for line in launched if not line.startswith(("cluster-auth", "cluster-seeds")))
+os.execvp("redis-server", ["redis-server", own, *sys.argv[4:], "--save", "", "--cluster-node-timeout", "2000"])
 """
 NODE_COMMAND = shlex.join([sys.executable, "-c", NODE])
 

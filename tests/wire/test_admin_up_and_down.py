@@ -50,7 +50,7 @@ def test_up_returns_with_a_cluster_that_down_stops(folder: Path) -> None:
     other = run_admin(*up, "--maxmemory", "60mb", folder=folder)
     assert other.returncode == 1
     assert other.stderr.endswith("shardkv-admin down stops them\n")
-    assert "50mb" in (folder / "cluster/node-options").read_text()
+    assert "50mb" in (folder / "cluster/launch.conf").read_text()
 
     record = read_record(folder / "cluster")
     frozen = record.nodes[-1][1]

@@ -64,9 +64,12 @@ def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
         with Client(away.host, away.port) as client:
             client.must("AUTH", "new")
             wait_for(lambda: link_is_up(client))
+        assert own(front, "_SHARED", file.read_bytes(), password="new").code == "NOPERM"
         for node in (here, away, front):
             node.kill()
+        front.options["requirepass"] = "ignored"
         Node.start(front)
+        assert "requirepass is not in force: the cluster defines" in front.log()
         assert has_all(front)
         assert "the cluster's value overrides this node's" in front.log()
 
@@ -105,3 +108,9 @@ def test_the_admin_changes_the_cluster_and_check_names_what_differs():
         assert own(new, "CONFIG", "GET", "durability", password="old")[1] == b"quorum"
         own(new, "CLUSTER", "RESET", password="old")
         assert not (new.directory / "nodes.conf.shared").exists()
+
+        said("config", *login, place(new), "setuser", "tester", "on")
+        for remedy in (lambda: own(new, "CLUSTER", "RESET", password="old"), new.restart):
+            assert "of another cluster: user tester" in said("add-node", place(new), first, "--yes", *login)
+            remedy()
+        assert own(new, "ACL", "USERS", password="old") == [b"default"]

@@ -46,7 +46,7 @@ def test_users_are_loaded_from_their_file_and_saved_to_it(tmp_path: Path, start_
         assert owner("ACL", "SETUSER", "bob", "on", "nopass", "+get") == "OK"
         assert owner("ACL", "SAVE") == "OK"
         assert "user bob on nopass sanitize-payload resetchannels -@all +get\n" in path.read_text()
-        assert path.stat().st_mode & 0o777 == 0o640
+        assert path.stat().st_mode & 0o777 == 0o600
         path.write_text("user default on nopass ~* &* +@all\nuser bob off")
         assert owner("ACL", "LOAD") == "OK"
         with pytest.raises(ConnectionError):

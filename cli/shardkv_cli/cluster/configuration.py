@@ -31,6 +31,14 @@ class Shared:
     options: list[str]
     users: list[str]
     deleted_users: list[str]
+    left_over: Sequence[str] = ()  #: in force since a cluster that the node has left, as "option NAME" or "user NAME"
+
+    @property
+    def names(self) -> list[str]:
+        """The options and users, written like ``left_over``."""
+        return [f"option {name}" for name in self.options] + [
+            f"user {name}" for name in self.users + self.deleted_users
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,9 +69,8 @@ async def shared_of(client: Client) -> Shared | None:
     if not isinstance(reply, list):
         return None
     fields = dict(zip(reply[::2], reply[1::2], strict=True))
-    return Shared(
-        to_text(fields[b"digest"]), *(_texts(fields[key]) for key in (b"options", b"users", b"deleted-users"))
-    )
+    lists = (_texts(fields.get(key)) for key in (b"options", b"users", b"deleted-users", b"left-over"))
+    return Shared(to_text(fields[b"digest"]), *lists)
 
 
 async def configuration_of(client: Client) -> Configuration:
@@ -96,6 +103,18 @@ def values_by_node(told: Mapping[Address, Configuration]) -> dict[str, dict[Addr
         for name, value in found.options.items():
             values.setdefault(name, {})[address] = value
     return dict(sorted(values.items()))
+
+
+def foreign(new: Configuration, told: Mapping[Address, Configuration]) -> list[str]:
+    """What a node that joins has from another cluster. Its entries would spread, and left-overs would be in force on it
+    unless this cluster overrides them. Pure."""
+    if new.shared is None:
+        return []
+    values = values_by_node(told)
+    overridden = {name for found in told.values() if found.shared for name in found.shared.names}
+    overridden |= {f"option {name}" for name in EQUAL_OPTIONS}
+    same = {f"option {name}" for name, value in new.options.items() if set(values.get(name, {}).values()) == {value}}
+    return [name for name in new.shared.names if name not in same] + sorted(set(new.shared.left_over) - overridden)
 
 
 def differences(told: Mapping[Address, Configuration]) -> Iterator[Difference]:

@@ -137,7 +137,7 @@ def fewest_replicas(seen: Survey) -> NodeReport:
         if node.line.primary in copies:
             copies[node.line.primary] += 1
     if not copies:
-        raise Failure("no primary of this cluster has slots (nothing was changed)")
+        raise Failure("no primary with slots answers; if one has failed, wait for its failover (nothing was changed)")
     return min((node for node in primaries_of(seen) if node.line.id in copies), key=lambda n: copies[n.line.id])
 
 

@@ -10,6 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from shardkv_node.disk.shared_config_file import shared_path
+
+from shardkv.config import cmdline
 from shardkv.config.quoting import quote
 
 from ..access import Access
@@ -89,15 +92,20 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     return ["--bind", host, "--cluster-announce-ip", host]
 
 
-def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | None) -> None:
-    """Makes the folders and files of the nodes. Raises Failure."""
-    lines = ""
+def create_files(home: Home, kept: Sequence[str], access: Access, seed: Address | None) -> None:
+    """Makes the folders and files of the nodes. ``kept``: the end of the plan's options, which later runs keep. Raises
+    Failure."""
+    plan = home.plan
+    lines = "".join(f"{line.text}\n" for line in cmdline.parse(plan.options[: len(plan.options) - len(kept)]).lines)
     if access.password is not None and access.user is None:
         lines += "".join(f"{name} {quote(access.password)}\n" for name in ("requirepass", "masterauth"))
     if seed is not None:  # in case this host's address changes across a restart
         lines += f"cluster-seeds {seed} {' '.join(node.seed for node in plan.nodes)}\n"
-    prepare(plan, lines)
+    prepare(plan, lines, kept)
     try:
+        for node in plan.nodes:
+            if not (node.home / NODES_CONF).exists():
+                shared_path(node.home / NODES_CONF).unlink(missing_ok=True)  # an earlier cluster's
         if home.newborn is not None:
             places = [
                 Place(secrets.token_hex(20), node.probe.host, node.probe.port, node.bus_port, node.tls_port)

@@ -4,33 +4,27 @@ from __future__ import annotations
 
 import shlex
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
 from shardkv_node.disk.durable_files import TempFile
 
-from shardkv.config import Config
+from shardkv.config import Config, ConfigFault, Line, cmdline, fault_line
 
 from ..exits import Failure
-from ..launcher.node_files import LAUNCH_CONF, NODE_CONF
-from ..launcher.secret import write_private
+from ..launcher.node_files import LAUNCH_CONF, had_password, last_options
 
-OPTIONS_FILE: Final = "node-options"
 _FILE_NAMES: Final = ("dbfilename", "appendfilename", "appenddirname")
 
 
-def _by_name(words: Sequence[str]) -> dict[str, list[str]]:
-    """All words of each option, which may be given several times and by any of its names."""
+def _by_name(lines: Iterable[Line]) -> dict[str, list[str]]:
+    """The command-line words of each option, which may be given several times and by any of its names."""
     found: dict[str, list[str]] = {}
-    name = ""
-    for place, word in enumerate(words):
-        is_value = place and words[place - 1].lower() == f"--{name}" != "--save"  # as on a node's command line
-        if word.startswith("--") and not is_value:
-            name = word[2:].partition(" ")[0].lower()
-        option = Config.names.get(name)
-        found.setdefault(name if option is None else option.name, []).append(word)
+    for name, *values in (line.words for line in lines):
+        option = Config.names.get(name.lower())
+        found.setdefault(name.lower() if option is None else option.name, []).extend([f"--{name}", *values])
     return found
 
 
@@ -41,15 +35,17 @@ def _shown(name: str, words: Sequence[str]) -> str:
 
 def merged(folder: Path, given: Sequence[str], *, password: bool) -> tuple[list[str], list[str]]:
     """The options to use, and what to tell the user about them. Raises Failure."""
-    file, new, remarks = folder / OPTIONS_FILE, _by_name(given), []
-    if "" in new:
+    if given and not given[0].startswith("--"):
         return list(given), []  # it is refused later
+    file, remarks = folder / LAUNCH_CONF, []
     try:
-        old = _by_name(shlex.split(file.read_text(errors="surrogateescape"), comments=True))
-    except (FileNotFoundError, NotADirectoryError, PermissionError):  # the start reports an unusable folder
-        old = {}
+        new, old = _by_name(cmdline.parse(given).lines), {}
+        with suppress(NotADirectoryError, PermissionError):  # the start reports an unusable folder
+            old = _by_name(last_options(folder))
+    except ConfigFault as fault:
+        raise Failure(fault_line(fault)) from None
     except (OSError, ValueError) as error:
-        raise Failure(f"{file}: {getattr(error, 'strerror', None) or error}") from None
+        raise Failure(f"the options in {folder} cannot be read: {getattr(error, 'strerror', None) or error}") from None
     if kept := [_shown(name, words) for name, words in old.items() if name not in new]:
         remarks.append(f"Options kept from the last run ({file}): {' '.join(kept)}")
     for name in [name for name in new if old.get(name, new[name]) != new[name]]:
@@ -64,9 +60,7 @@ def merged(folder: Path, given: Sequence[str], *, password: bool) -> tuple[list[
                 remarks.append(
                     "The nodes' AOFs are older than their snapshots, and are ignored without --appendonly yes"
                 )
-        launched = list(folder.glob(f"*/{LAUNCH_CONF}")) or folder.glob(f"*/{NODE_CONF}")
-        had_password = any(b"\nrequirepass " in path.read_bytes() for path in launched)
-        if had_password and not password and "requirepass" not in options:
+        if not password and "requirepass" not in options and had_password(folder):
             remarks.append("The last run had a password, and this one has none: give --password or REDISCLI_AUTH")
     return [word for words in options.values() for word in words], remarks
 
@@ -76,7 +70,7 @@ def begin_aofs(homes: Sequence[Path], options: Sequence[str]) -> None:
 
     A node takes a single file with a snapshot's contents for an AOF of Redis 6, and converts it.
     """
-    given = {name: words[-1] for name, words in _by_name(options).items()}
+    given = {name: words[-1] for name, words in _by_name(cmdline.parse(options).lines).items()}
     if given.get("appendonly", "").lower() != "yes":
         return
     snapshot, aof, folder = (given.get(name, Config.names[name].default) for name in _FILE_NAMES)
@@ -94,12 +88,3 @@ def begin_aofs(homes: Sequence[Path], options: Sequence[str]) -> None:
 
 def _last_change(paths: Sequence[Path]) -> float:
     return max((path.stat().st_mtime for path in paths), default=0.0)
-
-
-def keep(folder: Path, options: Sequence[str]) -> None:
-    """Raises Failure."""
-    lines = ["# Given to every node by shardkv-admin up.", *map(shlex.join, _by_name(options).values())]
-    try:
-        write_private(folder / OPTIONS_FILE, "".join(f"{line}\n" for line in lines))
-    except OSError as error:
-        raise Failure(f"{folder / OPTIONS_FILE}: {error.strerror}") from None

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from shardkv_node.disk.shared_config_file import SharedConfigFault, read_shared, shared_path, write_shared
+from shardkv_node.disk.shared_config_file import NEXT_NODE, SharedConfigFault, read_shared, shared_path, write_shared
 
 from shardkv.cluster.shared_config import Kind, Name, SharedConfig
 from shardkv.config import Config, ConfigFault, cmdline
@@ -24,8 +24,8 @@ def share(folder: Path, homes: Sequence[Path], options: Sequence[str], earlier: 
     author, paths = f"{socket.gethostname()}:{folder}", [shared_path(home / NODES_CONF) for home in homes]
     wanted, before, config = _values(options), _values(earlier), SharedConfig()
     try:
-        for path in paths:
-            config.entries |= config.news(read_shared(path))
+        for home in homes:
+            config.entries |= config.news(read_shared(home / NODES_CONF))
         known = config.entries
         names = [name for name in wanted if name not in known or wanted[name] != before.get(name)]
         names += [name for name, entry in known.items() if entry.author == author]
@@ -35,7 +35,7 @@ def share(folder: Path, homes: Sequence[Path], options: Sequence[str], earlier: 
         if changes:
             config.change(changes, author, int(time.time() * 1000))
             for path in paths:
-                write_shared(path, config.entries)
+                write_shared(path, config.entries, NEXT_NODE)
     except SharedConfigFault as fault:
         raise Failure(str(fault)) from None
     except OSError as error:

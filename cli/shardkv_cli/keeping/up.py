@@ -145,12 +145,11 @@ def up(
             return Keeper(places, access, keeping.limits, wants, own)
 
         def prepare(plan: LaunchPlan) -> None:
-            create_files(plan, home, access, seed)
+            create_files(home, shared, access, seed)
             homes = [node.home for node in plan.nodes]
             kept_options.begin_aofs(homes, shared)
             if seed is None:
                 shared_options.share(plan.folder, homes, shared, kept)
-            kept_options.keep(plan.folder, shared)
 
         def launch(joined: Callable[[], None] = lambda: None) -> int:
             gather = partial(form, shape=shape, patience=wait, access=access) if hosts > 1 else None

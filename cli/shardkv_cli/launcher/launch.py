@@ -17,6 +17,9 @@ from typing import Any
 import click
 import trio
 
+from shardkv.config import ConfigFault, cmdline, fault_line
+from shardkv.config.quoting import quote
+
 from ..access import json_option
 from ..address import HIGHEST_PORT, Address
 from ..cluster.view import BUS_OFFSET
@@ -41,9 +44,6 @@ RESERVED = {
 OWN_PORTS = ("--metrics-port", "--tls-port", "--endpoint-port")
 #: Options that can open a node to other hosts, as can ``--bind``.
 OPENING = {"--requirepass", "--user", "--aclfile", "--protected-mode", "--include", "--cluster-announce-ip"}
-#: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
-#: Other nodes keep the defaults, because all hosts of a cluster need the same timeout.
-LOCAL_OPTIONS = "cluster-node-timeout 2000\nrepl-diskless-sync-delay 0\n"
 #: With -P, modules are not looked up in the current folder.
 NODE_COMMAND = (sys.executable, "-P", "-m", "shardkv_cli.node")
 
@@ -55,6 +55,7 @@ class LaunchPlan:
     folder: Path
     nodes: tuple[NodeSpec, ...]
     local: bool  #: no other host can reach the nodes
+    options: tuple[str, ...] = ()  #: for all of them
 
 
 def plan_launch(
@@ -72,6 +73,10 @@ def plan_launch(
         name = word.partition("=")[0].lower()
         if name in RESERVED:
             raise ValueError(f"{name} cannot be given to all nodes: {RESERVED[name]}")
+    try:
+        cmdline.parse(options)
+    except ConfigFault as fault:
+        raise ValueError(fault_line(fault)) from None
     host = probe_host(options)
     return LaunchPlan(
         folder,
@@ -80,6 +85,7 @@ def plan_launch(
             for number in range(nodes)
         ),
         is_local(options),
+        tuple(options),
     )
 
 
@@ -93,18 +99,12 @@ def options_of(number: int, options: Sequence[str]) -> list[str]:
 
 
 def spec_of(probe: Address, folder: Path, command: Sequence[str], options: Sequence[str]) -> NodeSpec:
-    """One node: its own file comes first, the options of the user last, so that they win."""
+    """One node: its own file comes first, then launch.conf, and last what it does not share with the others."""
     home = folder / str(probe.port)
-    own = {
-        "--include": glob.escape(str(home / LAUNCH_CONF)),
-        "--port": str(probe.port),
-        "--dir": str(home),
-        "--cluster-enabled": "yes",
-        "--cluster-config-file": NODES_CONF,
-        "--logfile": LOG,
-    }
+    own = {"--include": glob.escape(str(folder / LAUNCH_CONF)), "--port": str(probe.port), "--dir": str(home)}
+    own |= {name.lower(): word for name, word in pairwise(options) if name.lower() in OWN_PORTS}
     words = [word for pair in own.items() for word in pair]
-    return NodeSpec(probe, home, (*command, str(home / NODE_CONF), *words, *options))
+    return NodeSpec(probe, home, (*command, str(home / NODE_CONF), *words), tuple(options))
 
 
 def bound_addresses(options: Sequence[str]) -> list[str]:
@@ -139,13 +139,13 @@ def require_free_ports(plan: LaunchPlan) -> None:
     """Raises Failure if a port of the plan is in use."""
     for node in plan.nodes:
         # On macOS a listener on all addresses does not keep another one from 127.0.0.1, only from all addresses.
-        hosts = [node.probe.host] if "--bind" in node.words else [node.probe.host, "0.0.0.0"]
+        hosts = [node.probe.host] if "--bind" in node.options else [node.probe.host, "0.0.0.0"]
         for port in (node.probe.port, node.bus_port):
             if any(is_busy(host, port) for host in hosts):
                 holder = listener_on(port)
                 by = f" by {holder}" if holder else ""
                 raise Failure(f"port {port} is already in use{by}; choose other ports with --port")
-        for name, word in pairwise(node.words):
+        for name, word in pairwise(node.options):
             port = int(word) if name.lower() in OWN_PORTS and word.isdecimal() else 0
             if 0 < port <= HIGHEST_PORT and any(is_busy(host, port) for host in hosts):
                 raise Failure(f"port {port} is already in use; choose other ports with {name}")
@@ -181,18 +181,23 @@ def is_busy(host: str, port: int) -> bool:
     return False
 
 
-def prepare(plan: LaunchPlan, lines: str = "") -> None:
-    """Makes the folders, the secret, and each node's private files, which get these lines too. Raises Failure."""
+def prepare(plan: LaunchPlan, lines: str = "", options: Sequence[str] | None = None) -> None:
+    """Makes the folders, the secret and the nodes' files. ``lines`` are for this launch only; ``options`` are those of
+    the plan unless given. Raises Failure."""
     try:
         for node in plan.nodes:
             node.home.mkdir(parents=True, exist_ok=True)
-        secret = cluster_secret(plan.folder)
-        seeds = " ".join(node.seed for node in plan.nodes)  # in case this host's addresses change
-        defaults = "shutdown-on-sigterm failover\n" + LOCAL_OPTIONS * plan.local
-        for node in plan.nodes:
-            write_files(
-                node.home, node.words, f"cluster-auth-secret {secret}\ncluster-seeds {seeds}\n{lines}", defaults
-            )
+        cluster_secret(plan.folder)
+        own = {
+            "cluster-enabled": "yes",
+            "cluster-config-file": NODES_CONF,
+            "logfile": LOG,
+            "cluster-auth-secret-file": quote(str(plan.folder / SECRET_FILE)),
+            "cluster-seeds": " ".join(node.seed for node in plan.nodes),  # in case this host's addresses change
+        }
+        lines = "".join(f"{name} {value}\n" for name, value in own.items()) + lines
+        homes = [node.home for node in plan.nodes]
+        write_files(plan.folder, homes, lines, plan.options if options is None else options, local=plan.local)
     except OSError as error:
         raise Failure(f"{error.filename or plan.folder}: {error.strerror}") from None
 
@@ -203,6 +208,7 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
         "command": "launch",
         "dir": str(plan.folder),
         "secret_file": str(plan.folder / SECRET_FILE),
+        "options": list(plan.options),
         "nodes": [
             {
                 "port": node.probe.port,
@@ -318,6 +324,8 @@ def show_plan(plan: LaunchPlan, as_json: bool) -> None:
     show(f"Nothing was started (--dry-run). The secret would be in {plan.folder / SECRET_FILE}; the processes:")
     for node in plan.nodes:
         click.echo(f"  {shlex.join(node.words)}")
+    if plan.options:
+        click.echo(f"{LAUNCH_CONF} would give them: {shlex.join(plan.options)}")
 
 
 if __name__ == "__main__":

@@ -1,35 +1,84 @@
-"""The two configuration files of a launched node."""
+"""Where launched nodes take their options from.
+
+| file | holds |
+|---|---|
+| ``DIR/launch.conf`` | all that the launch gives to its nodes; only their ports and folders are on the command line |
+| ``DIR/cluster-secret`` | the secret. The nodes read it at each start, and write it when it is changed |
+| ``DIR/PORT/node.conf`` | a few defaults, and what CONFIG REWRITE saves. launch.conf overrides it |
+"""
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from shardkv_node.disk.durable_files import write_atomically
+from shardkv_node.disk.secret_file import PRIVATE
+
+from shardkv.config import Line, cmdline, conffile
+from shardkv.config.quoting import quote_if_needed, to_bytes
+from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
 
-from .secret import write_private
-
-#: The node's own, which CONFIG REWRITE changes.
 NODE_CONF: Final = "node.conf"
-#: Written anew by each launch. It overrides the other.
 LAUNCH_CONF: Final = "launch.conf"
+#: Where earlier releases kept the options of ``up``, as a command line. They also had a launch.conf for each node.
+_OPTIONS_FILE: Final = "node-options"
 _HEAD: Final = "# This node's own options. Those of launch.conf and of the command line override them.\n"
-#: Saved lines that a directive does not override by coming later, so that they have to go.
-_IN_THE_WAY: Final = {"loadmodule": "loadmodule ", "user": "user ", "aclfile": "user ", "requirepass": "user default "}
+_LAUNCH_HEAD: Final = "# Written anew by each launch.\n"
+_GIVEN: Final = "# The options that were given. shardkv-admin up keeps those below this line.\n"
+_DEFAULT: Final = "shutdown-on-sigterm failover\n"
+#: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
+#: Other nodes keep the defaults, because all hosts of a cluster need the same timeout.
+_LOCAL_DEFAULTS: Final = ("cluster-node-timeout 2000\n", "repl-diskless-sync-delay 0\n")
+#: Saved lines that have to go, since a directive does not override them by coming later, or they copy a secret.
+_IN_THE_WAY: Final = {
+    "loadmodule": ("loadmodule ",),
+    "user": ("user ",),
+    "aclfile": ("user ",),
+    "requirepass": ("user default ", "requirepass "),
+    "masterauth": ("masterauth ",),
+    "cluster-auth-secret-file": ("cluster-auth-secret",),
+}
 
 
-def write_files(home: Path, words: Sequence[str], lines: str, defaults: str) -> None:
-    """``words``: the node's command line. ``defaults`` yield to what the node has saved. Raises OSError."""
-    own = home / NODE_CONF
-    text = read_text(own.read_bytes()) if own.exists() else ""
-    if not text or text.startswith("cluster-auth-secret "):  # earlier releases wrote their launch.conf here
-        text = _HEAD
-    given = _directives(lines) | _directives("\n".join(word[2:] for word in words if word.startswith("--")))
-    dropped = tuple(start for name, start in _IN_THE_WAY.items() if name in given)
-    write_private(own, "".join(line for line in text.splitlines(keepends=True) if not line.startswith(dropped)))
-    unsaved = (line for line in defaults.splitlines(keepends=True) if not _directives(line) & _directives(text))
-    write_private(home / LAUNCH_CONF, lines + "".join(unsaved))
+def write_files(folder: Path, homes: Sequence[Path], lines: str, options: Sequence[str], *, local: bool) -> None:
+    """``lines`` are the launcher's own; ``options``, a command line, override them. Raises OSError."""
+    given = "".join(f"{' '.join(map(quote_if_needed, line.words))}\n" for line in cmdline.parse(options).lines)
+    write_atomically(folder / LAUNCH_CONF, to_bytes(_LAUNCH_HEAD + lines + _GIVEN + given), PRIVATE)
+    (folder / _OPTIONS_FILE).unlink(missing_ok=True)
+    dropped = tuple(start for name in _directives(lines + given) for start in _IN_THE_WAY.get(name, ()))
+    for home in homes:
+        text = _text(home / NODE_CONF)
+        if text.startswith("cluster-auth-secret "):  # the first releases wrote their launch.conf here
+            text = ""
+        unsaved = (_HEAD,) if SIGNATURE in text else (_HEAD, _DEFAULT, *_LOCAL_DEFAULTS)
+        text = "".join(line for line in text.splitlines(True) if line not in unsaved and not line.startswith(dropped))
+        defaults = (line for line in (_DEFAULT, *_LOCAL_DEFAULTS * local) if not _directives(line) & _directives(text))
+        if (new := _HEAD + "".join(defaults) + text) != _text(home / NODE_CONF):
+            write_atomically(home / NODE_CONF, to_bytes(new), PRIVATE)
+        (home / LAUNCH_CONF).unlink(missing_ok=True)
+
+
+def last_options(folder: Path) -> list[Line]:
+    """The options that the last launch in a folder was given. Raises OSError, ValueError and ConfigFault."""
+    if earlier := _text(folder / _OPTIONS_FILE):
+        return list(cmdline.parse(shlex.split(earlier, comments=True)).lines)
+    own, _, given = _text(folder / LAUNCH_CONF).partition(_GIVEN)
+    numbered = enumerate(given.split("\n"), own.count("\n") + 2)
+    return list(filter(None, (conffile.words_of(text, str(folder / LAUNCH_CONF), at) for at, text in numbered)))
+
+
+def had_password(folder: Path) -> bool:
+    """Whether the last launch gave its nodes one. Raises OSError."""
+    launched = [*folder.glob(LAUNCH_CONF), *folder.glob(f"*/{LAUNCH_CONF}")] or folder.glob(f"*/{NODE_CONF}")
+    return any("requirepass" in _directives(_text(path)) for path in launched)
+
+
+def _text(path: Path) -> str:
+    return read_text(path.read_bytes()) if path.exists() else ""
 
 
 def _directives(text: str) -> set[str]:

@@ -7,7 +7,9 @@ import secrets
 import stat
 from pathlib import Path
 
-from shardkv.config.texts import read_text
+from shardkv_node.disk.secret_file import PRIVATE, parse_secrets
+
+from shardkv.config.quoting import to_text
 
 from ..exits import Failure
 
@@ -19,7 +21,7 @@ def cluster_secret(folder: Path) -> str:
     """The secret of ``folder``, made if there is none. Raises Failure if another user could have read it."""
     path = folder / SECRET_FILE
     try:
-        handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, PRIVATE)
     except FileExistsError:
         return read_secret(path)
     except OSError as error:
@@ -27,11 +29,13 @@ def cluster_secret(folder: Path) -> str:
     made = secrets.token_hex(SECRET_BYTES)
     with os.fdopen(handle, "w") as file:
         file.write(made + "\n")
+        file.flush()
+        os.fsync(handle)
     return made
 
 
 def read_secret(path: Path) -> str:
-    """An existing secret; raises Failure unless it is one word in a file that only this user can access."""
+    """An existing secret; raises Failure unless it is in a file that only this user can access."""
     try:
         handle = os.open(path, os.O_RDONLY | os.O_NOFOLLOW)
     except OSError as error:
@@ -43,16 +47,8 @@ def read_secret(path: Path) -> str:
             raise Failure(f"{path} is not a file owned by you, as the cluster secret must be")
         if mode & 0o077:
             raise Failure(f"{path} has mode {mode:04o}, so others may have read the cluster secret; make it 0600")
-        words = read_text(file.read()).split()
-    if len(words) != 1 or not words[0].isalnum():
-        raise Failure(f"{path} does not hold a cluster secret (one word of letters and digits)")
-    return words[0]
-
-
-def write_private(path: Path, text: str) -> None:
-    """Atomically writes a file that is never readable by other users."""
-    fresh = path.with_name(path.name + ".new")
-    fresh.unlink(missing_ok=True)
-    with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", errors="surrogateescape") as file:
-        file.write(text)
-    fresh.replace(path)
+        data = file.read()
+    try:
+        return to_text(parse_secrets(data)[0])
+    except ValueError as error:
+        raise Failure(f"{path}: {error}") from None

@@ -36,14 +36,16 @@ TAIL_BYTES = 4096
 
 @dataclass(frozen=True, slots=True)
 class NodeSpec:
-    """How to start one node: ``words`` is the command line, ``probe`` where it must answer, ``home`` its folder."""
+    """How to start one node: ``words`` is the command line, ``probe`` where it must answer, ``home`` its folder.
+    ``options`` are those that it was given, with its own ports."""
 
     probe: Address
     home: Path
     words: tuple[str, ...]
+    options: tuple[str, ...] = ()
 
     def _option(self, name: str) -> str:
-        return next((value for word, value in reversed(list(pairwise(self.words))) if word.lower() == name), "")
+        return next((value for word, value in reversed(list(pairwise(self.options))) if word.lower() == name), "")
 
     @property
     def tls_port(self) -> int:

@@ -1,6 +1,8 @@
 """Stores the cluster's options and users, and sends them to other nodes; see ``shardkv.cluster.shared_config``.
 
-They go to a node's client port, after a login, so a node takes them only from whoever may change them there anyway.
+They go to a node's client port. It takes them only from a login by the cluster's secret; where the nodes log in as a
+user, from whoever may change them there anyway.
+
 A node announces the digest of what it has *stored*, so the others repeat what it has failed to write.
 """
 
@@ -55,6 +57,8 @@ class ConfigSync:
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Serve until cancelled."""
+        if self.config.entries:
+            self._write()  # the file may not name this node yet
         async with trio.open_nursery() as self._nursery:
             task_status.started()
             await trio.sleep_forever()
@@ -67,14 +71,20 @@ class ConfigSync:
     def store(self) -> bool:
         """See the port."""
         if (digest := self.config.digest) != self.digest:
-            try:
-                write_shared(self._path, self.config.entries)
-            except OSError as error:
-                self._report(self.machine.view.myself, f"{self._path} cannot be written: {error.strerror}")
+            if not self._write():
                 return False
-            self._report(self.machine.view.myself, "")
             self.digest = digest
             self._stored()
+        return True
+
+    def _write(self) -> bool:
+        myself = self.machine.view.myself
+        try:
+            write_shared(self._path, self.config.entries, myself)
+        except OSError as error:
+            self._report(myself, f"{self._path} cannot be written: {error.strerror}")
+            return False
+        self._report(myself, "")
         return True
 
     def spread(self, done: Callable[[bool], None]) -> bool:
@@ -87,7 +97,7 @@ class ConfigSync:
 
     def forget(self) -> None:
         """This node has left its cluster."""
-        self.config.entries.clear()
+        self.config.leave()
         self.store()
 
     def differs(self, node_id: NodeId) -> None:

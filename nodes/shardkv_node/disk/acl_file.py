@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import stat
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Final
@@ -17,9 +16,8 @@ from shardkv.engine.modules.tables import users_of
 from shardkv.state.clients.access_control import Access
 
 from .durable_files import write_atomically
+from .secret_file import PRIVATE
 
-#: A new file is accessible to its owner only, since it holds password hashes.
-_OWN_MODE: Final = 0o600
 _BOTH: Final = (
     "Configuring Redis with users defined in redis.conf and at the same setting an ACL file path is invalid. This "
     "setup is very likely to lead to configuration errors and security holes, please define either an ACL file or "
@@ -83,9 +81,5 @@ def read_file(path: str) -> str:
 
 
 def write_file(path: str, text: str) -> None:
-    """Replace an ACL file, which keeps its permissions. Raises OSError."""
-    try:
-        mode = stat.S_IMODE(Path(path).stat().st_mode)
-    except FileNotFoundError:
-        mode = _OWN_MODE
-    write_atomically(Path(path), text.encode("utf-8", "surrogateescape"), mode)
+    """Replace an ACL file. Raises OSError."""
+    write_atomically(Path(path), text.encode("utf-8", "surrogateescape"), PRIVATE)

@@ -1,16 +1,24 @@
-"""The file beside nodes.conf in which a node keeps the cluster's options and users."""
+"""The file beside nodes.conf in which a node keeps the cluster's options and users.
+
+It names the node that has written it, and counts only beside a nodes.conf that lists that node. So it may be copied
+within a cluster, but a host that is reused brings nothing into another one.
+"""
 
 from __future__ import annotations
 
+import json
+from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
 from shardkv.cluster.shared_config import Entries, pack, unpack
+from shardkv.config.texts import read_text
 
-from .durable_files import write_atomically
+from .durable_files import discard, write_atomically
+from .secret_file import PRIVATE
 
-#: It holds the hashes of passwords.
-_MODE: Final = 0o600
+#: In place of a node's id: the file is for the node that is going to start here.
+NEXT_NODE: Final = ""
 
 
 class SharedConfigFault(Exception):
@@ -22,22 +30,32 @@ def shared_path(nodes_conf: Path) -> Path:
     return nodes_conf.with_name(f"{nodes_conf.name}.shared")
 
 
-def read_shared(path: Path) -> Entries:
-    """The entries; none without a file. Raises SharedConfigFault: a node must not start without its passwords."""
+def read_shared(nodes_conf: Path, log: Callable[[str, str], None] = lambda level, text: None) -> Entries:
+    """The entries beside a nodes.conf; none without a file. The file of another cluster is deleted. Raises
+    SharedConfigFault: a node must not start without its passwords."""
+    path = shared_path(nodes_conf)
     try:
-        return unpack(path.read_bytes())
+        packed = path.read_bytes()
+        entries = unpack(packed)
+        writer = json.loads(packed).get("node")  # earlier releases name none
+        members = nodes_conf.read_bytes() if nodes_conf.exists() else b""
     except (FileNotFoundError, NotADirectoryError):
         return {}
     except (OSError, ValueError) as error:
         raise SharedConfigFault(
-            f"{path} cannot be read: {getattr(error, 'strerror', None) or error}. It has the cluster's options and "
-            "users; copy it from another node"
+            f"{getattr(error, 'filename', None) or path} cannot be read: {getattr(error, 'strerror', None) or error}. "
+            f"{path.name} has the cluster's options and users; copy it from another node"
         ) from None
+    if writer == NEXT_NODE or (members and str(writer or "") in read_text(members)):
+        return entries
+    log("warning", f"{path} is deleted: it has the options and users of a cluster that this node is not a member of")
+    discard(path)
+    return {}
 
 
-def write_shared(path: Path, entries: Entries) -> None:
-    """Raises OSError."""
+def write_shared(path: Path, entries: Entries, writer: str) -> None:
+    """``writer``: the node's id. Raises OSError."""
     if entries:
-        write_atomically(path, pack(entries), _MODE)
+        write_atomically(path, pack(entries, node=writer), PRIVATE)
     else:
         path.unlink(missing_ok=True)

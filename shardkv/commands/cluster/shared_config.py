@@ -26,7 +26,8 @@ def cluster_share(ctx: Context) -> Simple:
 
 @command("CLUSTER SHARED", flags=_ADMIN, group="cluster", since="8.10.0", tips=("nondeterministic_output",))
 def cluster_shared(ctx: Context) -> Reply:
-    """Returns the names of the options and users that belong to the cluster, and a digest of their revisions."""
+    """Returns the names of the options and users that belong to the cluster, a digest of their revisions, and
+    what is still in force of a cluster that this node has left."""
     config = cluster_port(ctx).shared.config
     users = values_of(config.entries, Kind.USER)
     return {
@@ -34,6 +35,7 @@ def cluster_shared(ctx: Context) -> Reply:
         b"options": [to_bytes(name) for name in sorted(values_of(config.entries, Kind.OPTION))],
         b"users": [to_bytes(name) for name in sorted(users) if users[name] != DELETED],
         b"deleted-users": [to_bytes(name) for name in sorted(users) if users[name] == DELETED],
+        b"left-over": [to_bytes(f"{kind} {name}") for kind, name in sorted(config.left_over - config.entries.keys())],
     }
 
 

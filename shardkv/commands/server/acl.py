@@ -18,7 +18,7 @@ from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Reply, SetReply, Simple
 from ...state.context import Context
-from .sharing import refuse_lockout, share_if_wanted, users_now
+from .sharing import not_yet_shared, refuse_lockout, share_if_wanted, users_now
 
 _OPEN: Final = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE
 _ADMIN: Final = _OPEN | Flags.ADMIN
@@ -82,9 +82,10 @@ def acl_setuser(ctx: Context, name: bytes, *rules: bytes) -> Simple:
     except RuleFault as fault:
         raise ReplyError(f"ERR Error in ACL SETUSER modifier '{to_text(fault.word)}': {fault.reason}") from None
     refuse_lockout(ctx, {name: planned})
+    before = users_now(ctx, [name])
     access.settle(planned)
     ctx.observers.waiting.check_permissions()
-    return share_if_wanted(ctx, users_now(ctx, [name]), OK)
+    return share_if_wanted(ctx, users_now(ctx, [name]), OK, before)
 
 
 @command(
@@ -296,9 +297,10 @@ def acl_load(ctx: Context) -> Simple:
     access = ctx.clients.access
     planned = {user.name: None for user in access.users} | {user.name: user for user in (access.users.first(), *users)}
     refuse_lockout(ctx, planned)
+    before = users_now(ctx, planned)
     access.replace(users)
     ctx.observers.waiting.check_permissions()
-    return share_if_wanted(ctx, users_now(ctx, planned), OK)
+    return share_if_wanted(ctx, not_yet_shared(ctx, users_now(ctx, planned)), OK, before)
 
 
 @command(

@@ -40,6 +40,9 @@ def config_get(ctx: Context, *patterns: bytes) -> dict[bytes, bytes]:
     found = ctx.config.get(patterns)
     if ctx.session.mode.hides_cluster and "cluster-enabled" in found:
         found["cluster-enabled"] = "no"
+    user = ctx.session.user
+    if user is not None and not user.unrestricted and user.refuses("config|set", False, [b"CONFIG", b"SET"]):
+        found |= {name: "(redacted)" for name in found if found[name] and ctx.config.names[name.lower()].guarded}
     return {to_bytes(name): to_bytes(shown) for name, shown in found.items()}
 
 

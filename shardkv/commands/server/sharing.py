@@ -52,17 +52,28 @@ def users_now(ctx: Context, names: Iterable[bytes]) -> dict[Name, str | None]:
     return {(Kind.USER, to_text(name)): DELETED if user is None else user.shown() for name, user in users.items()}
 
 
-def share_if_wanted(ctx: Context, values: Mapping[Name, str | None], reply: R) -> R:
+def not_yet_shared(ctx: Context, values: Mapping[Name, str | None]) -> dict[Name, str | None]:
+    """Those of the values that are not the cluster's already. Repeating one would undo changes that this node has
+    missed."""
+    entries = ctx.sharding.cluster.shared.config.entries if ctx.sharding.cluster is not None else {}
+    return {name: value for name, value in values.items() if name not in entries or entries[name].value != value}
+
+
+def share_if_wanted(
+    ctx: Context, values: Mapping[Name, str | None], reply: R, before: Mapping[Name, str | None] | None = None
+) -> R:
     """``share`` if the client changes the whole cluster."""
-    return share(ctx, values, reply) if values and is_shared(ctx) else reply
+    return share(ctx, values, reply, before) if values and is_shared(ctx) else reply
 
 
-def share(ctx: Context, values: Mapping[Name, str | None], reply: R) -> R:
+def share(
+    ctx: Context, values: Mapping[Name, str | None], reply: R, before: Mapping[Name, str | None] | None = None
+) -> R:
     """Make these values the cluster's. Outside a transaction, the reply waits until the other nodes have stored them or
-    failed to."""
+    failed to. ``before``: the changed users as they were."""
     cluster, session = ctx.sharding.cluster, ctx.session
     assert cluster is not None
-    cluster.shared.config.change(values, cluster.view.myself, ctx.now)
+    cluster.shared.config.change(values, cluster.view.myself, ctx.now, before)
     stored = cluster.shared.store()
     blocked = None
 

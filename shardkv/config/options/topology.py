@@ -209,9 +209,21 @@ class Cluster(Table, title="cluster"):
         "The secret by which nodes authenticate each other, on the bus and on their client ports. Empty: joining takes "
         "the password, if any, and nodes log in with masterauth.",
         sensitive=True,
+        guarded=True,
     )
     cluster_auth_secret_accepted = Option(
-        Secret(), b"", "A second secret that other nodes may use, while the secret is being changed.", sensitive=True
+        Secret(),
+        b"",
+        "A second secret that other nodes may use, while the secret is being changed.",
+        sensitive=True,
+        guarded=True,
+    )
+    cluster_auth_secret_file = Option(
+        Text(),
+        "",
+        "A file with cluster-auth-secret, and on a second line cluster-auth-secret-accepted. It overrides both, "
+        "and CONFIG SET of either writes it.",
+        mutable=IMMUTABLE,
     )
     cluster_announce_ip = Option(
         Text(),

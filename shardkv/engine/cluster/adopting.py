@@ -11,11 +11,11 @@ from typing import Final
 from ...acl.rules import RuleFault
 from ...acl.user import User
 from ...acl.users import DEFAULT
-from ...cluster.shared_config import DELETED, Entries, Kind, unpack, values_of
+from ...cluster.shared_config import DELETED, Entries, Kind, passwords_in, unpack, values_of
 from ...commands.cluster.cluster import cluster_port
 from ...commands.server.config import set_options
 from ...config import Config
-from ...config.quoting import to_bytes
+from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
 from ...errors import Loading, ReplyError
@@ -48,7 +48,25 @@ def _options(config: Config, entries: Entries, log: Log) -> dict[str, str]:
     return usable
 
 
-def adopt_users(access: Access, entries: Entries, log: Log) -> None:
+def start_with_users(access: Access, config: Config, entries: Entries, log: Log) -> None:
+    """Override the users of a node's files, and log each of their passwords and rules that is not in force."""
+    own = {user.name: user.shown() for user in access.users if user.name != DEFAULT or config.aclfile or config.user}
+    _adopt_users(access, entries, log)
+    for name, rules in own.items():
+        user = access.users.get(name)
+        if user is None or user.shown() != rules:
+            what = "password" if user is None or passwords_in(user.shown()) != passwords_in(rules) else "definition"
+            log(
+                "warning",
+                f"This node's {what} of the user {to_text(name)!r} is not in force: the cluster's overrides it",
+            )
+    default = access.users.default
+    if config.requirepass and (default.needs_no_password or not default.accepts(config.requirepass)):
+        origin = "the cluster" if DEFAULT.decode() in values_of(entries, Kind.USER) else "aclfile or a user line"
+        log("warning", f"requirepass is not in force: {origin} defines the user 'default'")
+
+
+def _adopt_users(access: Access, entries: Entries, log: Log) -> None:
     """Create, replace and delete users."""
     for name, rules in values_of(entries, Kind.USER).items():
         if rules == DELETED:
@@ -66,6 +84,8 @@ def adopt_users(access: Access, entries: Entries, log: Log) -> None:
 def _merge(ctx: Context, packed: bytes) -> Simple:
     """Takes over those of another node's shared options and users that are newer than this node's."""
     shared, log = cluster_port(ctx).shared, ctx.world.log
+    if ctx.session.user is not None and ctx.config.cluster_auth_secret and not shared.needs_user:
+        raise ReplyError("NOPERM Only the nodes of the cluster may send this command")
     try:
         news = shared.config.news(unpack(packed))
     except ValueError as fault:
@@ -77,7 +97,7 @@ def _merge(ctx: Context, packed: bytes) -> Simple:
             del news[Kind.OPTION, name]  # it is sent again
         except ReplyError as error:
             log("warning", f"The cluster's {name} cannot be used here: {error.text}")
-    adopt_users(ctx.clients.access, news, log)
+    _adopt_users(ctx.clients.access, news, log)
     ctx.observers.waiting.check_permissions()
     shared.config.entries |= news
     if news:
