@@ -11,6 +11,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Final
 
+from tests.support.production import Production
+
 from . import (
     applications,
     beside,
@@ -72,6 +74,13 @@ def _with_replicas(chosen: argparse.Namespace) -> list[str]:
     found = applications.compare_replicated(rounds, scale, _progress, chosen.cases)
     print(f"\n{applications.replicated_table(found)}")
     return applications.missed_replicated(found)
+
+
+def _in_production(chosen: argparse.Namespace) -> list[str]:
+    rounds, scale = chosen.rounds or (1 if chosen.quick else 3), 0.3 if chosen.quick or chosen.short else 1.0
+    found = applications.compare_in_production(rounds, scale, _progress, chosen.cases)
+    print(f"\n{applications.replicated_table(found)}")
+    return applications.missed_replicated(found, "in production")
 
 
 def _production(chosen: argparse.Namespace) -> list[str]:
@@ -167,7 +176,8 @@ def _memory(chosen: argparse.Namespace) -> list[str]:
 
 
 def _costs(chosen: argparse.Namespace) -> list[str]:
-    rows = costs.measure(costs.SIZES[:2] if chosen.quick else costs.SIZES, _progress)
+    with Production() as cluster:
+        rows = costs.measure(costs.SIZES[:2] if chosen.quick else costs.SIZES, _progress, cluster)
     print(f"\n{costs.as_table(rows)}")
     return costs.missed(rows)
 
@@ -271,6 +281,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "mixed-load": ("a million small keys: CPU, memory and latency, also while saving and evicting", _mixed_load),
     "small-keys": ("CPU and memory of 14 kinds of small collections in use", _small_keys),
     "with-replicas": ("CPU per job of the applications on a primary and two replicas", _with_replicas),
+    "in-production": ("the same in the manual's production configuration", _in_production),
     "production": ("CPU beside Redis 8.8 with ACL rules, TLS, caching, events and scripts", _production),
     "applications": ("CPU per job of BullMQ, Celery, RQ and others; their rate on three shards", _applications),
     "endpoint": ("the same jobs on one shard with endpoint ports; relaying beside HAProxy", _endpoint),
@@ -286,7 +297,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "bulk": ("very many commands in one script and in one transaction", _bulk),
     "memory": ("growth of resident memory for the same data", _memory),
     "eviction": ("hit rates, memory at its limit, and what a limit costs SET", _eviction),
-    "costs": ("time per operation as the data grows to a million", _costs),
+    "costs": ("time per operation as the data grow to a million, in the production configuration", _costs),
     "stalls": ("client latency during mass deletion and expiry", _stalls),
     "rest": ("CPU time of a node and of a cluster that no client uses", _rest),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and recall", _vectors),

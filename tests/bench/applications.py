@@ -9,16 +9,18 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
+from urllib.parse import urlencode
 
 from shardkv_testing.cluster import Cluster
 
 from tests.support.oracle import Redis88
 from tests.support.processes import Node, Server
+from tests.support.production import APP, Host, Production, redis_like
 from tests.support.replication import link_to
 from tests.support.wire import Client
 
@@ -41,6 +43,8 @@ APPLICATIONS: Final = {
     "RQ": ("with_rq.py", 1000),
     "Sidekiq": ("with_sidekiq.rb", 3000),
 }
+#: Their programs take only a port.
+WITHOUT_TLS: Final = ("a connection for each page", "Sidekiq")
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,9 +99,34 @@ def compare_replicated(
         return found
 
 
-def chosen(cases: str, scale: float, progress: Callable[[str], None]) -> Iterator[tuple[str, str, int]]:
+def compare_in_production(
+    rounds: int, scale: float, progress: Callable[[str], None], cases: str = ""
+) -> dict[str, tuple[Sample, Sample]]:
+    """``compare_replicated`` in the manual's production configuration. Redis has all of that but the quorum."""
+    with Production() as cluster, redis_like(cluster, Redis88, REPLICAS) as theirs:
+        node, found = cluster.primary(), {}
+        ports = {node: node.endpoint, theirs[0]: theirs[0].options["tls-port"]}
+        replicas = {node: [host for host in cluster.hosts if host is not node], theirs[0]: theirs[1:]}
+        for name, program, jobs in chosen(cases, scale, progress, WITHOUT_TLS):
+
+            def measure(server: Server, program: str = program, jobs: int = jobs) -> Sample:
+                place = f"{':'.join(APP)}@{server.host}:{ports[server]}"
+                url = f"rediss://{place}/{{}}?{urlencode(cluster.client_options())}"
+                return run_jobs(server, program, jobs, replicas[server], url)
+
+            for server in replicas:
+                measure(server, jobs=20)
+            found[name] = in_turns(node, theirs[0], rounds, measure, 0)
+        return found
+
+
+def chosen(
+    cases: str, scale: float, progress: Callable[[str], None], without: Collection[str] = ()
+) -> Iterator[tuple[str, str, int]]:
     """The name, program and number of jobs of each installed application whose name contains ``cases``."""
     for name, (program, jobs) in APPLICATIONS.items():
+        if name in without:
+            continue
         if cases in name and program.endswith(".rb") and not shutil.which("sidekiq"):
             progress("Sidekiq is left out: it is not installed (Debian package: ruby-sidekiq)")
         elif cases in name:
@@ -105,12 +134,13 @@ def chosen(cases: str, scale: float, progress: Callable[[str], None]) -> Iterato
             yield name, program, round(jobs * scale)
 
 
-def run_jobs(server: Server, program: str, jobs: int, replicas: Sequence[Server] = ()) -> Sample:
+def run_jobs(server: Server, program: str, jobs: int, replicas: Sequence[Server] = (), url: str = "") -> Sample:
     """One run of a program on an emptied server."""
-    with Client(server.host, server.port) as client:
+    with server.client() if isinstance(server, Host) else Client(server.host, server.port) as client:
         client.must("FLUSHALL")
     command = ["ruby" if program.endswith(".rb") else sys.executable, program]
     environment = os.environ | {"PORT": str(server.port), "JOBS": str(jobs), "C_FORCE_ROOT": "1"}
+    environment["URL"] = url or f"redis://127.0.0.1:{server.port}/{{}}"
     folder, before = Path(__file__).with_name("jobs"), sum(map(cpu_seconds, [server, *replicas]))
     done = subprocess.run(
         command, cwd=folder, env=environment, capture_output=True, text=True, timeout=RUN_LIMIT, check=False
@@ -144,10 +174,10 @@ def as_table(rows: Sequence[Row]) -> str:
     return "\n".join([head, "-" * len(head), *lines])
 
 
-def missed_replicated(found: dict[str, tuple[Sample, Sample]]) -> list[str]:
+def missed_replicated(found: dict[str, tuple[Sample, Sample]], how: str = "with replicas") -> list[str]:
     """One sentence for each missed target."""
     return [
-        f"{name} with replicas: {cpu:.2f} times Redis 8.8's CPU per job, promised {REPLICATED_MAX}"
+        f"{name} {how}: {cpu:.2f} times Redis 8.8's CPU per job, promised {REPLICATED_MAX}"
         for name, (ours, theirs) in found.items()
         if (cpu := ours.cpu_us / theirs.cpu_us) > REPLICATED_MAX
     ]

@@ -1,7 +1,7 @@
 """How the cost of an operation grows with the data. It must be constant or logarithmic where it is in Redis.
 
-This runs in process, since only the order of growth matters. Each size has its own engine, and the fastest batch
-counts.
+The benchmark runs on the manual's production configuration, and a test runs in process. Only the order of growth
+matters, so the fastest batch counts.
 """
 
 from __future__ import annotations
@@ -9,6 +9,7 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass
 from random import Random
 from typing import Final
@@ -16,6 +17,8 @@ from typing import Final
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from tests.support.engine_client import BEGIN, FakeWorld
+from tests.support.production import Production
+from tests.support.wire import Client, request
 
 Words = list[bytes]
 
@@ -26,6 +29,8 @@ SMALL: Final = 1_000  # data of this size are filled again before each batch of 
 #: Allowed slowdown from the smallest to the largest data. It leaves room for cache misses and logarithms; a linear
 #: operation would be hundreds of times slower.
 MOST: Final = 60.0
+#: The same for each key of a request that names a tenth of all keys.
+MOST_FOR_EACH_KEY: Final = 5.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,6 +44,7 @@ class Cost:
     needs: str
     request: Callable[[Random, int], Words]
     takes: bool = False
+    wide: bool = False  #: one request names a tenth of all keys, and its time is divided by their number
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,6 +53,7 @@ class Row:
 
     name: str
     times: dict[int, float]
+    most: float = MOST
 
     @property
     def growth(self) -> float:
@@ -57,8 +64,11 @@ class Row:
 class Subject:
     """An engine with data of one size, filled when first asked for."""
 
-    def __init__(self, size: int) -> None:
-        self.size = size
+    def __init__(self, size: int, client: Client | None = None) -> None:
+        """With a ``client``, its server is emptied and takes the engine's place."""
+        self.size, self.client = size, client
+        if client is not None:
+            client.must("FLUSHALL")
         self.rng = Random(size)
         world = FakeWorld()
         self.engine = world.engine = Engine(Config(), world, Random(0), time.perf_counter)
@@ -75,10 +85,14 @@ class Subject:
 
     def run(self, requests: Sequence[Words]) -> None:
         """Run requests. Raises RuntimeError for an error among the replies."""
-        self.engine.time.begin(BEGIN)
-        self.engine.run(self.session, list(requests))
-        replies = self.session.out[:]
-        self.session.out.clear()
+        if self.client is not None:
+            self.client.send_bytes(b"".join(request(*words) for words in requests))
+            replies = [self.client.read_raw() for _ in requests]
+        else:
+            self.engine.time.begin(BEGIN)
+            self.engine.run(self.session, list(requests))
+            replies = self.session.out[:]
+            self.session.out.clear()
         if wrong := next((reply for reply in replies if reply.startswith(b"-")), None):
             raise RuntimeError(wrong.decode())
 
@@ -90,11 +104,11 @@ class Subject:
                 self.run([[b"FLUSHALL"]])
                 self._filled.clear()
                 self.need(cost.needs)
-            batch = [cost.request(self.rng, self.size) for _ in range(BATCH)]
+            batch = [cost.request(self.rng, self.size) for _ in range(1 if cost.wide else BATCH)]
             begun = time.perf_counter()
             self.run(batch)
             taken.append(time.perf_counter() - begun)
-        return min(taken[1:]) / BATCH * 1e6
+        return min(taken[1:]) / (self.size // 10 if cost.wide else BATCH) * 1e6
 
 
 def _named(numbers: Iterable[int]) -> list[bytes]:
@@ -140,6 +154,10 @@ _FILL: Final[dict[str, Callable[[range], list[Words]]]] = {
 
 def _any(rng: Random, size: int) -> bytes:
     return b"element:%d" % rng.randrange(size)
+
+
+def _tenth(rng: Random, size: int) -> list[bytes]:
+    return _named(rng.sample(range(size), size // 10))
 
 
 def _middle(rng: Random, size: int) -> tuple[bytes, bytes]:
@@ -339,34 +357,44 @@ COSTS: Final = (
     Cost("MEMORY USAGE of a set", "set", lambda rng, n: [b"MEMORY", b"USAGE", b"set"]),
     Cost("OBJECT ENCODING", "zset", lambda rng, n: [b"OBJECT", b"ENCODING", b"zset"]),
     Cost("GET", "keys", lambda rng, n: [b"GET", _any(rng, n)]),
+    Cost(
+        "MSET, for each key",
+        "keys",
+        lambda rng, n: [b"MSET", *(w for k in _tenth(rng, n) for w in (k, b"y"))],
+        wide=True,
+    ),
+    Cost("DEL, for each key", "keys", lambda rng, n: [b"DEL", *_tenth(rng, n)], takes=True, wide=True),
     Cost("SCAN", "keys", lambda rng, n: [b"SCAN", b"%d" % rng.randrange(16384)]),
     Cost("RANDOMKEY", "keys", lambda rng, n: [b"RANDOMKEY"]),
 )
 
 
-def measure(sizes: Sequence[int] = SIZES, progress: Callable[[str], None] = lambda line: None) -> list[Row]:
-    """All costs at all sizes."""
+def measure(
+    sizes: Sequence[int] = SIZES, progress: Callable[[str], None] = lambda line: None, cluster: Production | None = None
+) -> list[Row]:
+    """All costs at all sizes, in process or as the application of a cluster."""
     times: dict[str, dict[int, float]] = {cost.name: {} for cost in COSTS}
     for size in sizes:
         progress(f"costs at {size:,}")
-        subject = Subject(size)
-        for cost in sorted(COSTS, key=lambda cost: cost.takes):
-            subject.need(cost.needs)
-            gc.collect(0)
-            gc.disable()  # as on a node, where long-lived objects are not scanned
-            try:
-                times[cost.name][size] = subject.time(cost)
-            finally:
-                gc.enable()
-    return [Row(name, by_size) for name, by_size in times.items()]
+        with cluster.at_front(timeout=120) if cluster else nullcontext() as client:
+            subject = Subject(size, client)
+            for cost in sorted(COSTS, key=lambda cost: cost.takes):
+                subject.need(cost.needs)
+                gc.collect(0)
+                gc.disable()  # as on a node, where long-lived objects are not scanned
+                try:
+                    times[cost.name][size] = subject.time(cost)
+                finally:
+                    gc.enable()
+    return [Row(cost.name, times[cost.name], MOST_FOR_EACH_KEY if cost.wide else MOST) for cost in COSTS]
 
 
 def missed(rows: Sequence[Row]) -> list[str]:
     """One sentence for each operation that grows too fast."""
     return [
-        f"costs: {row.name} is {row.growth:.0f} times dearer on the largest data, promised {MOST:.0f} at most"
+        f"costs: {row.name} is {row.growth:.0f} times dearer on the largest data, promised {row.most:.0f} at most"
         for row in rows
-        if row.growth > MOST
+        if row.growth > row.most
     ]
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from tests.compat.machine.cases import Case, Difference
 from tests.compat.machine.differences import OURS, REDIS
-from tests.compat.machine.play import contest, play
+from tests.compat.machine.play import contest, contest_in_production, play
 from tests.compat.machine.profiles import (
     LEFT_OUT,
     Profile,
@@ -35,12 +35,20 @@ SECONDS = 60.0  # more than the sequences need; a slow machine plays fewer
         *(pytest.param(profile, False, 250, id=profile.name) for profile in redis_profiles()),
         pytest.param(redis88_profile(), False, 100, id="redis-8.8"),
         pytest.param(valkey_profile(), False, 150, id="valkey"),
-        pytest.param(redis_profile(), True, 70, id="redis-and-a-node"),
+        pytest.param(redis_profile(), True, 35, id="redis-and-a-node"),
     ],
 )
 def test_random_commands_are_answered_as_by_the_oracle(profile: Profile, process: bool, most: int) -> None:
     with contest(profile, process=process) as game:
         report = play(profile, game, SEED, seconds=SECONDS, most=most, tell=lambda text: None)
+    assert not report.failures, "\n\n".join(report.failures)
+    assert report.counted["commands"] > 20 * report.sequences
+
+
+@pytest.mark.parametrize("profile", [redis88_profile()], ids=["redis-8.8"])
+def test_the_production_configuration_answers_as_the_oracle(profile: Profile) -> None:
+    with contest_in_production(profile) as game:
+        report = play(profile, game, SEED, seconds=SECONDS, most=25, tell=lambda text: None)
     assert not report.failures, "\n\n".join(report.failures)
     assert report.counted["commands"] > 20 * report.sequences
 

@@ -15,7 +15,9 @@ import shutil
 import ssl
 import subprocess
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from typing import Final, Self
 
@@ -23,7 +25,8 @@ from .certificates import Authority
 from .forks import run_admin
 from .manual import blocks
 from .ports import free_ports
-from .processes import Node, OptionValue, wait_for
+from .processes import Node, OptionValue, Server, wait_for
+from .replication import link_is_up
 from .wire import Client, Word
 from .wire_replies import Reply
 
@@ -33,6 +36,7 @@ HEADING: Final = "## A production configuration"
 APP: Final = ("app", "app-secret")
 #: A machine that runs tests may be too busy for the manual's node timeout.
 _PATIENT: Final[dict[str, OptionValue]] = {"cluster_node_timeout": 4000, "repl_diskless_sync_delay": 0}
+_ADDRESSES: Final = tuple(f"127.0.0.{number}" for number in range(1, 10))
 _ASKING: Final = {"create-cluster", "add-node", "remove-node", "rebalance", "failover", "import", "voters"}
 
 
@@ -43,10 +47,11 @@ def configuration(folder: Path | str, password: str = "first-password", secret: 
 
 
 class Host(Node):
-    """A node with its own copy of the file, ``conf``. ``port`` is its TLS port, ``endpoint`` its endpoint port."""
+    """A node with its own copy of the file, ``conf``. ``port`` is its TLS port, ``endpoint`` its endpoint port,
+    ``alias`` what the manual calls it."""
 
-    def __init__(self, cluster: Production, number: int, **options: OptionValue) -> None:
-        self.host, self.cluster = f"127.0.0.{number}", cluster
+    def __init__(self, cluster: Production, address: str, alias: str, **options: OptionValue) -> None:
+        self.host, self.cluster, self.alias = address, cluster, alias
         port, self.endpoint, self.metrics_port = free_ports(3)
         own = dict.fromkeys(("bind", "bind_source_addr", "cluster_announce_ip"), self.host)
         ports = {"tls_port": port, "endpoint_port": self.endpoint, "metrics_port": self.metrics_port}
@@ -88,7 +93,8 @@ class Host(Node):
 class Production:
     """Three hosts, made a cluster by the manual's commands. ``options`` override the file's on every host."""
 
-    def __init__(self, **options: OptionValue) -> None:
+    def __init__(self, addresses: Sequence[str] = _ADDRESSES, **options: OptionValue) -> None:
+        self._addresses = addresses
         self.folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
         self.password, self.secret = "first-password", "first-secret"
         self.options = _PATIENT | options
@@ -103,7 +109,7 @@ class Production:
         try:
             for host in self.hosts:
                 host.start()
-            self.follow(blocks(PAGE, "text", HEADING)[0])
+            self.form()
         except BaseException:
             self.__exit__()
             raise
@@ -116,9 +122,13 @@ class Production:
             host.stop()
         shutil.rmtree(self.folder, ignore_errors=True)
 
-    def add_host(self, number: int | None = None) -> Host:
-        """A further node, which is not started yet."""
-        self.hosts.append(Host(self, number or len(self.hosts) + 1, **self.options))
+    def form(self) -> None:
+        self.follow(blocks(PAGE, "text", HEADING)[0])
+
+    def add_host(self, number: int | None = None, port: int = 7000) -> Host:
+        """A further node, which is not started yet: the manual's 10.0.0.NUMBER:PORT."""
+        number = number or len(self.hosts) + 1
+        self.hosts.append(Host(self, self._addresses[number - 1], f"10.0.0.{number}:{port}", **self.options))
         return self.hosts[-1]
 
     # ---- certificates
@@ -142,7 +152,8 @@ class Production:
 
     def run_admin(self, verb: str, *words: object, **variables: str) -> subprocess.CompletedProcess[str]:
         tls = shlex.split(re.findall(r"^tls=\((.*)\)$", blocks(PAGE, "text", HEADING)[0], re.MULTILINE)[0])
-        return run_admin(verb, *tls, *words, folder=self.folder, REDISCLI_AUTH=self.password, **variables)
+        variables |= {"REDISCLI_AUTH": self.password, "XDG_STATE_HOME": str(self.folder)}
+        return run_admin(verb, *tls, *words, folder=self.folder, **variables)
 
     def admin(self, verb: str, *words: object, code: int = 0) -> str:
         """What shardkv-admin says, in one line."""
@@ -151,16 +162,19 @@ class Production:
         return " ".join((done.stdout + done.stderr).split())
 
     def follow(self, text: str, meanings: Mapping[str, object] | None = None) -> str:
-        """Run the lines of the manual that begin with ``shardkv-admin``, and answer their questions with yes.
-        ``meanings`` replace placeholders."""
-        known = {f"10.0.0.{number}:7000": host.place for number, host in enumerate(self.hosts, 1)}
+        """Run the lines of the manual that begin with ``shardkv-admin`` or ``until shardkv-admin``, and answer their
+        questions with yes. ``meanings`` replace placeholders."""
+        known = {"HOST:PORT": self.running()[0].place} | {host.alias: host.place for host in self.hosts}
         known |= {'"${tls[@]}"': "", "/etc/shardkv": str(self.folder)}
         known |= {word: str(meaning) for word, meaning in (meanings or {}).items()}
         placeholder = re.compile("|".join(map(re.escape, sorted(known, key=len, reverse=True))))
         said = []
-        for line in re.findall(r"^ *shardkv-admin (.*)$", text, re.MULTILINE):
+        for until, line in re.findall(r"^(until )?shardkv-admin ([^;\n]*)", text, re.MULTILINE):
             verb, *words = shlex.split(placeholder.sub(lambda found: known[found[0]], line), comments=True)
-            said.append(self.admin(verb, *words, *["--yes"] * (verb in _ASKING)))
+            run = partial(self.admin, verb, *words, *["--yes"] * (verb in _ASKING))
+            if until:
+                wait_for(run, 120, line)
+            said.append("" if until else run())
         assert said, f"no command in {text!r}"
         return " ".join(said)
 
@@ -187,3 +201,33 @@ class Production:
         hosts = self.running()
         host = hosts[self._turn % len(hosts)]
         return host.connect(host.endpoint, *login, resp3=resp3, timeout=timeout)
+
+    def at_front(self, resp3: bool = False, timeout: float = 20.0, login: Sequence[str] = APP) -> Client:
+        """A connection to the primary's endpoint port."""
+        host = self.primary()
+        return host.connect(host.endpoint, *login, resp3=resp3, timeout=timeout)
+
+    def client_options(self) -> dict[str, str]:
+        """What redis-py needs for TLS, also as the query of a URL."""
+        files = {"ssl_ca_certs": "ca.crt", "ssl_certfile": "client.crt", "ssl_keyfile": "client.key"}
+        return {"ssl_cert_reqs": "required"} | {name: str(self.folder / file) for name, file in files.items()}
+
+
+def application_rules() -> list[str]:
+    """The arguments of ACL SETUSER for the application's user, to give another server the same."""
+    return shlex.split(re.findall(r" setuser (.*)$", blocks(PAGE, "text", HEADING)[0], re.MULTILINE)[0])
+
+
+@contextmanager
+def redis_like(cluster: Production, kind: type[Server], replicas: int = 2) -> Iterator[list[Server]]:
+    """A Redis primary and its replicas with the cluster's TLS, user, AOF and maxmemory. Each has a plain port too."""
+    config = configuration(cluster.folder).splitlines()
+    options = dict(line.split() for line in config if re.match(r"tls-(.*-file|replication)|append|maxmemory", line))
+    options |= {"bind": "127.0.0.1", "user": application_rules(), "repl-diskless-sync-delay": 0}
+    with ExitStack() as stack:
+        servers = [stack.enter_context(kind(**options, tls_port=port)) for port in free_ports(1 + replicas)]
+        for replica in servers[1:]:
+            with replica.client() as client:
+                client.must("REPLICAOF", servers[0].host, servers[0].options["tls-port"])
+                wait_for(partial(link_is_up, client), 30, "the replica has synced")
+        yield servers

@@ -1,79 +1,220 @@
-"""The production configuration of the manual on three hosts: an operator's changes under load, and lost hosts."""
+"""The manual's procedures, run from its text on the production configuration while an application writes.
+
+Each ends with a restart of all nodes, after which every acknowledged write must be there.
+"""
 
 from __future__ import annotations
 
+import os
+import shlex
+import signal
 import threading
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import count
 
 import pytest
 
+from tests.released.released import FIFTH_COMMIT, source
+from tests.support.manual import blocks
+from tests.support.oracle import Redis88
 from tests.support.processes import wait_for, wait_for_data
-from tests.support.production import Production
+from tests.support.production import APP, Production
+from tests.support.replication import link_is_up
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
+#: Microseconds for each key of a snapshot, so that a sync takes a while.
+SLOW_SYNC = {"rdb_key_save_delay": 2000}
+BALLAST = 1000
+
+
+class Application(threading.Thread):
+    """Writes a new key on ever new connections. ``failures`` counts the writes that were not acknowledged."""
+
+    def __init__(self, connect):
+        super().__init__()
+        self.connect, self.acknowledged, self.failures, self.stopping = connect, [], 0, threading.Event()
+
+    def run(self):
+        keys = (f"key:{number}" for number in count())
+        while not self.stopping.wait(0.05):
+            try:
+                with self.connect() as client:
+                    for _ in range(5):
+                        client.must("SET", key := next(keys), key)
+                        self.acknowledged.append(key)
+            except (OSError, AssertionError):
+                self.failures += 1
+
+    def goes_on(self):
+        before = len(self.acknowledged)
+        wait_for(lambda: len(self.acknowledged) > before, 60, "a further acknowledged write")
+
 
 @contextmanager
-def load(hosts):
-    """Writes on ever new connections to all endpoint ports, none of which may fail."""
-    stop, faults = threading.Event(), []
-
-    def write():
-        try:
-            for number in count(1):
-                host = hosts[number % len(hosts)]
-                with host.connect(host.endpoint, "app", "app-secret") as client:
-                    assert client("INCR", "writes") == number
-                if stop.wait(0.02):
-                    return
-        except Exception as fault:
-            faults.append(fault)
-
-    thread = threading.Thread(target=write)
-    thread.start()
+def writing(cluster, connect=None):
+    application = Application(connect or cluster.client)
+    application.start()
     try:
-        yield
+        application.goes_on()
+        yield application
+        application.goes_on()
+        running = cluster.running()
+        # As in Redis, a node ignores SIGTERM while it writes its first AOF.
+        wait_for(lambda: all(b"aof_rewrite_in_progress:0" in host.ask("INFO", "persistence") for host in running), 60)
+        for host in running:
+            host.signal(signal.SIGTERM)
+        for host in running:
+            assert host.process.wait(60) == 0
     finally:
-        stop.set()
-        thread.join()
-    assert faults == []
+        application.stopping.set()
+        application.join()
+    for host in running:
+        host.start()
+    cluster.wait_until_healthy()
+    with cluster.client() as client:
+        values = client.pipeline(("GET", key) for key in application.acknowledged)
+    assert values == [key.encode() for key in application.acknowledged]
 
 
-def test_secrets_change_under_load_and_changes_reach_a_host_that_was_down():
-    with Production() as operator:
-        admin, hosts, tmp_path = operator.admin, operator.hosts, operator.folder
-        place = hosts[0].place
-        with load(hosts):
-            admin("config", place, "setuser", "default", ">new")
-            operator.password = "new"
-            admin("config", place, "setuser", "default", "<first-password")
+def fill(cluster):
+    with cluster.client() as client:
+        client.must("MSET", *(word for number in range(BALLAST) for word in (f"ballast:{number}", number)))
 
-            secret, accepted = "cluster-auth-secret", "cluster-auth-secret-accepted"
-            for words in ((accepted, "next"), (secret, "next", accepted, "first-secret"), (accepted, "")):
-                admin("call", place, "config", "set", *words)
-            for host in hosts:
-                host.conf.write_text(host.conf.read_text().replace("first-secret", "next"))
 
-            old, new = operator.authority, operator.new_authority("new")
-            for trusted, signing in (([old, new], old), ([old, new], new), ([new], new)):
-                operator.install(trusted, signing)
-                admin("call", place, "config", "set", "tls-cert-file", tmp_path / "node.crt")
+def steps(page, heading):
+    """The lines of the first procedure after a heading."""
+    return blocks(page, "text", heading)[0].splitlines()
 
-        primary = next(host for host in hosts if host.ask("ROLE")[0] == b"master")
-        away, other = (host for host in hosts if host is not primary)
-        written = primary.ask("GET", "writes")
-        away.kill()
-        assert f"{away.place} cannot be reached" in admin("check", primary.place, code=1)
-        assert "when it returns" in admin("config", other.place, "set", "maxmemory", "1gb")
-        admin("config", other.place, "setuser", "app", "resetpass", ">changed")
-        away.start()
-        wait_for_data(lambda: away.ask("ACL", "LIST") == other.ask("ACL", "LIST"))
-        operator.wait_until_healthy()
-        wait_for(lambda: "durability_copies_in_sync:3" in primary.ask("INFO", "replication").decode())
 
-        primary.kill()
-        with away.connect(away.endpoint, "app", "changed") as client:
-            assert client("GET", "writes") == written
-        assert away.ask("CONFIG", "GET", "maxmemory")[1] == b"%d" % 2**30
-        assert f"{primary.place} cannot be reached" in admin("check", away.place, code=1)
+def edit(host, **options):
+    """Replace options in a node's file."""
+    given = {name.replace("_", "-"): value for name, value in options.items()}
+    lines = [line for line in host.conf.read_text().splitlines() if line.partition(" ")[0] not in given]
+    host.conf.write_text("\n".join([*lines, *(f'{name} "{value}"' for name, value in given.items()), ""]))
+
+
+def a_replica(cluster):
+    return next(host for host in cluster.running() if host is not cluster.primary())
+
+
+def test_every_secret_changes_without_a_failed_write_although_a_node_crashes():
+    with Production() as cluster, writing(cluster) as application:
+        add, _, drop = steps("docs/security.md", "**A password.**")
+        cluster.follow(add, {"NEW": "second-password"})
+        cluster.password = "second-password"
+        cluster.follow(drop, {"OLD": "first-password"})
+
+        (reread,) = steps("docs/security.md", "**A certificate.**")
+        old, new = cluster.authority, cluster.new_authority("second")
+        for trusted, signing in (([old, new], old), ([old, new], new), ([new], new)):
+            cluster.install(trusted, signing)
+            cluster.follow(reread)
+
+        for number, step in enumerate(steps("docs/security.md", "**The cluster's secret.**")):
+            step = step.replace("NEW", "second-secret").replace("OLD", cluster.secret)
+            words = shlex.split(step.partition("config set")[2])
+            for host in cluster.hosts:
+                edit(host, **dict(zip(words[::2], words[1::2], strict=True)))
+            cluster.follow(step)
+            if number == 1:
+                application.goes_on()
+                assert application.failures == 0
+                crashed = a_replica(cluster)
+                crashed.kill()
+                assert "when it returns" in cluster.admin("config", cluster.primary().place, "set", "maxmemory", "1gb")
+                crashed.start()
+                cluster.wait_until_healthy()
+        wait_for_data(lambda: crashed.ask("CONFIG", "GET", "maxmemory")[1] == b"%d" % 2**30)
+        assert "requirepass is not in force" in crashed.log()
+
+
+@pytest.mark.long
+def test_a_lost_password_is_replaced():
+    with Production() as cluster, writing(cluster):
+        cluster.admin("config", cluster.hosts[0].place, "setuser", "default", "resetpass", ">lost")
+        host = cluster.hosts[0]
+        text = host.conf.read_text()
+        host.conf.write_text(f"{text}user rescue on >temporary ~* &* +@all\n")
+        host.restart()
+        cluster.follow(*steps("docs/security.md", "**A lost password.**"), {"TEMPORARY": "temporary", "NEW": "found"})
+        cluster.password = "found"
+        cluster.wait_until_healthy()
+        host.conf.write_text(text)
+        assert host.restart().ask("ACL", "USERS") == [APP[0].encode(), b"default"]
+        cluster.wait_until_healthy()
+
+
+def test_a_lost_primary_is_replaced_by_a_reused_host():
+    with Production(**SLOW_SYNC) as cluster, writing(cluster):
+        fill(cluster)
+        lost, new = cluster.primary(), cluster.add_host()
+        with new.start().client() as client:
+            client.pipeline([("CLUSTER", "SHARE"), ("ACL", "SETUSER", "tester", "on"), ("CONFIG", "SET", "hz", 99)])
+        new.kill()
+        (new.directory / "nodes.conf").unlink()  # less than the manual says
+        new.start()
+        lost.kill()
+        wait_for(lambda: any(host.ask("ROLE")[0] == b"master" for host in cluster.running() if host is not new), 60)
+        places = {"10.0.0.3:7000": lost.place, "10.0.0.1:7000": cluster.running()[0].place}
+        cluster.follow("\n".join(steps("docs/operating.md", "## Replacing a host")), places)
+        assert "warning" not in cluster.admin("check", new.place)
+        for host in cluster.running():
+            assert (host.ask("ACL", "USERS"), host.ask("CONFIG", "GET", "hz")[1]) == ([b"app", b"default"], b"10")
+
+
+@pytest.mark.long
+def test_the_last_release_is_upgraded_node_by_node():
+    cluster = Production(**SLOW_SYNC)
+    folders = os.pathsep.join(str(source(FIFTH_COMMIT) / folder) for folder in ("", "nodes", "cli"))
+    for host in cluster.hosts:
+        host.program = ("env", f"PYTHONPATH={folders}", *host.program)
+    with cluster, writing(cluster) as application:
+        fill(cluster)
+        for host in sorted(cluster.hosts, key=lambda host: host is cluster.primary()):
+            host.program = host.program[2:]
+            assert host.terminate(60) == 0
+            host.start()
+            cluster.follow("\n".join(steps("docs/upgrading.md", "## Without downtime")))
+            assert all(b"durability_in_sync:0" not in each.ask("INFO", "replication") for each in cluster.hosts)
+            application.goes_on()
+
+
+@pytest.mark.long
+def test_one_shard_grows_into_three():
+    with Production(**SLOW_SYNC) as cluster, writing(cluster):
+        fill(cluster)
+        for port in (7001, 7002):
+            for number in (1, 2, 3):
+                cluster.add_host(number, port).start()
+        cluster.follow("\n".join(steps("docs/operating.md", "## From one shard to three")))
+        cluster.wait_until_healthy()
+        report = cluster.admin("check", cluster.hosts[0].place)
+        assert "3 primaries with 2 replica(s) each" in report
+        assert "warning" not in report
+        assert len(cluster.hosts[0].ask("CLUSTER", "SLOTS")) == 3
+
+
+@pytest.mark.long
+def test_an_application_moves_in_from_sentinel(tmp_path):
+    copy, _, cut_over, _ = steps("docs/migration.md", "## From Redis with Sentinel")
+    with Production() as cluster, ExitStack() as stack:
+        old = stack.enter_context(Redis88(save="", repl_diskless_sync_delay=0, **SLOW_SYNC))
+        replica = stack.enter_context(Redis88(save="", replicaof=(old.host, old.port)))
+        (tmp_path / "sentinel.conf").write_text(f"sentinel monitor mymaster {old.host} {old.port} 1\n")
+        sentinel = Redis88(bind=old.host)
+        sentinel.program = (*sentinel.program, str(tmp_path / "sentinel.conf"), "--sentinel")
+        with replica.client() as client:
+            wait_for(lambda: link_is_up(client), 30)
+        stack.enter_context(sentinel)
+        places = {"OLD-PRIMARY:6379": f"{old.host}:{old.port}", "10.0.0.1:7000": a_replica(cluster).place}
+        with writing(cluster, lambda: old.client(timeout=120)) as application:
+            cluster.follow(copy, places)
+            with pytest.raises(AssertionError, match="stop all Sentinels"):
+                cluster.follow(cut_over, places)
+            application.goes_on()
+            sentinel.terminate()
+            assert "Nothing is missing" in cluster.follow(cut_over, places)
+            for server in (old, replica):
+                assert server.terminate(30) == 0
+            application.connect = cluster.client

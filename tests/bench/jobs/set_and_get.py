@@ -4,8 +4,9 @@ import os
 import time
 
 import redis
+from server_url import url
 
-n, client, began = int(os.environ["JOBS"]), redis.Redis(host="127.0.0.1", port=int(os.environ["PORT"])), time.time()
+n, client, began = int(os.environ["JOBS"]), redis.from_url(url()), time.time()
 for i in range(n):
     assert client.set(f"key:{i}", i)
     assert int(client.get(f"key:{i}")) == i

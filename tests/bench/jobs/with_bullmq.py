@@ -5,9 +5,10 @@ import os
 import time
 
 from bullmq import Queue, Worker
+from server_url import url
 
 JOBS = int(os.environ["JOBS"])
-OPTIONS = {"connection": f"redis://127.0.0.1:{os.environ['PORT']}", "prefix": os.environ.get("PREFIX", "bull")}
+OPTIONS = {"connection": url(), "prefix": os.environ.get("PREFIX", "bull")}
 
 
 async def main():

@@ -6,9 +6,9 @@ import sys
 import time
 
 import celery
+from server_url import url
 
-url = "redis://127.0.0.1:" + os.environ["PORT"]
-app = celery.Celery("with_celery", broker=url + "/0", backend=url + "/1")
+app = celery.Celery("with_celery", broker=url(0), backend=url(1))
 
 
 @app.task(name="add")

@@ -7,12 +7,13 @@ import time
 import django
 from django.conf import settings
 from django.core.cache import cache
+from server_url import url
 
 settings.configure(
     CACHES={
         "default": {
             "BACKEND": "django.core.cache.backends.redis.RedisCache",
-            "LOCATION": "redis://127.0.0.1:" + os.environ["PORT"] + "/1",
+            "LOCATION": url(1),
         }
     }
 )

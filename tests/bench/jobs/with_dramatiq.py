@@ -7,10 +7,11 @@ import dramatiq
 from dramatiq.brokers.redis import RedisBroker
 from dramatiq.results import Results
 from dramatiq.results.backends import RedisBackend
+from server_url import url
 
-n, url = int(os.environ["JOBS"]), "redis://127.0.0.1:" + os.environ["PORT"]
-broker = RedisBroker(url=url)
-broker.add_middleware(Results(backend=RedisBackend(url=url)))
+n = int(os.environ["JOBS"])
+broker = RedisBroker(url=url())
+broker.add_middleware(Results(backend=RedisBackend(url=url())))
 dramatiq.set_broker(broker)
 
 

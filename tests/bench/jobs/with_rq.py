@@ -6,8 +6,9 @@ import time
 
 import redis
 import rq
+from server_url import url
 
-n, client = int(os.environ["JOBS"]), redis.Redis(host="127.0.0.1", port=int(os.environ["PORT"]))
+n, client = int(os.environ["JOBS"]), redis.from_url(url())
 queue, began = rq.Queue(connection=client), time.time()
 jobs = [queue.enqueue(operator.add, i, i) for i in range(n)]
 worker = rq.SimpleWorker([queue], connection=client)

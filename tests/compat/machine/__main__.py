@@ -12,7 +12,7 @@ from random import SystemRandom
 from tests.support.endpoints import Front
 from tests.support.processes import Node
 
-from .play import contest, play
+from .play import contest, contest_in_production, play
 from .profiles import redis88_profile, redis_profiles, valkey_profile
 
 PROFILES = {profile.name: profile for profile in (*redis_profiles(), redis88_profile(), valkey_profile())}
@@ -30,6 +30,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     parser.add_argument("--profile", action="append", choices=sorted(PROFILES), help="run only this profile")
     parser.add_argument("--process", action="store_true", help="test a real node instead of an in-process engine")
     parser.add_argument("--endpoint", action="store_true", help="test the endpoint ports of one shard instead")
+    parser.add_argument("--production", action="store_true", help="test the manual's production configuration instead")
     chosen = parser.parse_args(arguments)
     seed = chosen.seed if chosen.seed is not None else SystemRandom().randrange(1 << 32)
     names = chosen.profile or sorted(PROFILES)
@@ -38,9 +39,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     for name in names:
         profile = PROFILES[name]
         tell(f"{name}: seed {seed}, {len(profile.commands)} commands")
-        with contest(
-            profile, process=chosen.process or chosen.endpoint, kind=Front if chosen.endpoint else Node
-        ) as game:
+        ours = partial(contest, process=chosen.process or chosen.endpoint, kind=Front if chosen.endpoint else Node)
+        with (contest_in_production if chosen.production else ours)(profile) as game:
             report = play(
                 profile,
                 game,

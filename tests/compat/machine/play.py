@@ -7,16 +7,18 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from functools import partial
 from typing import Any
 
 from tests.support.oracle import SETTINGS
-from tests.support.processes import Node
+from tests.support.processes import Node, wait_for_data
+from tests.support.production import APP, Production, application_rules
 
 from .contest import Contest, Failure
 from .profiles import Profile
 from .sequences import DEFAULTS, Drawn, draw
 from .shrink import shrunk
-from .sides import InProcess, Process
+from .sides import Guarded, InProcess, Process
 
 LENGTH = 100
 
@@ -54,6 +56,21 @@ def contest(profile: Profile, *, process: bool = False, kind: type[Node] = Node)
             yield Contest(ours, theirs, profile.differences)
             ours.close()
             theirs.close()
+
+
+@contextmanager
+def contest_in_production(profile: Profile) -> Iterator[Contest]:
+    """Our side is the manual's production configuration. The other has its password, user and maxmemory."""
+    with Production(enable_debug_command="yes") as cluster:
+        primary = cluster.primary()
+        options = {"requirepass": cluster.password, "user": application_rules(), "maxmemory": "4gb"}
+        with profile.server(**SETTINGS | options) as server:
+            ours = Guarded(primary, partial(primary.connect, primary.endpoint, *APP), cluster.password)
+            theirs = Guarded(server, server.client, cluster.password)
+            yield Contest(ours, theirs, profile.differences)
+            ours.close()
+            theirs.close()
+        wait_for_data(lambda: len({host.ask("DEBUG", "DIGEST") for host in cluster.hosts}) == 1)
 
 
 def play(

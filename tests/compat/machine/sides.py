@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -12,6 +12,7 @@ from shardkv.config import Config
 from tests.support.endpoints import Front
 from tests.support.engine_client import EngineClient
 from tests.support.processes import Server
+from tests.support.production import APP
 from tests.support.wire import Client, request
 
 #: Two clients that send generated commands, one that receives keyspace events, and one that inspects the data.
@@ -127,7 +128,7 @@ class Process:
     def begin(self, setup: Setup, ids: Sequence[bytes]) -> None:
         """The clients are new, so that nothing of the last sequence is left."""
         self.close()
-        self.clients = [self.server.client() for _ in range(4)]
+        self.clients = [self.connect(client) for client in range(4)]
         self._by_relays = [self.server.client() for _ in range(3 if isinstance(self.server, Front) else 0)]
         inspector = self.clients[INSPECTOR]
         inspector.must("FLUSHALL")
@@ -138,6 +139,9 @@ class Process:
             client.must("HELLO", "3")
         self.ids = [b"%d" % client.must("CLIENT", "ID") for client in self.clients]
         self.clients[LISTENER].raw("PSUBSCRIBE", EVENTS)
+
+    def connect(self, client: int) -> Client:
+        return self.server.client()
 
     def close(self) -> None:
         """Ends the connections."""
@@ -180,6 +184,28 @@ class Process:
 
     def at(self, milliseconds: int) -> None:
         """A real server has a clock of its own."""
+
+
+class Guarded(Process):
+    """A server with the password and the user of the production configuration. The inspector is the operator, and the
+    others are the application."""
+
+    def __init__(self, server: Server, connect: Callable[..., Client], password: str) -> None:
+        super().__init__(server)
+        self._logins = [APP] * INSPECTOR + [(password,)]
+        self._connect = connect
+
+    def connect(self, client: int) -> Client:
+        connection = self._connect()
+        connection.must("AUTH", *self._logins[client])
+        return connection
+
+    def ask(self, client: int, words: Sequence[bytes], *, waits: bool) -> bytes:
+        """RESET logs a client out, so it logs in again."""
+        got = super().ask(client, words, waits=waits)
+        if got.endswith(b"+RESET\r\n"):
+            self.clients[client].must("AUTH", *self._logins[client])
+        return got
 
 
 def received(client: Client) -> bytes:

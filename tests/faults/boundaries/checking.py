@@ -7,13 +7,15 @@ unchanged. If it changes them, they load again from a snapshot or the AOF, and o
 from __future__ import annotations
 
 import re
-import shutil
 import tempfile
 from collections.abc import Iterable, Iterator
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from random import Random
 
 from tests.support.processes import Node, OptionValue, wait_for
+from tests.support.production import APP, Production
 from tests.support.wire_replies import Refusal
 
 from .cases import Example, Request, command_examples, option_examples, split
@@ -30,7 +32,8 @@ _COMMON: dict[str, OptionValue] = {
     "bf_max_value_size": "4mb",
 }
 _LARGE_ENCODINGS = "hash_max_listpack_entries set_max_listpack_entries set_max_intset_entries zset_max_listpack_entries"
-#: The options of each kind of node. "logged" is spoken to in RESP3.
+#: The options of each kind of node. "logged" is spoken to in RESP3. "production" is the manual's configuration, to
+#: which the application's user sends the requests; it must not fail over.
 MODES: dict[str, dict[str, OptionValue]] = {
     "plain": {},
     "logged": {
@@ -43,6 +46,7 @@ MODES: dict[str, dict[str, OptionValue]] = {
         "auto_aof_rewrite_percentage": 0,
     },
     "options": {},
+    "production": {},
     "cluster": {"cluster_enabled": "yes", "cluster_require_full_coverage": "no"},
 }
 _RESET = ("CLIENT UNPAUSE", "HOTKEYS STOP", "FLUSHALL")
@@ -87,12 +91,21 @@ class _Subject:
 
     def __init__(self, mode: str) -> None:
         self._mode = mode
-        self._folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
-        (self._folder / "node.conf").touch()
-        self._node = Node(dir=str(self._folder), **_COMMON, **MODES[mode])
-        self._node.program = (*Node.program, str(self._folder / "node.conf"))
-        self._node.start()
-        self._control = self._node.client(timeout=60)
+        self._ending = ExitStack()
+        if mode == "production":
+            cluster = self._ending.enter_context(Production(**_COMMON))
+            self._node = primary = cluster.primary()
+            self._client = partial(primary.connect, primary.endpoint, *APP)
+            self._control = cluster.at_front(timeout=60, login=[cluster.password])
+        else:
+            self._folder = Path(self._ending.enter_context(tempfile.TemporaryDirectory(prefix="shardkv-")))
+            (self._folder / "node.conf").touch()
+            self._node = Node(dir=str(self._folder), **_COMMON, **MODES[mode])
+            self._node.program = (*Node.program, str(self._folder / "node.conf"))
+            self._ending.enter_context(self._node)
+            self._ending.callback(self._node.kill)
+            self._client = self._node.client
+            self._control = self._client(timeout=60)
         self._log = self._node.log_path.open(errors="replace")
         self._news = ""
         self._reset = list(map(split, _RESET))
@@ -105,9 +118,7 @@ class _Subject:
     def close(self) -> None:
         self._control.close()
         self._log.close()
-        self._node.kill()
-        self._node.stop()
-        shutil.rmtree(self._folder, ignore_errors=True)
+        self._ending.close()
 
     def news(self) -> str:
         """What the log has got during the current case."""
@@ -142,7 +153,7 @@ class _Subject:
 
     def _send(self, words: Request) -> object:
         """The reply on a connection of its own. A request that blocks is unblocked."""
-        with self._node.client(resp3=self._mode == "logged", timeout=60) as client:
+        with self._client(resp3=self._mode == "logged", timeout=60) as client:
             number, _ = client.pipeline([["CLIENT", "ID"], split("HIMPORT PREPARE fs a b")])
             client.send(*words)
             wait_for(lambda: client.pending(0.01) or self._unblock(number), 60, "a reply")

@@ -1,4 +1,4 @@
-"""``python -m tests.faults.three_hosts [--only TEXT] [--server shardkv|quorum|sentinel] [--runs N]``.
+"""``python -m tests.faults.three_hosts [--only TEXT] [--server KIND] [--runs N]``.
 
 Exits with 1 if ``durability quorum`` loses an acknowledged write, or shardkv is slower to resume than it promises.
 """
@@ -35,13 +35,15 @@ def main() -> int:
             with deployed(kind) as trio:  # a new one each time: after a failover, Sentinel delays the next
                 told = writes.tell(trio, story)
             late = kind != "sentinel" and told.pause > PAUSES.get(story, told.pause)
-            wrong = late or (kind == "quorum" and told.lost > 0)
+            wrong = late or (kind in ("quorum", "production") and told.lost > 0)
             missed |= wrong
             result = f"{told.acknowledged:6} acknowledged {told.lost:5} lost, pause {told.pause:5.2f} s"
             print(f"{kind:9}{story:31}{result}{'  MISSED' * wrong}", flush=True)
         for queue in [name for name in queues.PROGRAMS if chosen.only in f"{name} jobs"] * chosen.runs:
             result = "left out: it is not installed"
-            if queues.is_installed(queue):
+            if kind == "production":
+                result = "left out: its program has no TLS"
+            elif queues.is_installed(queue):
                 with deployed(kind) as trio:
                     jobs = queues.run(trio, queue)
                 result = f"{jobs.enqueued:6} enqueued {jobs.lost:9} lost, {jobs.repeated} run twice"

@@ -1,4 +1,4 @@
-"""The two deployments. Clients find the primary of both by Sentinel's protocol."""
+"""The deployments. Clients find the primary of each by Sentinel's protocol."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from tests.support.namespaces import Network
 from tests.support.oracle import Redis88
 from tests.support.ports import free_port
 from tests.support.processes import Node, OptionValue, Server, wait_for
+from tests.support.production import APP, Production
+from tests.support.wire import Client
 
 HOSTS: Final = ("host0", "host1", "host2")
 NAME: Final = "mymaster"
@@ -37,6 +39,15 @@ class Trio:
 
     def form(self) -> None:
         raise NotImplementedError
+
+    def connect(self, host: str, port: int, timeout: float) -> Client:
+        """An application's connection."""
+        return Client(host, port, timeout=timeout)
+
+    def close(self) -> None:
+        for process in dict.fromkeys(self.servers + self.sentinels):
+            process.kill()
+            process.stop()
 
     def primary(self) -> int:
         """The host of the primary, once all is well."""
@@ -69,6 +80,24 @@ class Shardkv(Trio):
     def form(self) -> None:
         done = run_admin("create-cluster", *(f"{s.host}:{s.port}" for s in self.servers), "--replicas", 2, "--yes")
         assert done.returncode == 0, done.stdout + done.stderr
+
+
+class InProduction(Trio):
+    """The manual's production configuration."""
+
+    def __init__(self, network: Network) -> None:
+        addresses = [network.address(host) for host in HOSTS]
+        self._cluster = Production(addresses, cluster_node_timeout=NODE_TIMEOUT_MS)
+        super().__init__(network, list(self._cluster.hosts), list(self._cluster.hosts))
+
+    def form(self) -> None:
+        self._cluster.form()
+
+    def connect(self, host: str, port: int, timeout: float) -> Client:
+        return next(each for each in self._cluster.hosts if each.host == host).connect(port, *APP, timeout=timeout)
+
+    def close(self) -> None:
+        self._cluster.__exit__()
 
 
 class _FromFile(Redis88):
@@ -104,6 +133,7 @@ class RedisWithSentinels(Trio):
 KINDS: Final = {
     "shardkv": Shardkv,
     "quorum": lambda network: Shardkv(network, durability="quorum"),
+    "production": InProduction,
     "sentinel": RedisWithSentinels,
 }
 
@@ -114,17 +144,10 @@ def deployed(kind: str) -> Iterator[Trio]:
     with ExitStack() as stack:
         network = stack.enter_context(Network(*HOSTS))
         trio = KINDS[kind](network)
+        stack.callback(trio.close)
         for host in range(len(HOSTS)):
-            for process in trio.processes(host):
-                stack.callback(process.stop)
-                stack.callback(_kill_if_running, process)
             trio.start(host)
         stack.enter_context(network.inside("right"))
         trio.form()
         trio.primary()
         yield trio
-
-
-def _kill_if_running(process: Server) -> None:
-    if process.process is not None and not process.process_ended():
-        process.kill()

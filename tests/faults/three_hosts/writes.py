@@ -12,7 +12,6 @@ from itertools import count, cycle, pairwise
 from typing import Final
 
 from tests.faults.world import NODE_TIMEOUT_MS
-from tests.support.wire import Client
 
 from .deployments import HOSTS, NAME, Trio
 
@@ -35,11 +34,11 @@ class Writer(threading.Thread):
         members = (b"%d:%d" % (self._host, number) for number in count())
         with self._trio.network.inside(HOSTS[self._host]):
             for sentinel in cycle(self._trio.sentinels[self._host :] + self._trio.sentinels[: self._host]):
-                with suppress(OSError):
-                    with sentinel.client(timeout=PATIENCE) as asking:
+                with suppress(OSError, AssertionError):  # the latter if a login is refused
+                    with self._trio.connect(sentinel.host, sentinel.port, PATIENCE) as asking:
                         place = asking("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
                     if isinstance(place, list):
-                        with Client(place[0].decode(), int(place[1]), timeout=PATIENCE) as client:
+                        with self._trio.connect(place[0].decode(), int(place[1]), PATIENCE) as client:
                             while not self.stopping.wait(0.002) and client("SADD", "all", member := next(members)) == 1:
                                 self.acknowledged[member] = time.monotonic()
                 if self.stopping.wait(0.01):
