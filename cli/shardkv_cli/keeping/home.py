@@ -92,10 +92,9 @@ def options_of(host: str | None, access: Access, options: Sequence[str]) -> list
     return ["--bind", host, "--cluster-announce-ip", host]
 
 
-def create_files(home: Home, kept: Sequence[str], access: Access, seed: Address | None) -> None:
+def create_files(plan: LaunchPlan, home: Home, access: Access, seed: Address | None, kept: Sequence[str] = ()) -> None:
     """Makes the folders and files of the nodes. ``kept``: the end of the plan's options, which later runs keep. Raises
     Failure."""
-    plan = home.plan
     lines = "".join(f"{line.text}\n" for line in cmdline.parse(plan.options[: len(plan.options) - len(kept)]).lines)
     if access.password is not None and access.user is None:
         lines += "".join(f"{name} {quote(access.password)}\n" for name in ("requirepass", "masterauth"))

@@ -145,7 +145,7 @@ def up(
             return Keeper(places, access, keeping.limits, wants, own)
 
         def prepare(plan: LaunchPlan) -> None:
-            create_files(home, shared, access, seed)
+            create_files(plan, home, access, seed, shared)
             homes = [node.home for node in plan.nodes]
             kept_options.begin_aofs(homes, shared)
             if seed is None:
