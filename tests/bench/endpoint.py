@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import shutil
+import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
@@ -11,9 +12,10 @@ from typing import Any, Final
 
 from tests.support.endpoints import Front, wait_for_replicas
 from tests.support.processes import Node, Server
+from tests.support.wire import Client
 
 from . import applications
-from .measure import SETTINGS, Plan, Sample, median, run
+from .measure import SETTINGS, Plan, Sample, cpu_seconds, median, run
 from .workloads import WORKLOADS
 
 #: Beside the standalone node: the primary's CPU time per job, and the jobs a second at its port and at another node's.
@@ -22,6 +24,9 @@ DIRECT_MIN: Final = 0.9
 RELAYED_MIN: Final = 0.7
 #: A relay's CPU time, as a multiple of HAProxy's.
 RELAY_MAX: Final = 1.0
+#: The same for a new connection with one request, together with the front's; and how many of them come a second.
+CONNECTION_MAX: Final = 2.0
+CONNECTION_RATE: Final = 500
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,9 +41,10 @@ class Jobs:
 
 @dataclass(frozen=True, slots=True)
 class Relayed:
-    """GET at one pipeline depth, with the CPU time of the process in the middle."""
+    """What a relay and HAProxy take for the same work, and the ratio that is promised."""
 
-    depth: int
+    work: str
+    most: float
     ours: Sample
     haproxy: Sample
 
@@ -60,6 +66,17 @@ class HAProxy(Server):
 def _at(port: int, measured: Server) -> Any:
     """A port to connect to, and the process whose CPU time counts."""
     return SimpleNamespace(host=measured.host, port=port, pid=measured.pid)
+
+
+def _connections(middle: Any, front: Server, count: int) -> Sample:
+    """As PHP connects: once for each page. The pauses let the servers go to sleep, which costs them CPU time too."""
+    began, before = time.monotonic(), cpu_seconds(middle) + cpu_seconds(front)
+    for number in range(count):
+        time.sleep(max(0.0, began + number / CONNECTION_RATE - time.monotonic()))
+        with Client(middle.host, middle.port) as client:
+            client.must("GET", "page")
+    used = cpu_seconds(middle) + cpu_seconds(front) - before
+    return Sample(count / (time.monotonic() - began), used / count * 1e6)
 
 
 def _in_turns(rounds: int, measure: Callable[[Any], Sample], *servers: Any) -> list[Sample]:
@@ -94,10 +111,12 @@ def compare(
         middles = _at(relayed, front.replicas[0]), stack.enter_context(HAProxy(direct))
         get = next(workload for workload in WORKLOADS if workload.name == "get")
         progress("relaying")
-        return jobs, [
-            Relayed(depth, *_in_turns(plan.rounds, lambda server, depth=depth: run(server, get, depth, plan), *middles))
-            for depth in plan.requests
-        ]
+        rows = []
+        for depth in plan.requests:
+            samples = _in_turns(plan.rounds, lambda server, depth=depth: run(server, get, depth, plan), *middles)
+            rows.append(Relayed(f"GET at depth {depth}", RELAY_MAX, *samples))
+        samples = _in_turns(plan.rounds, lambda middle: _connections(middle, front, int(3000 * scale)), *middles)
+        return jobs, [*rows, Relayed("a connection, with the front", CONNECTION_MAX, *samples)]
 
 
 def missed(jobs: Sequence[Jobs], relayed: Sequence[Relayed]) -> list[str]:
@@ -110,8 +129,8 @@ def missed(jobs: Sequence[Jobs], relayed: Sequence[Relayed]) -> list[str]:
             if (rate := sample.rps / row.alone.rps) < least:
                 found.append(f"{row.application}: {rate:.2f} of a standalone node's jobs at {where}, promised {least}")
     for each in relayed:
-        if (cpu := each.ours.cpu_us / each.haproxy.cpu_us) > RELAY_MAX:
-            found.append(f"relaying at depth {each.depth}: {cpu:.2f} times HAProxy's CPU, promised {RELAY_MAX}")
+        if (cpu := each.ours.cpu_us / each.haproxy.cpu_us) > each.most:
+            found.append(f"relaying {each.work}: {cpu:.2f} times HAProxy's CPU, promised {each.most}")
     return found
 
 
@@ -125,7 +144,7 @@ def as_table(jobs: Sequence[Jobs], relayed: Sequence[Relayed]) -> str:
         for row in jobs
     ]
     lines += [
-        f"relaying GET at depth {each.depth}: {each.ours.cpu_us:.2f} µs, HAProxy {each.haproxy.cpu_us:.2f}, "
+        f"relaying {each.work}: {each.ours.cpu_us:.2f} µs, HAProxy {each.haproxy.cpu_us:.2f}, "
         f"ratio {each.ours.cpu_us / each.haproxy.cpu_us:.2f}"
         for each in relayed
     ]
