@@ -175,7 +175,7 @@ bench: servers ## side by side with redis-server: throughput and CPU, held to th
 	$(BIN)/python -m tests.bench $(ARGS)
 
 .PHONY: projects
-projects: servers ## the test suites of eight public projects on redis-server, a node, a cluster and in process (downloads; minutes)
+projects: servers ## the test suites of public projects, and client libraries through failovers, beside Redis (downloads; minutes)
 	$(BIN)/python -m tests.projects $(ARGS)
 
 .PHONY: shape

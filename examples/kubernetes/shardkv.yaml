@@ -76,6 +76,7 @@ spec:
             ]
           ports:
             - { name: endpoint, containerPort: 6379 }
+            - { name: replica, containerPort: 16379 }
             - { name: node, containerPort: 7000 }
             - { name: bus, containerPort: 17000 }
             - { name: metrics, containerPort: 9121 }

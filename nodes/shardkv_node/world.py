@@ -155,6 +155,8 @@ class NodeWorld:
                 self.log("notice", f"{option.name} is {option.effect}")
         if "durability" in names and config.durability == "quorum" and not config.cluster_enabled:
             self.log("warning", "WARNING durability quorum has no effect without cluster-enabled yes")
+        if "replica-priority" in names and config.cluster_enabled and config.replica_priority != 100:
+            self.log("warning", "WARNING replica-priority has no effect in a cluster; see cluster-replica-no-failover")
 
     def _apply(self, changed: frozenset[str], undo: ExitStack, afterwards: ExitStack) -> None:
         """Apply each change and register its undo, in case a later one fails."""

@@ -165,6 +165,11 @@ def test_maxclients_counts_the_clients_of_all_nodes(shard, clients):
         clients[0].must("CONFIG", "SET", "maxclients", 10_000)
 
 
+def test_a_node_says_that_replica_priority_has_no_effect(shard):
+    shard.nodes[1].request("CONFIG", "SET", "slave-priority", 0)
+    wait_for(lambda: "replica-priority has no effect in a cluster" in shard.nodes[1].log)
+
+
 def test_only_the_front_passes_its_health_check(shard):
     statuses = []
     for node in shard.nodes[:2]:

@@ -160,6 +160,8 @@ def test_in_production_the_user_reads_over_tls_also_without_a_primary():
             assert app.pipeline([("MSET", "a", 1, "b", 2), ("WAIT", 2, 20_000)]) == ["OK", 2]
         primary = cluster.primary()
         replicas = {(host.host, host.endpoint + 10_000): host for host in cluster.hosts if host is not primary}
+        with primary.connect(primary.port, *APP) as sentinel:
+            assert len(sentinel("SENTINEL", "REPLICAS", "mymaster")) == 2
         with cluster.client(login=[cluster.password]) as operator:
             assert {(host.decode(), int(port)) for host, port, _ in operator("ROLE")[2]} == set(replicas)
         readers = [stack.enter_context(host.connect(port, *APP)) for (_, port), host in replicas.items()]

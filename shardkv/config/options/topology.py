@@ -68,7 +68,7 @@ class Replication(Table, title="replication"):
     replica_priority = Option(
         Integer(0),
         100,
-        "Priority for promotion by Sentinel; the lowest wins. 0: never promote.",
+        "Priority for promotion by Sentinel; the lowest wins. 0: never promote. Without effect in a cluster.",
         scope=OWN,
         aliases=("slave-priority",),
     )
