@@ -14,7 +14,7 @@ from rich.progress import BarColumn, MofNCompleteColumn, SpinnerColumn, TextColu
 from rich.progress import Progress as Bars
 from rich.table import Table
 
-from .cluster.plan import Plan, Step
+from .cluster.plan import ClusterPlan, Step
 from .cluster.survey import NodeReport
 from .cluster.view import SLOTS, count_slots, show_ranges
 from .exits import Failure
@@ -97,7 +97,7 @@ class Progress:
             self._console.print(f"{phase}: {done}/{total}")
 
 
-def plan_table(plan: Plan) -> Table:
+def plan_table(plan: ClusterPlan) -> Table:
     """The plan of a new cluster, a primary with its replicas below it."""
     table = Table(title="The new cluster", title_justify="left")
     for name in ("node", "role", "slots", "number"):
@@ -120,7 +120,7 @@ def plan_table(plan: Plan) -> Table:
     return table
 
 
-def plan_warnings(plan: Plan) -> list[str]:
+def plan_warnings(plan: ClusterPlan) -> list[str]:
     """The warnings to show before the confirmation prompt."""
     if not plan.conflicts:
         return []
@@ -131,7 +131,7 @@ def plan_warnings(plan: Plan) -> list[str]:
     ]
 
 
-def plan_document(plan: Plan) -> dict[str, Any]:
+def plan_document(plan: ClusterPlan) -> dict[str, Any]:
     """The plan as a JSON document."""
     return {
         "primaries": [

@@ -33,7 +33,7 @@ class Subscriber(Hashable, Protocol):
 S = TypeVar("S", bound=Subscriber)
 
 
-class Way(Enum):
+class ChannelKind(Enum):
     """The kind of subscription. Its value is the prefix of the command and confirmation names."""
 
     EXACT = ""
@@ -47,40 +47,40 @@ class Channels(Generic[S]):
     __slots__ = ("_matchers", "_subscribers", "by_pattern", "exact")
 
     def __init__(self) -> None:
-        self._subscribers: dict[Way, dict[bytes, dict[S, None]]] = {way: {} for way in Way}
-        self.exact = self._subscribers[Way.EXACT]  #: subscribers by channel name
-        self.by_pattern = self._subscribers[Way.PATTERN]
+        self._subscribers: dict[ChannelKind, dict[bytes, dict[S, None]]] = {kind: {} for kind in ChannelKind}
+        self.exact = self._subscribers[ChannelKind.EXACT]  #: subscribers by channel name
+        self.by_pattern = self._subscribers[ChannelKind.PATTERN]
         self._matchers: dict[bytes, Matcher] = {}
 
     # ---- changing
 
-    def subscribe(self, subscriber: S, name: bytes, way: Way = Way.EXACT) -> bool:
+    def subscribe(self, subscriber: S, name: bytes, kind: ChannelKind = ChannelKind.EXACT) -> bool:
         """Add a subscription; False if it already existed."""
-        own = own_names(subscriber, way)
+        own = own_names(subscriber, kind)
         if name in own:
             return False
         own[name] = None
-        held = self._subscribers[way]
-        if way is Way.PATTERN and name not in held:
+        held = self._subscribers[kind]
+        if kind is ChannelKind.PATTERN and name not in held:
             self._matchers[name] = glob(name)
         held.setdefault(name, {})[subscriber] = None
         return True
 
-    def unsubscribe(self, subscriber: S, name: bytes, way: Way = Way.EXACT) -> bool:
+    def unsubscribe(self, subscriber: S, name: bytes, kind: ChannelKind = ChannelKind.EXACT) -> bool:
         """Remove a subscription; False if there was none."""
-        own = own_names(subscriber, way)
+        own = own_names(subscriber, kind)
         if name not in own:
             return False
         del own[name]
-        self._remove(subscriber, name, way)
+        self._remove(subscriber, name, kind)
         return True
 
     def forget(self, subscriber: S) -> None:
         """Remove all subscriptions of a subscriber."""
-        for way in Way:
-            own = own_names(subscriber, way)
+        for kind in ChannelKind:
+            own = own_names(subscriber, kind)
             for name in own:
-                self._remove(subscriber, name, way)
+                self._remove(subscriber, name, kind)
             own.clear()
 
     def drop_shards(
@@ -89,21 +89,21 @@ class Channels(Generic[S]):
         """Remove subscriptions to shard channels that this node no longer serves, except those of subscribers that
         stay. Returns the subscriber, channel and remaining count for each.
         """
-        held = self._subscribers[Way.SHARD]
+        held = self._subscribers[ChannelKind.SHARD]
         dropped = []
         for name in [name for name in held if gone(name)]:
-            for subscriber in filterfalse(stays, self.listeners(name, Way.SHARD)):
-                self.unsubscribe(subscriber, name, Way.SHARD)
+            for subscriber in filterfalse(stays, self.listeners(name, ChannelKind.SHARD)):
+                self.unsubscribe(subscriber, name, ChannelKind.SHARD)
                 dropped.append((subscriber, name, len(subscriber.shard_channels)))
         return dropped
 
-    def _remove(self, subscriber: S, name: bytes, way: Way) -> None:
-        held = self._subscribers[way]
+    def _remove(self, subscriber: S, name: bytes, kind: ChannelKind) -> None:
+        held = self._subscribers[kind]
         subscribers = held[name]
         del subscribers[subscriber]
         if not subscribers:
             del held[name]
-            if way is Way.PATTERN:
+            if kind is ChannelKind.PATTERN:
                 del self._matchers[name]
 
     # ---- checking
@@ -112,9 +112,9 @@ class Channels(Generic[S]):
         """Whether any channel or pattern has subscribers."""
         return bool(self.exact or self._matchers)
 
-    def listeners(self, name: bytes, way: Way) -> list[S]:
+    def listeners(self, name: bytes, kind: ChannelKind) -> list[S]:
         """A copy of this name's subscriber list, safe to iterate during delivery."""
-        return list(self._subscribers[way].get(name, ()))
+        return list(self._subscribers[kind].get(name, ()))
 
     def matching(self, channel: bytes) -> Iterator[tuple[bytes, list[S]]]:
         """Each pattern that matches a channel, with its subscribers."""
@@ -122,29 +122,32 @@ class Channels(Generic[S]):
             for pattern in [pattern for pattern, matches in self._matchers.items() if matches(channel)]:
                 yield pattern, list(self.by_pattern[pattern])
 
-    def count(self, name: bytes, way: Way = Way.EXACT) -> int:
+    def count(self, name: bytes, kind: ChannelKind = ChannelKind.EXACT) -> int:
         """The number of subscribers of exactly this name."""
-        return len(self._subscribers[way].get(name, ()))
+        return len(self._subscribers[kind].get(name, ()))
 
-    def names(self, way: Way = Way.EXACT) -> list[bytes]:
+    def names(self, kind: ChannelKind = ChannelKind.EXACT) -> list[bytes]:
         """All names or patterns that have subscribers."""
-        return list(self._subscribers[way])
+        return list(self._subscribers[kind])
 
-    def total(self, way: Way = Way.EXACT) -> int:
+    def total(self, kind: ChannelKind = ChannelKind.EXACT) -> int:
         """How many different names or patterns are subscribed to."""
-        return len(self._subscribers[way])
+        return len(self._subscribers[kind])
 
     def check(self, subscribers: list[S]) -> None:
         """Assert that both sides agree. ``subscribers``: all subscribers."""
-        for way, held in self._subscribers.items():
+        for kind, held in self._subscribers.items():
             assert all(held.values()), "a name without subscribers is kept"
             pairs = {(subscriber, name) for name, several in held.items() for subscriber in several}
-            assert pairs == {(subscriber, name) for subscriber in subscribers for name in own_names(subscriber, way)}
-        assert self._matchers.keys() == self._subscribers[Way.PATTERN].keys()
+            assert pairs == {(subscriber, name) for subscriber in subscribers for name in own_names(subscriber, kind)}
+        assert self._matchers.keys() == self._subscribers[ChannelKind.PATTERN].keys()
 
 
-def own_names(subscriber: Subscriber, way: Way) -> dict[bytes, None]:
+def own_names(subscriber: Subscriber, kind: ChannelKind) -> dict[bytes, None]:
     """The subscriber's own set for one kind of subscription."""
-    if way is Way.EXACT:
+    if kind is ChannelKind.EXACT:
         return subscriber.channels
-    return subscriber.patterns if way is Way.PATTERN else subscriber.shard_channels
+    return subscriber.patterns if kind is ChannelKind.PATTERN else subscriber.shard_channels
+
+
+Way = ChannelKind  #: its name in earlier releases

@@ -1,6 +1,6 @@
 """Splits another server's output into raw replies.
 
-A proxy only needs to know where each reply ends, and relays its bytes unchanged.
+A proxy only needs to know where each reply ends, and passes its bytes on unchanged.
 """
 
 from __future__ import annotations

@@ -224,7 +224,7 @@ local function outcome(ok, e, ...)
   return false, e
 end
 
-local function relay(name, ok, ...)
+local function rethrow(name, ok, ...)
   if ok then
     return ...
   end
@@ -267,7 +267,7 @@ function base.next(t, key)
   if type(t) == "table" then
     return next(t, key)
   end
-  return (relay("next", native_pcall(next, t, key)))
+  return (rethrow("next", native_pcall(next, t, key)))
 end
 
 function base.pairs(...)
@@ -277,7 +277,7 @@ function base.pairs(...)
     return function(_, key) return next(real, key) end, t, nil
   end
   if type(t) ~= "table" then
-    return (relay("pairs", native_pcall(native_pairs, ...)))
+    return (rethrow("pairs", native_pcall(native_pairs, ...)))
   end
   return next, t, nil
 end
@@ -288,7 +288,7 @@ function base.rawget(t, key)
     return rawget(real, key)
   end
   if type(t) ~= "table" then
-    return (relay("rawget", native_pcall(rawget, t, key)))
+    return (rethrow("rawget", native_pcall(rawget, t, key)))
   end
   return rawget(t, key)
 end
@@ -338,7 +338,7 @@ function base.collectgarbage(what, argument)
   elseif what == "stop" or what == "restart" or what == "setpause" or what == "setstepmul" then
     return 0
   end
-  return (relay("collectgarbage", native_pcall(collect, what, argument)))
+  return (rethrow("collectgarbage", native_pcall(collect, what, argument)))
 end
 
 local env  -- the globals of scripts, set below
@@ -366,14 +366,14 @@ function base.loadstring(text, name)
     text = tostring(text)
   end
   if type(text) ~= "string" or (name ~= nil and type(name) ~= "string") then
-    return (relay("loadstring", native_pcall(loadstring, text, name)))
+    return (rethrow("loadstring", native_pcall(loadstring, text, name)))
   end
   return compile(text, name or text)
 end
 
 function base.load(reader, name)
   if type(reader) ~= "function" or (name ~= nil and type(name) ~= "string") then
-    return (relay("load", native_pcall(load, reader, name)))
+    return (rethrow("load", native_pcall(load, reader, name)))
   end
   local pieces, size = {}, 0
   while true do
@@ -425,7 +425,7 @@ end
 
 function threads.resume(thread, ...)
   if type(thread) ~= "thread" then
-    return (relay("resume", native_pcall(native_resume, thread, ...)))
+    return (rethrow("resume", native_pcall(native_resume, thread, ...)))
   end
   return resumed(native_resume(thread, ...))
 end
@@ -470,11 +470,11 @@ function strings.rep(s, n, ...)
   end
   if n == nil then
     if s == nil then
-      return (relay("rep", native_pcall(native_rep)))
+      return (rethrow("rep", native_pcall(native_rep)))
     end
-    return (relay("rep", native_pcall(native_rep, s)))
+    return (rethrow("rep", native_pcall(native_rep, s)))
   end
-  return (relay("rep", native_pcall(native_rep, s, n, ...)))
+  return (rethrow("rep", native_pcall(native_rep, s, n, ...)))
 end
 
 --- A function whose work grows with the length of its first argument.
@@ -485,7 +485,7 @@ local function charged(name)
     if type(s) == "string" and #s > 65536 then
       charge(#s)
     end
-    return (relay(name, native_pcall(native, ...)))
+    return (rethrow(name, native_pcall(native, ...)))
   end
 end
 
@@ -530,9 +530,9 @@ function tables.remove(t, place, ...)
     end
   end
   if place == nil then
-    return (relay("remove", native_pcall(native_remove, t)))
+    return (rethrow("remove", native_pcall(native_remove, t)))
   end
-  return (relay("remove", native_pcall(native_remove, t, place, ...)))
+  return (rethrow("remove", native_pcall(native_remove, t, place, ...)))
 end
 
 function tables.sort(t, less)
@@ -549,14 +549,14 @@ function tables.sort(t, less)
 end
 
 function tables.foreach(t, f)
-  return (relay("foreach", native_pcall(table.foreach, reals[t] or t, f)))
+  return (rethrow("foreach", native_pcall(table.foreach, reals[t] or t, f)))
 end
 
 function tables.maxn(t)
   if type(t) == "table" then
     charge(1000)
   end
-  return (relay("maxn", native_pcall(table.maxn, t)))
+  return (rethrow("maxn", native_pcall(table.maxn, t)))
 end
 
 -- ---- the end of a script

@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.plan import Member, Plan, PlanError, plan
+from shardkv_cli.cluster.plan import ClusterPlan, Member, PlanError, plan
 from shardkv_cli.cluster.view import BUS_OFFSET, SLOTS
 
 
@@ -31,7 +31,7 @@ def allowed_by_hosts(hosts: list[str], count: int, replicas: int) -> bool:
     return sum(most(nodes) for nodes in Counter(hosts).values()) >= count
 
 
-def shape(made: Plan) -> list[tuple[str, int, int, list[str]]]:
+def shape(made: ClusterPlan) -> list[tuple[str, int, int, list[str]]]:
     return [(p.member.id, p.first, p.last, [replica.id for replica in p.replicas]) for p in made.primaries]
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from shardkv_cli.live.changes import Change, Cutter, UnsupportedChange, Way, written_by
+from shardkv_cli.live.changes import Change, Cutter, Treatment, UnsupportedChange, written_by
 
 from shardkv.resp.request_bytes import pack_request
 
@@ -15,13 +15,13 @@ def stream(*lines: str) -> bytes:
     return b"".join(pack_request(tuple(line.encode().split())) for line in lines)
 
 
-def told(changes: list[Change]) -> list[tuple[list[str], list[tuple[int, str]], Way]]:
+def told(changes: list[Change]) -> list[tuple[list[str], list[tuple[int, str]], Treatment]]:
     """Changes without their positions."""
     return [
         (
             [b" ".join(words).decode() for _, words in change.steps],
             [(database, key.decode()) for database, key in change.names],
-            change.way,
+            change.treatment,
         )
         for change in changes
     ]
@@ -30,29 +30,29 @@ def told(changes: list[Change]) -> list[tuple[list[str], list[tuple[int, str]], 
 def test_a_change_knows_its_keys_with_their_database() -> None:
     changes = Cutter(0).feed(stream("SELECT 3", "SET a 1", "XGROUP CREATE x g $", "SINTERSTORE to one other"))
     assert told(changes) == [
-        (["SET a 1"], [(3, "a")], Way.AS_IT_IS),
-        (["XGROUP CREATE x g $"], [(3, "x")], Way.AS_IT_IS),
-        (["SINTERSTORE to one other"], [(3, "to"), (3, "one"), (3, "other")], Way.READ_ANEW),
+        (["SET a 1"], [(3, "a")], Treatment.AS_IT_IS),
+        (["XGROUP CREATE x g $"], [(3, "x")], Treatment.AS_IT_IS),
+        (["SINTERSTORE to one other"], [(3, "to"), (3, "one"), (3, "other")], Treatment.READ_ANEW),
     ]
     assert written_by(changes[2].steps[0]) == [(3, b"to")]
 
 
-def test_a_transaction_is_one_change_in_as_many_parts_as_there_are_ways() -> None:
+def test_a_transaction_is_one_change_in_as_many_parts_as_there_are_treatments() -> None:
     data = stream("MULTI", "INCR a", "LPUSH b 1", "FUNCTION FLUSH", "SET c 1", "EXEC", "FLUSHALL")
     assert told(Cutter(0).feed(data)) == [
-        (["INCR a", "LPUSH b 1"], [(0, "a"), (0, "b")], Way.AS_IT_IS),
-        (["FUNCTION FLUSH"], [], Way.EVERYWHERE),
-        (["SET c 1"], [(0, "c")], Way.AS_IT_IS),
-        (["FLUSHALL"], [], Way.EMPTIES),
+        (["INCR a", "LPUSH b 1"], [(0, "a"), (0, "b")], Treatment.AS_IT_IS),
+        (["FUNCTION FLUSH"], [], Treatment.EVERYWHERE),
+        (["SET c 1"], [(0, "c")], Treatment.AS_IT_IS),
+        (["FLUSHALL"], [], Treatment.EMPTIES),
     ]
 
 
 def test_a_multi_key_command_becomes_one_change_per_key() -> None:
     assert told(Cutter(0).feed(stream("MSET a 1 b 2", "DEL a b"))) == [
-        (["SET a 1"], [(0, "a")], Way.AS_IT_IS),
-        (["SET b 2"], [(0, "b")], Way.AS_IT_IS),
-        (["DEL a"], [(0, "a")], Way.AS_IT_IS),
-        (["DEL b"], [(0, "b")], Way.AS_IT_IS),
+        (["SET a 1"], [(0, "a")], Treatment.AS_IT_IS),
+        (["SET b 2"], [(0, "b")], Treatment.AS_IT_IS),
+        (["DEL a"], [(0, "a")], Treatment.AS_IT_IS),
+        (["DEL b"], [(0, "b")], Treatment.AS_IT_IS),
     ]
 
 

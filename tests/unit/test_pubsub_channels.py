@@ -5,7 +5,7 @@ from __future__ import annotations
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 
-from shardkv.pubsub.channels import Channels, Way
+from shardkv.pubsub.channels import ChannelKind, Channels
 
 
 class Listener:
@@ -18,7 +18,7 @@ class Listener:
 
 
 NAMES = st.sampled_from([b"a", b"ab", b"b", b"a*", b"*", b""])
-WAYS = st.sampled_from(list(Way))
+KINDS = st.sampled_from(list(ChannelKind))
 PLACES = st.integers(0, 2)
 
 
@@ -29,18 +29,18 @@ class Subscriptions(RuleBasedStateMachine):
         super().__init__()
         self.channels: Channels[Listener] = Channels()
         self.listeners = [Listener() for _ in range(3)]
-        self.known: set[tuple[int, bytes, Way]] = set()
+        self.known: set[tuple[int, bytes, ChannelKind]] = set()
 
-    @rule(place=PLACES, name=NAMES, way=WAYS)
-    def subscribe(self, place: int, name: bytes, way: Way) -> None:
-        item = (place, name, way)
-        assert self.channels.subscribe(self.listeners[place], name, way) is (item not in self.known)
+    @rule(place=PLACES, name=NAMES, kind=KINDS)
+    def subscribe(self, place: int, name: bytes, kind: ChannelKind) -> None:
+        item = (place, name, kind)
+        assert self.channels.subscribe(self.listeners[place], name, kind) is (item not in self.known)
         self.known.add(item)
 
-    @rule(place=PLACES, name=NAMES, way=WAYS)
-    def unsubscribe(self, place: int, name: bytes, way: Way) -> None:
-        item = (place, name, way)
-        assert self.channels.unsubscribe(self.listeners[place], name, way) is (item in self.known)
+    @rule(place=PLACES, name=NAMES, kind=KINDS)
+    def unsubscribe(self, place: int, name: bytes, kind: ChannelKind) -> None:
+        item = (place, name, kind)
+        assert self.channels.unsubscribe(self.listeners[place], name, kind) is (item in self.known)
         self.known.discard(item)
 
     @rule(place=PLACES)
@@ -51,21 +51,21 @@ class Subscriptions(RuleBasedStateMachine):
     @rule(gone=st.sets(NAMES))
     def lose_slots(self, gone: set[bytes]) -> None:
         dropped = self.channels.drop_shards(lambda name: name in gone)
-        lost = {item for item in self.known if item[2] is Way.SHARD and item[1] in gone}
-        assert {(self.listeners.index(who), name, Way.SHARD) for who, name, _ in dropped} == lost
+        lost = {item for item in self.known if item[2] is ChannelKind.SHARD and item[1] in gone}
+        assert {(self.listeners.index(who), name, ChannelKind.SHARD) for who, name, _ in dropped} == lost
         self.known -= lost
 
     @invariant()
     def agree(self) -> None:
         self.channels.check(self.listeners)
-        assert bool(self.channels) == any(way is not Way.SHARD for _, _, way in self.known)
-        for way in Way:
-            names = {name for _, name, found in self.known if found is way}
-            assert set(self.channels.names(way)) == names
-            assert self.channels.total(way) == len(names)
+        assert bool(self.channels) == any(kind is not ChannelKind.SHARD for _, _, kind in self.known)
+        for kind in ChannelKind:
+            names = {name for _, name, found in self.known if found is kind}
+            assert set(self.channels.names(kind)) == names
+            assert self.channels.total(kind) == len(names)
             for name in names:
-                count = sum(item[1:] == (name, way) for item in self.known)
-                assert self.channels.count(name, way) == len(self.channels.listeners(name, way)) == count
+                count = sum(item[1:] == (name, kind) for item in self.known)
+                assert self.channels.count(name, kind) == len(self.channels.listeners(name, kind)) == count
 
 
 TestSubscriptions = Subscriptions.TestCase
@@ -75,13 +75,13 @@ def test_patterns_that_match_come_in_the_order_they_were_subscribed_to() -> None
     channels: Channels[Listener] = Channels()
     one, other = Listener(), Listener()
     for who, pattern in [(one, b"n*"), (other, b"*"), (other, b"n*"), (one, b"x*")]:
-        channels.subscribe(who, pattern, Way.PATTERN)
+        channels.subscribe(who, pattern, ChannelKind.PATTERN)
     assert list(channels.matching(b"news")) == [(b"n*", [one, other]), (b"*", [other])]
 
 
 def test_a_pattern_is_not_a_name_of_a_channel() -> None:
     channels: Channels[Listener] = Channels()
     one = Listener()
-    channels.subscribe(one, b"n*", Way.PATTERN)
-    assert channels.listeners(b"n*", Way.EXACT) == []
-    assert channels.listeners(b"n*", Way.SHARD) == []
+    channels.subscribe(one, b"n*", ChannelKind.PATTERN)
+    assert channels.listeners(b"n*", ChannelKind.EXACT) == []
+    assert channels.listeners(b"n*", ChannelKind.SHARD) == []

@@ -329,6 +329,19 @@ def test_a_front_that_is_cut_off_and_a_relay_that_freezes_keep_no_clients():
         wait_for(lambda: accepts(first))
 
 
+def test_a_blocked_client_of_a_relay_that_is_removed_takes_no_job():
+    with Cluster(shards=1, replicas=3, endpoint=True, cluster_node_timeout=600_000) as cluster:
+        first, *_, relay = cluster.nodes
+        with endpoint_of(relay) as worker, endpoint_of(first) as client:
+            worker.send("BLPOP", "jobs", 0)
+            wait_for(lambda: info_of(first)["blocked_clients"] == "1")
+            cluster.pause(relay)
+            first.request("CLUSTER", "FORGET", relay.id)
+            wait_for(lambda: info_of(first)["blocked_clients"] == "0")
+            assert client.pipeline([("RPUSH", "jobs", "job"), ("LLEN", "jobs")]) == [1, 1]
+        relay.kill()
+
+
 @pytest.mark.extended
 def test_a_relay_that_was_only_suspected_is_served_again():
     with Cluster(shards=1, replicas=2, endpoint=True, cluster_node_timeout=2000) as cluster:

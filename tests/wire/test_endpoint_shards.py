@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from contextlib import ExitStack
 
 import pytest
@@ -40,6 +41,21 @@ def fields(text):
 
 def total(cluster, name):
     return sum(int(fields(node.request("INFO"))[name]) for node in cluster.nodes)
+
+
+def test_a_request_that_waits_for_another_shards_election_ends_with_its_client():
+    options = {"cluster_replica_no_failover": True, "cluster_node_timeout": 15_000}
+    with Cluster(shards=3, replicas=1, endpoint=True, **options) as cluster:
+        front, owner = cluster.primary_of(C), cluster.primary_of(A)
+        (successor,) = cluster.replicas_of(owner)
+        cluster.kill(owner)
+        with Client(front.host, front.endpoint_port) as client, Client(front.host, front.endpoint_port) as impatient:
+            impatient.send("INCR", A)
+            wait_for(lambda: fields(front.request("INFO"))["blocked_clients"] == "1")
+            impatient.socket.shutdown(socket.SHUT_WR)
+            assert impatient.hung_up(20)
+            successor.request("CLUSTER", "FAILOVER", "TAKEOVER")
+            assert client("INCR", A) == 1
 
 
 # ---- a reply comes after its effects

@@ -19,7 +19,7 @@ from ..address import Address, address_word, address_words
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
-from .plan import Member, Plan, PlanError, Step, plan
+from .plan import ClusterPlan, Member, PlanError, Step, plan
 from .single_endpoint import endpoint_port_option, make_single_endpoint, open_endpoints, single_endpoint_option
 from .survey import read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
@@ -87,7 +87,7 @@ async def examine_one(address: Address, access: Access) -> Member:
         return Member(own.id, Address(client.ip, address.port), own.bus_port or address.port + BUS_OFFSET)
 
 
-async def apply(design: Plan, access: Access, wait: float, progress: Progress) -> None:
+async def apply(design: ClusterPlan, access: Access, wait: float, progress: Progress) -> None:
     """Applies ``design`` and returns once every node sees exactly that and reports the cluster as ok, and every replica
     has its primary's data.
 
@@ -149,7 +149,7 @@ async def send(phase: str, steps: Sequence[Step], access: Access, progress: Prog
 Judge = Callable[[Client], Awaitable[str | None]]
 
 
-def knows_all(design: Plan) -> Judge:
+def knows_all(design: ClusterPlan) -> Judge:
     """A node knows every member, and each with its address."""
     expected = {member.id for member in design.members}
 
@@ -162,7 +162,7 @@ def knows_all(design: Plan) -> Judge:
     return by_view(missing)
 
 
-def agrees(design: Plan) -> Judge:
+def agrees(design: ClusterPlan) -> Judge:
     """A node sees roles and slots as planned, and serves."""
     rows: list[tuple[str, str, tuple[tuple[int, int], ...]]] = [(witness.id, "", ()) for witness in design.witnesses]
     for primary in design.primaries:
@@ -229,7 +229,7 @@ async def until(
             await trio.sleep(POLL_SECONDS)
 
 
-def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> Plan:
+def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:
     """Like ``plan``, but raises Failure."""
     try:
         return plan(members, replicas, witnesses)
@@ -237,7 +237,7 @@ def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Mem
         raise Failure(f"{error} (nothing was changed)") from None
 
 
-async def examine_and_apply(design: Plan, access: Access, wait: float, progress: Progress) -> None:
+async def examine_and_apply(design: ClusterPlan, access: Access, wait: float, progress: Progress) -> None:
     """Applies ``design`` if its nodes are still the same and still pass the checks."""
     fresh = await examine([member.address for member in design.members], access)
     if [member.id for member in fresh] != [member.id for member in design.members]:
@@ -245,7 +245,7 @@ async def examine_and_apply(design: Plan, access: Access, wait: float, progress:
     await apply(design, access, wait, progress)
 
 
-def document(design: Plan, result: str) -> dict[str, object]:
+def document(design: ClusterPlan, result: str) -> dict[str, object]:
     """The outcome as a JSON document: ``result`` is ``planned`` or ``created``."""
     return {"command": "create-cluster", "result": result, "plan": plan_document(design)}
 
@@ -318,7 +318,7 @@ def create_cluster(
     report(design, "created", as_json, f"The cluster is ready: all {len(design.members)} nodes agree.")
 
 
-def report(design: Plan, result: str, as_json: bool, line: str) -> None:
+def report(design: ClusterPlan, result: str, as_json: bool, line: str) -> None:
     """Prints the outcome, with the commands for a dry run."""
     if as_json:
         emit(document(design, result))

@@ -75,7 +75,7 @@ class Step:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class ClusterPlan:
     """A whole new cluster."""
 
     primaries: tuple[Primary, ...]
@@ -148,7 +148,7 @@ def choose_voters(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
     return in_turns[: count if count % 2 else count - 1]
 
 
-def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> Plan:
+def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:
     """The cluster of ``members`` with at least ``replicas`` copies of each primary; or PlanError."""
     count = len(members) // (replicas + 1)
     if not count:
@@ -166,7 +166,7 @@ def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] =
         raise PlanError(f"{count} primaries exceed the number of slots ({SLOTS})")
     chosen, rest = choose_primaries(members, count, replicas)
     copies = attach(chosen, rest, replicas)
-    return Plan(
+    return ClusterPlan(
         tuple(
             Primary(member, first, last, epoch, tuple(copies[epoch - 1]))
             for epoch, (member, (first, last)) in enumerate(zip(chosen, slot_ranges(count), strict=True), 1)
@@ -277,3 +277,6 @@ def improve(here: int, copies: list[list[Member]], cost: Callable[[int], int]) -
                     return True
                 ours[mine], foreign[theirs] = foreign[theirs], ours[mine]
     return False
+
+
+Plan = ClusterPlan  #: its name in earlier releases

@@ -23,7 +23,7 @@ Name: TypeAlias = tuple[int, bytes]
 Step: TypeAlias = tuple[int, list[bytes]]
 
 
-class Way(Enum):
+class Treatment(Enum):
     """How a change gets to the target."""
 
     AS_IT_IS = auto()
@@ -38,12 +38,12 @@ _MADE_OF_OTHERS: Final = frozenset(
     b"BITOP COPY GEORADIUS GEORADIUSBYMEMBER GEOSEARCHSTORE PFMERGE SDIFFSTORE SINTERSTORE SORT SUNIONSTORE ZDIFFSTORE "
     b"ZINTERSTORE ZRANGESTORE ZUNIONSTORE EVAL EVALSHA FCALL".split()
 )
-_WAYS: Final = {
-    **dict.fromkeys((b"FUNCTION", *DEFINITION_COMMANDS), Way.EVERYWHERE),
-    b"FLUSHALL": Way.EMPTIES,
-    b"FLUSHDB": Way.EMPTIES,
-    b"SWAPDB": Way.TOO_MUCH,
-} | dict.fromkeys(_MADE_OF_OTHERS, Way.READ_ANEW)
+_TREATMENTS: Final = {
+    **dict.fromkeys((b"FUNCTION", *DEFINITION_COMMANDS), Treatment.EVERYWHERE),
+    b"FLUSHALL": Treatment.EMPTIES,
+    b"FLUSHDB": Treatment.EMPTIES,
+    b"SWAPDB": Treatment.TOO_MUCH,
+} | dict.fromkeys(_MADE_OF_OTHERS, Treatment.READ_ANEW)
 #: Commands that change no data.
 _NO_CHANGE: Final = frozenset((b"PING", b"REPLCONF", b"PUBLISH", b"SPUBLISH", b"SCRIPT"))
 
@@ -59,7 +59,7 @@ class Change:
     end: int
     steps: list[Step]
     names: list[Name]
-    way: Way = Way.AS_IT_IS
+    treatment: Treatment = Treatment.AS_IT_IS
 
 
 class UnsupportedChange(Exception):
@@ -124,13 +124,13 @@ class Cutter:
             if len(steps) > 1:
                 return [Change((self.offset, self.database), self._read, [step], names_of(step)) for step in steps]
         for step in steps:
-            way = _rule(step[1][0]).way
+            treatment = _rule(step[1][0]).treatment
             names = names_of(step)
-            if found and found[-1].way is way is Way.AS_IT_IS:
+            if found and found[-1].treatment is treatment is Treatment.AS_IT_IS:
                 found[-1].steps.append(step)
                 found[-1].names += names
             else:
-                found.append(Change((self.offset, self.database), self._read, [step], names, way))
+                found.append(Change((self.offset, self.database), self._read, [step], names, treatment))
         return found
 
 
@@ -141,7 +141,7 @@ class Rule:
 
     name: bytes  #: in capitals
     command: Command | None
-    way: Way
+    treatment: Treatment
     usual: bool
 
 
@@ -157,16 +157,16 @@ def _rule(spelling: bytes) -> Rule:
     if rule is None:
         name = spelling.upper()
         command = _commands.get(name)
-        way = _WAYS.get(name, Way.AS_IT_IS)
+        treatment = _TREATMENTS.get(name, Treatment.AS_IT_IS)
         usual = (
-            way is Way.AS_IT_IS
+            treatment is Treatment.AS_IT_IS
             and command is not None
             and not command.subcommands
             and command.simple_range
             and (command.first, command.last) == (1, 1)
             and name not in _NO_CHANGE
         )
-        rule = Rule(name, command, way, usual)
+        rule = Rule(name, command, treatment, usual)
         if len(_rules) < _SPELLINGS_MAX:
             _rules[spelling] = rule
     return rule
@@ -204,3 +204,6 @@ def names_of(step: Step) -> list[Name]:
     if command.name == "trimslots":
         raise UnsupportedChange("slots of the source moved during the copy: run the import again after resharding")
     return [(database, words[at]) for at in command.key_positions(words)]
+
+
+Way = Treatment  #: its name in earlier releases

@@ -14,7 +14,7 @@ from ..exits import Failure, run
 from .display import Display
 from .feed import Feed
 from .following import Following, ImportProgress
-from .plan import Plan, plan_import
+from .plan import ImportPlan, plan_import
 from .position import locked, usual_path
 from .servers import reach
 from .shard_importer import ShardImporter
@@ -99,7 +99,7 @@ def _with_long_timeout(access: Access) -> Access:
     return Access(access.password, access.user, max(access.timeout, ANSWER_SECONDS), access.tls)
 
 
-def _described(plan: Plan, source: Address, to: Address) -> list[str]:
+def _described(plan: ImportPlan, source: Address, to: Address) -> list[str]:
     """A description of source and target."""
     shards, owners = len(plan.source.shards), len(set(plan.target.owners.values()))
     kind = f"cluster of {shards} primaries" if plan.source.shards[0].slots else "server"
@@ -110,7 +110,7 @@ def _described(plan: Plan, source: Address, to: Address) -> list[str]:
     ]
 
 
-def _question(plan: Plan, source: Address, to: Address) -> str:
+def _question(plan: ImportPlan, source: Address, to: Address) -> str:
     if plan.resumed:
         return f"Resume the import into {to}?"
     if not plan.there:
@@ -135,7 +135,7 @@ def _moment(seen: ImportProgress, source: Address, to: Address, wishes: ImportOp
 
 
 async def _importers(
-    plan: Plan, outside: Access, access: Access, *, replace: bool
+    plan: ImportPlan, outside: Access, access: Access, *, replace: bool
 ) -> list[tuple[Shard, ShardImporter]]:
     """One for each primary of the source, each with connections of its own."""
     position = plan.position

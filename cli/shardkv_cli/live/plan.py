@@ -18,7 +18,7 @@ from .source import Source, examine
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class ImportPlan:
     """``there``: how many keys the target has."""
 
     source: Source
@@ -48,7 +48,7 @@ class _Contents:
 
 async def plan_import(
     source: Address, outside: Access, to: Address, access: Access, path: Path, *, replace: bool
-) -> Plan:
+) -> ImportPlan:
     """Inspect both sides and an earlier run's position in ``path``. Raises Failure if the import is not possible."""
     seen = await examine(source, outside)
     target = await reach(to, access)
@@ -57,7 +57,7 @@ async def plan_import(
         raise Failure(f"{source} and {to} are the same server (nothing was changed)")
     earlier = read_position(path, to)
     if earlier is not None and _fits(earlier, seen):
-        return Plan(seen, target, earlier, there.keys)
+        return ImportPlan(seen, target, earlier, there.keys)
     # An interrupted run may have left some of the source's keys, which no client can depend on yet.
     begun = earlier is not None and earlier.source == str(source) and earlier.alone and not earlier.followed
     if (there.keys or there.functions) and not (begun or replace):
@@ -66,7 +66,7 @@ async def plan_import(
             f"{to} has {what} already (nothing was changed); with --replace the data of {source} overwrites entries "
             "of the same name"
         )
-    return Plan(seen, target, Position(str(source), str(to), begun or not there.keys, False, ()), there.keys)
+    return ImportPlan(seen, target, Position(str(source), str(to), begun or not there.keys, False, ()), there.keys)
 
 
 def _fits(earlier: Position, seen: Source) -> bool:
@@ -90,3 +90,6 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
                     f"nodes with --cluster-databases {highest + 1} (nothing was changed)"
                 )
     return found
+
+
+Plan = ImportPlan  #: its name in earlier releases

@@ -13,7 +13,7 @@ from shardkv.keyspace.slots import key_slot
 from ..access import Access
 from ..exits import Failure
 from ..module_data import requests_for
-from .changes import Change, Cutter, Name, Place, UnsupportedChange, Way, written_by
+from .changes import Change, Cutter, Name, Place, Treatment, UnsupportedChange, written_by
 from .doubts import Doubts
 from .feed import PAUSE, Feed, Snapshot
 from .primary import Primary, SourceChanged
@@ -181,7 +181,7 @@ class ShardImporter:
         self._pull()
         while self._changes:
             change = self._changes.popleft()
-            if change.way in (Way.AS_IT_IS, Way.READ_ANEW):
+            if change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
                 self._doubt(change)
             else:
                 self._later.append(change)
@@ -207,11 +207,11 @@ class ShardImporter:
             for name in change.names:
                 if name in self._watched:
                     self._watched[name] = change.end
-            if change.way is Way.AS_IT_IS and self._is_known(change):
+            if change.treatment is Treatment.AS_IT_IS and self._is_known(change):
                 sent.append(change)
                 if len(sent) >= PORTION:
                     await self._send(sent)
-            elif change.way in (Way.AS_IT_IS, Way.READ_ANEW):
+            elif change.treatment in (Treatment.AS_IT_IS, Treatment.READ_ANEW):
                 self._doubt(change)
             else:
                 await self._send(sent)
@@ -258,10 +258,10 @@ class ShardImporter:
     async def _apply_keyless(self, change: Change) -> None:
         """Apply a change that is not about individual keys."""
         for step in change.steps:
-            match change.way:
-                case Way.EVERYWHERE:
+            match change.treatment:
+                case Treatment.EVERYWHERE:
                     await self._target.everywhere(step)
-                case Way.EMPTIES:
+                case Treatment.EMPTIES:
                     await self._doubt_everything(change)
                 case _:
                     raise Failure("the source has swapped two databases (SWAPDB): run the import again, with --replace")

@@ -11,7 +11,7 @@ from ...declaration.grammar import maybe, pattern, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import ReplyError, WrongSubcommand
-from ...pubsub.channels import Way, own_names
+from ...pubsub.channels import ChannelKind, own_names
 from ...resp.encoder import encode
 from ...resp.replies import NO_REPLY, Encoded, Push, Reply
 from ...state.context import Context
@@ -30,9 +30,9 @@ _SHARD_CHANNELS: Final = (KeySpec(KeyUse.NOT_KEY, AtIndex(1), Range(-1)),)
 # ---- subscribing
 
 
-def _left(session: Session, way: Way) -> int:
+def _left(session: Session, kind: ChannelKind) -> int:
     """The subscription count in a confirmation. Shard channels are counted separately."""
-    if way is Way.SHARD:
+    if kind is ChannelKind.SHARD:
         return len(session.shard_channels)
     return len(session.channels) + len(session.patterns)
 
@@ -48,26 +48,26 @@ def _confirm(ctx: Context, frames: Iterable[bytes]) -> Reply:
     return NO_REPLY
 
 
-def _subscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
+def _subscribe(ctx: Context, names: Iterable[bytes], kind: ChannelKind) -> Reply:
     session = ctx.session
-    verb = b"%bsubscribe" % way.value.encode()
+    verb = b"%bsubscribe" % kind.value.encode()
     frames = []
     for name in names:
-        if ctx.observers.messages.channels.subscribe(session, name, way):
+        if ctx.observers.messages.channels.subscribe(session, name, kind):
             session.subscribed_bytes += NAME_BYTES + len(name)
-        frames.append(encode(Push([verb, name, _left(session, way)]), session.resp3))
+        frames.append(encode(Push([verb, name, _left(session, kind)]), session.resp3))
     return _confirm(ctx, frames)
 
 
-def _unsubscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
+def _unsubscribe(ctx: Context, names: Iterable[bytes], kind: ChannelKind) -> Reply:
     """Without names, remove all subscriptions of this kind. A client that has none gets a nil name."""
     session = ctx.session
-    verb = b"%bunsubscribe" % way.value.encode()
+    verb = b"%bunsubscribe" % kind.value.encode()
     frames = []
-    for name in names or list(own_names(session, way)) or (None,):
-        if name is not None and ctx.observers.messages.channels.unsubscribe(session, name, way):
+    for name in names or list(own_names(session, kind)) or (None,):
+        if name is not None and ctx.observers.messages.channels.unsubscribe(session, name, kind):
             session.subscribed_bytes -= NAME_BYTES + len(name)
-        frames.append(encode(Push([verb, name, _left(session, way)]), session.resp3))
+        frames.append(encode(Push([verb, name, _left(session, kind)]), session.resp3))
     return _confirm(ctx, frames)
 
 
@@ -82,7 +82,7 @@ def _unsubscribe(ctx: Context, names: Iterable[bytes], way: Way) -> Reply:
 )
 def subscribe(ctx: Context, *channels: bytes) -> Reply:
     """Subscribes to channels."""
-    return _subscribe(ctx, channels, Way.EXACT)
+    return _subscribe(ctx, channels, ChannelKind.EXACT)
 
 
 @command(
@@ -96,7 +96,7 @@ def subscribe(ctx: Context, *channels: bytes) -> Reply:
 )
 def psubscribe(ctx: Context, *patterns: bytes) -> Reply:
     """Subscribes to the channels whose names match patterns."""
-    return _subscribe(ctx, patterns, Way.PATTERN)
+    return _subscribe(ctx, patterns, ChannelKind.PATTERN)
 
 
 @command(
@@ -114,7 +114,7 @@ def ssubscribe(ctx: Context, *channels: bytes) -> Reply:
     if ctx.inside:
         # Unlike SUBSCRIBE: the channel's slot may have moved by the time the transaction runs.
         raise ReplyError("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client")
-    return _subscribe(ctx, channels, Way.SHARD)
+    return _subscribe(ctx, channels, ChannelKind.SHARD)
 
 
 @command(
@@ -128,7 +128,7 @@ def ssubscribe(ctx: Context, *channels: bytes) -> Reply:
 )
 def unsubscribe(ctx: Context, *channels: bytes) -> Reply:
     """Unsubscribes from channels, or from all of them."""
-    return _unsubscribe(ctx, channels, Way.EXACT)
+    return _unsubscribe(ctx, channels, ChannelKind.EXACT)
 
 
 @command(
@@ -142,7 +142,7 @@ def unsubscribe(ctx: Context, *channels: bytes) -> Reply:
 )
 def punsubscribe(ctx: Context, *patterns: bytes) -> Reply:
     """Unsubscribes from patterns, or from all of them."""
-    return _unsubscribe(ctx, patterns, Way.PATTERN)
+    return _unsubscribe(ctx, patterns, ChannelKind.PATTERN)
 
 
 @command(
@@ -157,7 +157,7 @@ def punsubscribe(ctx: Context, *patterns: bytes) -> Reply:
 )
 def sunsubscribe(ctx: Context, *channels: bytes) -> Reply:
     """Unsubscribes from shard channels, or from all of them."""
-    return _unsubscribe(ctx, channels, Way.SHARD)
+    return _unsubscribe(ctx, channels, ChannelKind.SHARD)
 
 
 # ---- publishing
@@ -213,18 +213,18 @@ container(
 )
 
 
-def _channels(ctx: Context, words: list[bytes], way: Way) -> list[bytes]:
+def _channels(ctx: Context, words: list[bytes], kind: ChannelKind) -> list[bytes]:
     if len(words) > 3:
         raise WrongSubcommand("PUBSUB", words[1])
-    names = ctx.observers.messages.channels.names(way)
+    names = ctx.observers.messages.channels.names(kind)
     return names if len(words) == 2 else list(filter(glob(words[2]), names))
 
 
-def _counts(ctx: Context, names: Iterable[bytes], way: Way) -> list[bytes | int]:
+def _counts(ctx: Context, names: Iterable[bytes], kind: ChannelKind) -> list[bytes | int]:
     channels = ctx.observers.messages.channels
     reply: list[bytes | int] = []
     for name in names:
-        reply += (name, channels.count(name, way))
+        reply += (name, channels.count(name, kind))
     return reply
 
 
@@ -239,7 +239,7 @@ def _counts(ctx: Context, names: Iterable[bytes], way: Way) -> list[bytes | int]
 )
 def pubsub_channels(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the channels that have subscribers, all or those that match a pattern."""
-    return _channels(ctx, words, Way.EXACT)
+    return _channels(ctx, words, ChannelKind.EXACT)
 
 
 @command(
@@ -253,7 +253,7 @@ def pubsub_channels(ctx: Context, words: list[bytes]) -> list[bytes]:
 )
 def pubsub_shardchannels(ctx: Context, words: list[bytes]) -> list[bytes]:
     """Returns the shard channels that have subscribers, all or those that match a pattern."""
-    return _channels(ctx, words, Way.SHARD)
+    return _channels(ctx, words, ChannelKind.SHARD)
 
 
 @command(
@@ -266,7 +266,7 @@ def pubsub_shardchannels(ctx: Context, words: list[bytes]) -> list[bytes]:
 )
 def pubsub_numsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
     """Returns the number of subscribers of each channel, not counting patterns."""
-    return _counts(ctx, channels, Way.EXACT)
+    return _counts(ctx, channels, ChannelKind.EXACT)
 
 
 @command(
@@ -279,10 +279,10 @@ def pubsub_numsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
 )
 def pubsub_shardnumsub(ctx: Context, *channels: bytes) -> list[bytes | int]:
     """Returns the number of subscribers of each shard channel."""
-    return _counts(ctx, channels, Way.SHARD)
+    return _counts(ctx, channels, ChannelKind.SHARD)
 
 
 @command("PUBSUB NUMPAT", flags=_ASK, group="pubsub", since="2.8.0")
 def pubsub_numpat(ctx: Context) -> int:
     """Returns how many different patterns are subscribed to."""
-    return ctx.observers.messages.channels.total(Way.PATTERN)
+    return ctx.observers.messages.channels.total(ChannelKind.PATTERN)

@@ -294,7 +294,7 @@ class Proxying:
         """Run the start of a pipeline that must keep its order as one transaction, if that saves enough round trips.
         Returns the number of its requests. Events of several shards would lose their order."""
         ctx, served = self._ctx, self._ctx.sharding.served
-        if not ctx.sharding.spanning or self.transactions.relay.hears_events:
+        if not ctx.sharding.spanning or self.transactions.shard_events.hears_events:
             return 0
         queue: list[Queued] = []
         slots: list[int] = []
@@ -452,7 +452,7 @@ class Proxying:
         done, requests = self._block(session, command, words, queue), queue or [(command, words)]
         if self._ctx.sharding.spanning and any(each.reach is Reach.MESSAGE for each, _ in queue):
             done = partial(self._spanning.publish_after, session, queue, done)
-        if self.transactions.relay.active:
+        if self.transactions.shard_events.active:
             done = partial(self._spanning.after_effects, self._written(requests) if slots is None else slots, done)
         if session.tracking is None:
             self.forwarder.carry(session, plan, done)

@@ -16,7 +16,7 @@ from ...resp.reply_cutter import elements
 from ...state.client_pause import POSTPONED
 from ...state.ports import Journal
 from ...state.sharding.ways import Queued
-from .relay import interests_of
+from .shard_events import interests_of
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import LATER, YES, End, Kill, Mark, Outcome, Watch, Words
@@ -37,7 +37,8 @@ _MARK: Final = (b"_TXN", packer()(Mark()))
 
 
 class Spanning:
-    """Starts transactions and relays for clients. ``block`` blocks a client, and returns what gives it its reply."""
+    """Starts transactions for clients, and gets them the events of other shards. ``block`` blocks a client, and returns
+    what gives it its reply."""
 
     def __init__(self, ctx: Context, machine: Machine, block: Block) -> None:
         self._ctx = ctx
@@ -114,13 +115,13 @@ class Spanning:
     def after_effects(self, slots: Collection[int], then: Callable[[T], None], result: T) -> None:
         """Pass on the result of a write to these slots once its invalidations and events have reached their clients.
         They come by other connections than the reply."""
-        relay = self._machine.relay
-        if not (slots and relay.active):
+        shard_events = self._machine.shard_events
+        if not (slots and shard_events.active):
             then(result)
             return
 
         def wait() -> Waits[None]:
-            yield from relay.catch_up(slots)
+            yield from shard_events.catch_up(slots)
             then(result)
 
         self._machine.start(wait())
@@ -141,7 +142,7 @@ class Spanning:
         self._ctx.observers.messages.remember(session, keys)
 
         def track() -> Waits[None]:
-            reading.update(dict.fromkeys((yield from self._machine.relay.track_for(keys)), True))
+            reading.update(dict.fromkeys((yield from self._machine.shard_events.track_for(keys)), True))
             if not session.closed:
                 then()
 
@@ -149,15 +150,15 @@ class Spanning:
 
     def listen(self, session: Session, command: Command, words: Words) -> Any:
         """Postpone a subscription until the other shards send what it needs. None: it may run."""
-        interests, relay = interests_of(command.name, words), self._machine.relay
-        if interests <= relay.covered:
+        interests, shard_events = interests_of(command.name, words), self._machine.shard_events
+        if interests <= shard_events.covered:
             return None
         session.waiting.appendleft(words)
         session.postponed = True
         session.refresh()
 
         def extend() -> Waits[None]:
-            yield from relay.extend(interests)
+            yield from shard_events.extend(interests)
             session.postponed = False
             session.refresh()
             self._ctx.world.wake(session)

@@ -117,7 +117,7 @@ cdef class Forwarding:
     """Collects the runs and bundles of one lane."""
 
     cdef Lane lane
-    cdef object sharding, relay, view, owners
+    cdef object sharding, shard_events, view, owners
     cdef bint ordering  #: that of ``Sharding``
     cdef dict bundles  #: by node ID; not sent yet
     cdef dict repeatable  #: by command; see ``Proxying.repeatable``
@@ -130,7 +130,7 @@ cdef class Forwarding:
     def __init__(self, Lane lane):
         self.lane, self.sharding = lane, lane.engine.sharding
         self.bundles, self.repeatable, self.spare = {}, {}, []
-        self.blocked, self.relay = lane.waiting._blocked, lane.engine.proxy.transactions.relay
+        self.blocked, self.shard_events = lane.waiting._blocked, lane.engine.proxy.transactions.shard_events
 
     cdef bint take(self, Turn *turn, Request *request) except -1:
         """Begin a run with this request, and end the client's turn. False if nothing was done."""
@@ -307,7 +307,7 @@ cdef class Forwarding:
         cdef Part part
         session = run.session
         cdef list replies = [part.reply for part in run.parts]
-        if run.refused or (run.writes and self.relay.active):
+        if run.refused or (run.writes and self.shard_events.active):
             requests = [part.request for part in run.parts]
             lane.engine.proxy.finish_run(session, requests, replies, in_doubt=run.in_doubt)
             return 0

@@ -14,7 +14,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from ...declaration.flags import Flags
-from ...pubsub.channels import Channels, Way
+from ...pubsub.channels import ChannelKind, Channels
 from ...pubsub.field_events import field_messages
 from ...pubsub.notify import Wanted, event_channel, key_channel, wanted
 from ...pubsub.sentinel_channels import SENTINEL_CHANNELS
@@ -111,14 +111,16 @@ class Messages:
         """Send a message to the subscribers on this node; how many there were."""
         channels = self.channels
         if sharded:
-            return self._spread(channels.listeners(channel, Way.SHARD), (b"smessage", channel, payload))
+            return self._spread(channels.listeners(channel, ChannelKind.SHARD), (b"smessage", channel, payload))
         if self.is_sentinel and channel in SENTINEL_CHANNELS:
             return self._publish(channel, payload, _may_ask_sentinel)
         # Other nodes listen here for events. A published message reaches them by the bus.
         return self._publish(channel, payload, _is_node if channel.startswith(b"__") else None)
 
     def _publish(self, channel: bytes, payload: bytes, skipped: Callable[[Session], bool] | None) -> int:
-        count = self._spread(self.channels.listeners(channel, Way.EXACT), (b"message", channel, payload), skipped)
+        count = self._spread(
+            self.channels.listeners(channel, ChannelKind.EXACT), (b"message", channel, payload), skipped
+        )
         for pattern, subscribers in self.channels.matching(channel):
             count += self._spread(subscribers, (b"pmessage", pattern, channel, payload), skipped)
         return count
@@ -130,7 +132,7 @@ class Messages:
 
     def announce(self, channel: bytes, payload: Callable[[Session], bytes]) -> None:
         """Publish on one of Sentinel's channels, at the node's own ports. The text depends on the subscriber."""
-        for session in filter(_may_ask_sentinel, self.channels.listeners(channel, Way.EXACT)):
+        for session in filter(_may_ask_sentinel, self.channels.listeners(channel, ChannelKind.EXACT)):
             self._spread([session], (b"message", channel, payload(session)))
         for pattern, subscribers in self.channels.matching(channel):
             for session in filter(_may_ask_sentinel, subscribers):

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from ...keyspace.slots import key_slot
 from ...observation.slot_stats import SlotStats
-from ...pubsub.channels import Way
+from ...pubsub.channels import ChannelKind
 from ...resp.sizes import request_size
 from ..batch_time import BatchTime
 from ..command_lookup import Names
@@ -74,7 +74,7 @@ class SlotCounts:
     def _delivered(self, words: Sequence[bytes]) -> int:
         """The bytes of a shard message to all local subscribers."""
         _, channel, text = words
-        return self._messages.channels.count(channel, Way.SHARD) * request_size([b"smessage", channel, text])
+        return self._messages.channels.count(channel, ChannelKind.SHARD) * request_size([b"smessage", channel, text])
 
     def _add(self, command: Command, words: list[bytes], seconds: float, received: int, sent: int) -> None:
         positions = command.key_positions(words)

@@ -21,8 +21,8 @@ from ....state.ports import Journal, Peers
 from ....state.sharding.ledger import Stored, replicated
 from ....state.sharding.ways import needs_front
 from ....values.corruption import Malformed
-from ..relay import Relay
 from ..scans import Scans
+from ..shard_events import ShardEvents
 from .coordinator import DOWN, Transaction
 from .freeze import LOCK_ALL, Freeze
 from .groups import PATIENCE_MS, Finish, Groups
@@ -105,7 +105,7 @@ class Machine:
         self._participant = participant = Participant(host, steps)
         self._waiters = Waiters(host)
         self._scripts = Scripts(host, steps)
-        self.relay = Relay(host)
+        self.shard_events = ShardEvents(host)
         self.scans = Scans(host)
         self._counts = Counts()
         self._groups = Groups(host, self._counts, self._run_group)
@@ -135,9 +135,9 @@ class Machine:
             Cancel: self._cancel,
             Kill: self._kill,
             Mark: self._mark,
-            Listen: self.relay.listen,
-            Adjust: self.relay.adjust,
-            Track: self.relay.track,
+            Listen: self.shard_events.listen,
+            Adjust: self.shard_events.adjust,
+            Track: self.shard_events.track,
             AboutScans: self.scans.describe,
         }
 
@@ -205,7 +205,7 @@ class Machine:
         if role != self._role or layout != self._layout:
             self._waiters.dismiss()
             self._try_again()
-            self.relay.start_over()
+            self.shard_events.start_over()
         self._view, self._role, self._layout = view, role, layout
 
     def _has_lost_shard(self, view: ClusterView) -> bool:
@@ -223,8 +223,8 @@ class Machine:
 
     def view_changed(self) -> None:
         """The node's role or its view of the cluster may have changed."""
-        self.relay.view_changed()
-        if self._jobs or self._waiters or self.host.ledger or self.host.locks.queue or self.relay.active:
+        self.shard_events.view_changed()
+        if self._jobs or self._waiters or self.host.ledger or self.host.locks.queue or self.shard_events.active:
             self._sweep_at = 0
             self.host.peers.end_round_soon()
 
@@ -239,7 +239,7 @@ class Machine:
         host = self.host
         if host.ready:
             return 0
-        busy = self._jobs or self._waiters or host.locks.queue or self.relay.active
+        busy = self._jobs or self._waiters or host.locks.queue or self.shard_events.active
         sweeps = busy or ((host.ledger or not self._participant.idle) and not self._ctx.readiness.is_replica)
         if host.timers:
             return min(host.timers[0][0], self._sweep_at) if sweeps else host.timers[0][0]
@@ -260,7 +260,7 @@ class Machine:
                 self._recover()
             self._participant.sweep(now)
             self._waiters.sweep(now)
-            self.relay.sweep()
+            self.shard_events.sweep()
 
     def receive(self, session: Session, packed: Sequence[bytes]) -> Encoded:
         """See ``TransactionsPort``."""
@@ -318,7 +318,7 @@ class Machine:
         if data.startswith(_NOTICE):
             self.work(partial(self._hear, decode_notice(data[data.index(b"\n", len(_NOTICE)) + 1 : -2])))
         else:
-            self.relay.pushed(node, data)
+            self.shard_events.pushed(node, data)
 
     def lost(self, node: NodeId, on: str) -> None:
         """A connection to another node has closed. Its unanswered messages have been returned."""
@@ -330,7 +330,7 @@ class Machine:
                     self.host.wake(client.task)
         else:
             self.host.look()
-            self.relay.lost(node, on)
+            self.shard_events.lost(node, on)
         self.host.peers.end_round_soon()
 
     # ---- requests of clients

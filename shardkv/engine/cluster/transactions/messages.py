@@ -19,7 +19,7 @@ from ....keyspace.slots import SLOT_COUNT
 Words: TypeAlias = list[bytes]
 #: A watched key, its database, and the node and the connection that watch it.
 Watch: TypeAlias = tuple[bytes, int, str, int]
-#: What a node listens to at others: one of the kinds in ``relay``, and a name.
+#: What a node listens to at others: one of the kinds in ``shard_events``, and a name.
 Interest: TypeAlias = tuple[int, bytes]
 
 #: The limits of one transaction: its keys, the bytes of its requests, and those of the values that one command copies.

@@ -33,7 +33,7 @@ from .steps import TOO_LARGE, Copy
 if TYPE_CHECKING:
     from ....declaration.spec import Command
 
-Plan: TypeAlias = Waits[bytes]
+StepPlan: TypeAlias = Waits[bytes]
 
 NULLS: Final = (NULL2, NULL3, NULL_ARRAY2)
 _ERROR: Final = ord("-")
@@ -119,7 +119,7 @@ def round_of(transaction: Transaction, call: Call) -> Round | None:
 _first: Final = itemgetter(0)
 
 
-def plan_of(transaction: Transaction, call: Call) -> Plan:
+def plan_of(transaction: Transaction, call: Call) -> StepPlan:
     """Run any command but a script, and return its reply."""
     name, reach = call.command.name, call.command.reach
     if reach is Reach.FIRST_KEY:
@@ -132,12 +132,12 @@ def plan_of(transaction: Transaction, call: Call) -> Plan:
     return _PLANS.get(name, _gather if call.command.asks_shards else _on_copies)(transaction, call)
 
 
-def _at_once(reply: bytes) -> Plan:
+def _at_once(reply: bytes) -> StepPlan:
     yield from ()
     return reply
 
 
-def _run_round(transaction: Transaction, call: Call, simple: Round) -> Plan:
+def _run_round(transaction: Transaction, call: Call, simple: Round) -> StepPlan:
     return simple.join((yield from transaction.run(simple.steps, writes=call.writes)))
 
 
@@ -156,7 +156,7 @@ def _on_no_keys(transaction: Transaction, call: Call) -> bytes:
 # ---- beside copies
 
 
-def _on_copies(transaction: Transaction, call: Call, more: Sequence[bytes] = ()) -> Plan:
+def _on_copies(transaction: Transaction, call: Call, more: Sequence[bytes] = ()) -> StepPlan:
     return (yield from run_on_copies(transaction, [call], more))[0]
 
 
@@ -222,7 +222,7 @@ def _written_key(call: Call) -> bytes:
     return call.keys[0]
 
 
-def _sort(transaction: Transaction, call: Call) -> Plan:
+def _sort(transaction: Transaction, call: Call) -> StepPlan:
     if not uses_patterns(call.command, call.words):
         return (yield from _on_copies(transaction, call))
     key = call.words[1]
@@ -237,7 +237,7 @@ def _sort(transaction: Transaction, call: Call) -> Plan:
 # ---- lists, sets and sorted sets
 
 
-def _pop_first(transaction: Transaction, call: Call) -> Plan:
+def _pop_first(transaction: Transaction, call: Call) -> StepPlan:
     words = call.words
     positions = call.command.key_positions(words)
     for key in dict.fromkeys(call.keys):
@@ -250,7 +250,7 @@ def _pop_first(transaction: Transaction, call: Call) -> Plan:
     return _on_no_keys(transaction, call)
 
 
-def _move_element(transaction: Transaction, call: Call) -> Plan:
+def _move_element(transaction: Transaction, call: Call) -> StepPlan:
     """LMOVE and its variants."""
     nothing = _on_no_keys(transaction, call)
     source, target = call.words[1:3]
@@ -270,7 +270,7 @@ def _move_element(transaction: Transaction, call: Call) -> Plan:
     return first_error((yield from transaction.run([(there, push), (here, pop)], writes=True))) or found
 
 
-def _move_member(transaction: Transaction, call: Call) -> Plan:
+def _move_member(transaction: Transaction, call: Call) -> StepPlan:
     """SMOVE."""
     _, source, target, member = call.words
     here, there = transaction.places[source], transaction.places[target]
@@ -287,7 +287,7 @@ def _move_member(transaction: Transaction, call: Call) -> Plan:
 # ---- streams
 
 
-def _read_streams(transaction: Transaction, call: Call) -> Plan:
+def _read_streams(transaction: Transaction, call: Call) -> StepPlan:
     """XREAD and XREADGROUP, stream by stream. Where one stream could fail or limit another, copies decide."""
     words, keys, places = call.words, call.keys, transaction.places
     start = len(words) - 2 * len(keys)
@@ -336,15 +336,15 @@ def _everywhere(transaction: Transaction, call: Call, step: Step | None = None) 
     return (yield from transaction.run(steps, writes=call.writes))
 
 
-def _change_all(transaction: Transaction, call: Call) -> Plan:
+def _change_all(transaction: Transaction, call: Call) -> StepPlan:
     return join_oks((yield from _everywhere(transaction, call)))
 
 
-def _count_all(transaction: Transaction, call: Call) -> Plan:
+def _count_all(transaction: Transaction, call: Call) -> StepPlan:
     return join_counts((yield from _everywhere(transaction, call)))
 
 
-def _list_all(transaction: Transaction, call: Call) -> Plan:
+def _list_all(transaction: Transaction, call: Call) -> StepPlan:
     replies = yield from _everywhere(transaction, call)
     if error := first_error(replies):
         return error
@@ -361,7 +361,7 @@ def _listed(transaction: Transaction, call: Call, anchor: int, keys: list[bytes]
     return keys
 
 
-def delete_listed(transaction: Transaction, call: Call) -> Plan | None:
+def delete_listed(transaction: Transaction, call: Call) -> StepPlan | None:
     """The plan for a DEL of keys that KEYS or SCAN has just found, which need not wait for its reply; else None."""
     if not transaction.listed:
         return None
@@ -371,14 +371,14 @@ def delete_listed(transaction: Transaction, call: Call) -> Plan | None:
     return _delete(transaction, call, len(named)) if is_known else None
 
 
-def _delete(transaction: Transaction, call: Call, count: int) -> Plan:
+def _delete(transaction: Transaction, call: Call, count: int) -> StepPlan:
     simple = round_of(transaction, call)
     assert simple is not None
     yield from transaction.defer(simple.steps)
     return b":%d\r\n" % count
 
 
-def _gather(transaction: Transaction, call: Call) -> Plan:
+def _gather(transaction: Transaction, call: Call) -> StepPlan:
     """A module's command that asks all shards. It runs at home, and starts again after each of its requests."""
     answers: list[bytes] = []
     while True:
@@ -394,7 +394,7 @@ def _gather(transaction: Transaction, call: Call) -> Plan:
         )
 
 
-def _random_key(transaction: Transaction, call: Call) -> Plan:
+def _random_key(transaction: Transaction, call: Call) -> StepPlan:
     sizes = [int(reply[1:]) for reply in (yield from _everywhere(transaction, call, call.other("dbsize")))]
     keys = yield from _everywhere(transaction, call)
     found = [(key, size) for key, size in zip(keys, sizes, strict=True) if key not in NULLS]
@@ -405,7 +405,7 @@ def _random_key(transaction: Transaction, call: Call) -> Plan:
     return keys[0]
 
 
-def _scan(transaction: Transaction, call: Call) -> Plan:
+def _scan(transaction: Transaction, call: Call) -> StepPlan:
     yield from transaction.demand((), whole=True)
     words, shards = call.words, transaction.shards
     shard, cursor = 0, words[1]
@@ -425,7 +425,7 @@ def _scan(transaction: Transaction, call: Call) -> Plan:
     return join_array([encode(cursor, False), join_array(found)])
 
 
-_PLANS: Final[dict[str, Callable[[Transaction, Call], Plan]]] = {
+_PLANS: Final[dict[str, Callable[[Transaction, Call], StepPlan]]] = {
     **dict.fromkeys(("lmove", "blmove", "rpoplpush", "brpoplpush"), _move_element),
     **dict.fromkeys(("xread", "xreadgroup"), _read_streams),
     **dict.fromkeys(("sort", "sort_ro"), _sort),

@@ -33,7 +33,7 @@ from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter, Wish
 from .messages import Source, Words
-from .plans import Call, Plan, delete_listed, plan_of
+from .plans import Call, StepPlan, delete_listed, plan_of
 from .steps import Steps
 
 #: A script runs without the token after it has kept to its declared keys this often.
@@ -77,7 +77,7 @@ class Scripts:
         )
         return is_free and self._pools[request.commands[0][0].startswith("fcall")].has_idle
 
-    def plan(self, transaction: Transaction, call: Call, source: Source) -> Plan:
+    def plan(self, transaction: Transaction, call: Call, source: Source) -> StepPlan:
         """Run EVAL, FCALL or one of their variants."""
         host, pool, interpreter = self._host, self._pools[call.command.name.startswith("fcall")], None
         user = self._steps.user_of(transaction.request.user)

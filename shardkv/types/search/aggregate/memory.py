@@ -10,7 +10,7 @@ from typing import Final
 from ..tables.split_dict import SplitDict
 from .batches import Batch
 from .loading import Matching
-from .plan import Plan
+from .plan import AggregatePlan
 from .reducers import Reducer
 
 _SAMPLES: Final = 16
@@ -18,7 +18,7 @@ _SAMPLES: Final = 16
 _EMPTY_PIPELINE: Final = 4096
 
 
-def pipeline_size(plan: Plan) -> int:
+def pipeline_size(plan: AggregatePlan) -> int:
     """The bytes of the matches, rows and groups. Strings that rows share with keys count too."""
     size = _EMPTY_PIPELINE + sum(_attributes(stage) for stage in (plan.origin, *plan.stages))
     if isinstance(plan.origin, Matching):

@@ -16,7 +16,7 @@ from .batches import BATCH, Batch
 from .encoding import RowEncoder, joined, labelled
 from .fusion import Candidates
 from .loading import Matching
-from .plan import Plan
+from .plan import AggregatePlan
 from .sorting import Nearest
 from .stages import Collector, Limit, connect
 from .timer import Timer
@@ -27,7 +27,7 @@ _VALUES_PER_SLICE: Final = 256
 class Pipeline:
     """Each ``read`` has the whole time limit. ``finished``: no rows are left."""
 
-    def __init__(self, plan: Plan) -> None:
+    def __init__(self, plan: AggregatePlan) -> None:
         self.plan = plan
         self.finished = False
         self.last = plan.stages[-1] if plan.stages else plan.origin
@@ -36,7 +36,7 @@ class Pipeline:
         connect([plan.origin, *plan.stages], self._timer)
 
     @classmethod
-    def start(cls, plan: Plan, profile: Profile | None) -> Steps[Pipeline]:
+    def start(cls, plan: AggregatePlan, profile: Profile | None) -> Steps[Pipeline]:
         """Run the plan's query."""
         yield from plan.origin.start()
         if profile is not None:

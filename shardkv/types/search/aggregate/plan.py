@@ -32,7 +32,7 @@ class Layout:
     sort_by: bytes | None = None  #: the first property of the SORTBY after the last GROUPBY
 
 
-class Plan:
+class AggregatePlan:
     """The origin, the stages after it, and the ``names`` of the properties that rows have at the end, in order."""
 
     def __init__(self, index: Index, options: QueryOptions, origin: Origin, names: Iterable[bytes]) -> None:

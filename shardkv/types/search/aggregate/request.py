@@ -17,7 +17,7 @@ from .clauses import Clauses, Loading, Paging
 from .fusion import Candidates, Fuse
 from .hybrid_request import HybridRequest
 from .loading import KEY, SCORE, Matching
-from .plan import DEFAULT_ROWS, Layout, Plan
+from .plan import DEFAULT_ROWS, AggregatePlan, Layout
 from .sorting import Nearest
 from .stages import Filter
 
@@ -25,7 +25,7 @@ from .stages import Filter
 class Request(NamedTuple):
     """``scored`` is the text of the query whose scores the plan needs, if any."""
 
-    plan: Plan
+    plan: AggregatePlan
     paging: Paging | None
     scored: bytes | None
 
@@ -47,7 +47,7 @@ def aggregate_request(ctx: Context, words: Sequence[bytes], settings: SearchOpti
     root = yield from parse_query(text, index.schema, options)
     origin = Matching(index, root, options)
     origin.with_scores = b"ADDSCORES" in flags
-    plan = Plan(index, options, origin, [*distance_names(root), *[SCORE] * origin.with_scores])
+    plan = AggregatePlan(index, options, origin, [*distance_names(root), *[SCORE] * origin.with_scores])
     if isinstance(root, Knn) and root.alias is not None:
         plan.stages.append(Nearest(root.alias, min(root.k, 1 << 32)))
     if b"WITHCOUNT" in flags:
@@ -90,7 +90,7 @@ def hybrid_request(
         loads = [Loading({KEY: KEY} if request.combined_alias else {KEY: KEY, SCORE: SCORE})]
     candidates = Candidates(index, request)
     yield from candidates.parse()
-    plan = Plan(index, request.options, candidates, ())
+    plan = AggregatePlan(index, request.options, candidates, ())
     plan.stages.append(fuse := Fuse(request, only))
     for load in loads:
         for name, path in (load.fields or {}).items():

@@ -20,7 +20,7 @@ from ..results.profile import Profile
 from ..slicing import drained
 from .batches import BATCH, DOCUMENT, Batch
 from .pipeline import Pipeline
-from .plan import Plan
+from .plan import AggregatePlan
 from .stages import Prepared
 
 _PACKED_NULL: Final = msgpack.ExtType(0, b"")
@@ -35,7 +35,7 @@ def _packed(batch: Batch) -> Iterator[bytes]:
     yield msgpack.packb((batch.size, batch.columns), default=lambda null: _PACKED_NULL)
 
 
-def answer_shard(plan: Plan, paged: bool, profile: Profile | None) -> Steps[list[bytes]]:
+def answer_shard(plan: AggregatePlan, paged: bool, profile: Profile | None) -> Steps[list[bytes]]:
     """This shard's reply: the total, the warnings and any profile, then batches. No timeout ends a cursor's rows."""
     plan.split(on_shard=True)
     pipeline = yield from Pipeline.start(plan, profile)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from hiredis import Reader
 
 from ...keyspace.slots import key_slot
-from ...pubsub.channels import Way, own_names
+from ...pubsub.channels import ChannelKind, own_names
 from ...pubsub.tracking import Tracking
 from ...resp.encoder import encode
 from ...resp.replies import Push
@@ -31,10 +31,10 @@ _EVENTS: Final = "events"
 _BROADCAST: Final = "broadcast"
 #: The kinds of interest: a channel, a pattern, a prefix of tracked keys, that single keys are tracked, a shard channel.
 _CHANNEL, _PATTERN, _PREFIX, _KEYS, _SHARD = range(5)
-_WAYS: Final = {_CHANNEL: Way.EXACT, _PATTERN: Way.PATTERN, _SHARD: Way.SHARD}
+_CHANNEL_KINDS: Final = {_CHANNEL: ChannelKind.EXACT, _PATTERN: ChannelKind.PATTERN, _SHARD: ChannelKind.SHARD}
 _EVENT_KINDS: Final = {_CHANNEL, _PATTERN}
 #: The kinds that each connection carries.
-_KINDS: Final = {_EVENTS: {*_WAYS, _KEYS}, _BROADCAST: {_PREFIX}}
+_KINDS: Final = {_EVENTS: {*_CHANNEL_KINDS, _KEYS}, _BROADCAST: {_PREFIX}}
 _EVENT_CHANNELS: Final = (b"__key", b"__subkey")
 #: Stands for a pattern that also matches other channels, whose messages reach every node anyway.
 _ALL_EVENTS: Final = b"__*key*@*"
@@ -66,7 +66,7 @@ def interests_of(name: str, words: Words) -> set[Interest]:
     return {(_PREFIX, prefix) for prefix in prefixes or (b"",)}
 
 
-class Relay:
+class ShardEvents:
     """Both sides: what this node asks of others, and what they ask of it."""
 
     def __init__(self, host: Host) -> None:
@@ -97,12 +97,12 @@ class Relay:
         if interests and self._is_replica:
             return LATER
         messages, channels = self._messages, self._messages.channels
-        for kind, way in _WAYS.items():
+        for kind, channel_kind in _CHANNEL_KINDS.items():
             names = dict.fromkeys(name for each, name in interests if each == kind)
-            for name in [name for name in own_names(session, way) if name not in names]:
-                channels.unsubscribe(session, name, way)
+            for name in [name for name in own_names(session, channel_kind) if name not in names]:
+                channels.unsubscribe(session, name, channel_kind)
             for name in names:
-                channels.subscribe(session, name, way)
+                channels.subscribe(session, name, channel_kind)
         prefixes: list[bytes] = []
         for prefix in sorted(name for kind, name in interests if kind == _PREFIX):
             if not prefixes or not prefix.startswith(prefixes[-1]):
@@ -123,8 +123,8 @@ class Relay:
             return LATER
         change = self._messages.channels.subscribe if message.adds else self._messages.channels.unsubscribe
         for kind, name in message.interests:
-            if kind in _WAYS:
-                change(session, name, _WAYS[kind])
+            if kind in _CHANNEL_KINDS:
+                change(session, name, _CHANNEL_KINDS[kind])
         session.refresh()
         return DONE
 
@@ -184,7 +184,7 @@ class Relay:
     @property
     def hears_events(self) -> bool:
         """Whether a client listens to keyspace events or shard channels, whose order it can see."""
-        return not self._kinds.isdisjoint(_WAYS)
+        return not self._kinds.isdisjoint(_CHANNEL_KINDS)
 
     def catch_up(self, slots: Iterable[int]) -> Waits[None]:
         """Wait until what the owners of these slots have sent so far is passed on."""
@@ -200,8 +200,7 @@ class Relay:
         return kinds & _EVENT_KINDS if node == self._host.view.me.primary else kinds
 
     def _choose_events(self) -> None:
-        relayed = self._is_replica and self._kinds & _EVENT_KINDS
-        self._messages.leave_events_to_primary(bool(relayed))
+        self._messages.leave_events_to_primary(self._is_replica and bool(self._kinds & _EVENT_KINDS))
 
     def _tell_change(self, changed: set[Interest], *, adds: bool) -> None:
         """Subscriptions change one by one, since there may be many. Prefixes may overlap, and are all sent again."""
@@ -292,11 +291,11 @@ class Relay:
                     if self._host.view.owners[key_slot(key)] == node:  # otherwise that node has only passed it on
                         messages.changed(key, written=False)
             case [b"message" | b"smessage" as kind, channel, payload]:
-                way = Way.EXACT if kind == b"message" else Way.SHARD
-                self._deliver(messages.channels.listeners(channel, way), (kind, channel, payload))
-            case [b"pmessage", relayed, channel, payload] if channel.startswith(_EVENT_CHANNELS):
+                channel_kind = ChannelKind.EXACT if kind == b"message" else ChannelKind.SHARD
+                self._deliver(messages.channels.listeners(channel, channel_kind), (kind, channel, payload))
+            case [b"pmessage", asked, channel, payload] if channel.startswith(_EVENT_CHANNELS):
                 for pattern, sessions in messages.channels.matching(channel):
-                    if _pattern_for(pattern) == relayed:
+                    if _pattern_for(pattern) == asked:
                         self._deliver(sessions, (b"pmessage", pattern, channel, payload))
 
     def _deliver(self, sessions: Iterable[Session], items: Sequence[bytes]) -> None:
