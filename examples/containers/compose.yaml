@@ -86,7 +86,8 @@ services:
         for node in $$nodes; do
           until shardkv-admin call --only primaries "$$node" ping >/dev/null 2>&1; do sleep 1; done
         done
-        shardkv-admin check 172.30.70.10:7000 || shardkv-admin create-cluster --yes --replicas 1 $$nodes
+        shardkv-admin call 172.30.70.10:7000 cluster info | grep -q cluster_slots_assigned:16384 ||
+          shardkv-admin create-cluster --yes --replicas 1 $$nodes
     healthcheck: { disable: true }
     networks: [cluster]
     depends_on: [node-0, node-1, node-2, node-3, node-4, node-5]

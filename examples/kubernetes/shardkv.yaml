@@ -52,21 +52,22 @@ spec:
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector: { matchLabels: { app: shardkv } }
+      volumes:
+        - name: secret
+          secret: { secretName: kv, defaultMode: 0440, items: [{ key: bus-secret, path: bus-secret }] }
       containers:
         - name: node
           image: shardkv # built from examples/containers/Dockerfile: put your registry and tag here, and below
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: REDISCLI_AUTH, valueFrom: { secretKeyRef: { name: kv, key: password } } }
-            - { name: BUS_SECRET, valueFrom: { secretKeyRef: { name: kv, key: bus-secret } } }
           args: [
               --port, "7000",
               --endpoint-port, "6379",
               --metrics-port, "9121",
               --requirepass, $(REDISCLI_AUTH),
-              --masterauth, $(REDISCLI_AUTH),
               --cluster-enabled, "yes",
-              --cluster-auth-secret, $(BUS_SECRET),
+              --cluster-auth-secret-file, /etc/shardkv/bus-secret,
               --cluster-announce-ip, $(POD_IP),
               --cluster-seeds, "kv:7000",
               --cluster-node-timeout, "2000",
@@ -87,7 +88,7 @@ spec:
           resources:
             requests: { cpu: "1", memory: 2Gi }
             limits: { memory: 2Gi }
-          volumeMounts: [{ name: data, mountPath: /data }]
+          volumeMounts: [{ name: data, mountPath: /data }, { name: secret, mountPath: /etc/shardkv, readOnly: true }]
         # Forms the cluster, or puts a node with an empty disk in the place of its predecessor. Then it sleeps.
         - name: join
           image: shardkv

@@ -26,17 +26,18 @@ STOP = "--shutdown-on-sigterm failover"
 UNIT = EXAMPLES / "systemd" / "shardkv-node@.service"
 
 
-def test_the_configuration_to_start_from_takes_only_the_operators_password(tmp_path: Path) -> None:
+def test_the_units_command_on_the_example_configuration_takes_only_the_operators_password(tmp_path: Path) -> None:
     text = (EXAMPLES / "node.conf").read_text()
     config = Config()
     config.load(list(read(re.sub(r"^# (?=[a-z-]+ \d+$)", "", text, flags=re.M), "node.conf", lambda _: [])))
     assert (config.port, config.endpoint_port, config.shown(Config.bind)) == (7000, 6379, "0.0.0.0 -::")
     assert config.is_default(Config.dir)
 
-    copy = tmp_path / "node.conf"
+    copy = tmp_path / "7000.conf"
     copy.write_text(text.replace("change-me-too", "a-secret").replace("change-me", "a-password"))
-    node = Node(bind="127.0.0.1")
-    node.program = (*Node.program, str(copy))
+    [command] = re.findall(r"^ExecStart=\S+ (.*)$", UNIT.read_text().replace("%i", "7000"), re.M)
+    node = Node(bind="127.0.0.1")  # its port and folder override the unit's
+    node.program = (*Node.program, *command.replace("/etc/shardkv", str(tmp_path)).split())
     with node, node.client() as client:
         assert client("AUTH", "change-me").code == "WRONGPASS"
         assert client("AUTH", "a-password") == "OK"

@@ -1,4 +1,4 @@
-"""``shardkv-admin join``, and the life of the StatefulSet in examples/, with network namespaces as its pods."""
+"""``shardkv-admin join``, and the StatefulSet and the Compose file in examples/, with network namespaces."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from tests.support.wire import Client
 pytestmark = pytest.mark.wire
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
-SECRETS = {"password": "for clients", "bus-secret": "for the bus"}
+SECRETS = {"password": "for clients", "bus-secret": "for-the-bus"}
 PATIENCE = 240
 
 
@@ -76,7 +76,10 @@ class Pod:
     def __init__(self, template, hosts, number, folder):
         self.containers, self.hosts, self.number = template["spec"]["containers"], hosts, number
         self.disk, self.scratch, self.log = (folder / f"{name}-{number}" for name in ("disk", "scratch", "log"))
-        self.processes = []
+        self.mounted, self.processes = folder / "secret", []
+        self.mounted.mkdir(exist_ok=True)
+        for item in template["spec"]["volumes"][0]["secret"]["items"]:
+            (self.mounted / item["path"]).write_text(SECRETS[item["key"]])
 
     @property
     def ip(self):
@@ -93,6 +96,8 @@ class Pod:
         variables = {name: SECRETS[secret["key"]] if secret else self.ip for name, secret in sources.items()}
         words = container.get("command") or ["sh", str(EXAMPLES / "containers/entrypoint.sh"), *container["args"]]
         words = [re.sub(r"\$\((\w+)\)", lambda found: variables[found[1]], word) for word in words]
+        for mount in container.get("volumeMounts", ())[1:]:
+            words = [word.replace(mount["mountPath"], str(self.mounted)) for word in words]
         path = os.pathsep.join(map(str, (self.log.parent, Path(sys.executable).parent, os.environ["PATH"])))
         with self.log.open("ab") as log:
             return subprocess.Popen(
@@ -198,3 +203,44 @@ def test_the_pods_form_a_cluster_and_outlive_their_disks_and_addresses(manifests
             admin = [*hosts.within(survivor.number), sys.executable, "-m", "shardkv_cli.admin"]
             subprocess.run([*admin, verb, "127.0.0.1:7000", *flags, "--yes", "-a", SECRETS["password"]], check=True)
             all_serve()
+
+
+@pytest.mark.long
+def test_the_compose_file_forms_its_cluster_once(manifests, tmp_path):
+    if why_not():
+        pytest.skip(why_not())
+    (tmp_path / "id").write_text("#!/bin/sh\necho 999\n")
+    shutil.copy(EXAMPLES / "containers/entrypoint.sh", tmp_path)
+    for program in tmp_path.iterdir():
+        program.chmod(0o755)
+    given = {"SHARDKV_PASSWORD": SECRETS["password"], "SHARDKV_SECRET": SECRETS["bus-secret"]}
+    path = os.pathsep.join(map(str, (tmp_path, Path(sys.executable).parent, os.environ["PATH"])))
+    with Containers(7) as hosts, hosts.reach():
+        text = (EXAMPLES / "containers/compose.yaml").read_text()
+        text = re.sub(r"172\.30\.70\.1(\d)", lambda found: hosts.address(int(found[1])), text)
+        text = re.sub(r"\$\{(\w+):-([^}]*)\}", lambda found: given.get(found[1], found[2]), text).replace("$$", "$")
+        services = import_module("yaml").safe_load(text)["services"]
+        for writes in (1, 2):
+            with ExitStack() as stack:
+                for number, (name, service) in enumerate(services.items()):
+                    (tmp_path / name).mkdir(exist_ok=True)
+                    environment = os.environ | service["environment"] | {"PATH": path}
+                    words = [*hosts.within(number), *service["command"]]
+                    process = stack.enter_context(subprocess.Popen(words, cwd=tmp_path / name, env=environment))
+                    stack.callback(process.terminate)
+                assert process.wait(PATIENCE) == 0  # the last service creates the cluster
+                check = [
+                    *hosts.within(6),
+                    sys.executable,
+                    "-m",
+                    "shardkv_cli.admin",
+                    "check",
+                    f"{hosts.address(0)}:7000",
+                ]
+                wait_for(lambda c=check, e=environment: not subprocess.run(c, env=e, check=False).returncode, PATIENCE)
+                replies = []
+                for number in range(6):
+                    with Client(hosts.address(number), 7000 + number) as client:
+                        client.must("AUTH", SECRETS["password"])
+                        replies.append(client("INCR", "writes"))
+                assert writes in replies
