@@ -78,6 +78,13 @@ class FourthReleasedNode(ReleasedNode):
     version = "0.4.0"
 
 
+class FifthReleasedNode(ReleasedNode):
+    """A node of the fifth release, the first with endpoint ports; also not compiled."""
+
+    commit = FIFTH_COMMIT
+    version = "0.5.0"
+
+
 #: The releases without those modules; the second runs only in ``make wire-long``.
 BEFORE_MODULES = [
     pytest.param(ReleasedNode, marks=pytest.mark.extended),

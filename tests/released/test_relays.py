@@ -13,7 +13,7 @@ from tests.support.ports import free_ports
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
-pytestmark = [pytest.mark.wire, pytest.mark.extended]
+pytestmark = [pytest.mark.wire, pytest.mark.long]
 
 
 def test_a_node_of_the_last_release_is_the_front_and_then_a_relay() -> None:
@@ -22,7 +22,8 @@ def test_a_node_of_the_last_release_is_the_front_and_then_a_relay() -> None:
     with ExitStack() as stack:
         old = stack.enter_context(FifthReleasedNode(**options, endpoint_port=old_port))
         new = stack.enter_context(Node(**options, endpoint_port=new_port))
-        done = run_admin("create-cluster", "--yes", "--replicas", 1, *(f"{n.host}:{n.port}" for n in (old, new)))
+        places = [f"{node.host}:{node.port}" for node in (old, new, stack.enter_context(Node(**options)))]
+        done = run_admin("create-cluster", "--yes", "--replicas", 1, *places[:2], "--witness", places[2])
         assert done.returncode == 0, done.stderr
         wait_for_replicas([new])
         with Client(new.host, new_port) as relayed, Client(new.host, new_port + 10_000) as reader:

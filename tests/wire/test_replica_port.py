@@ -67,9 +67,12 @@ def test_sentinel_info_and_role_name_the_ports_of_standalone_servers(shard, writ
 
 
 def test_reads_of_any_slots_and_databases_are_served_by_the_replica_itself(shard, writer, reader):
+    writer.pipeline([("FT.CREATE", "index", "SCHEMA", "text", "TEXT"), ("HSET", "page", "text", "hello")])
     writer.pipeline([("SELECT", 9), ("MSET", "a", 1, "b", 2), ("SADD", "s", "a", "b"), ("WAIT", 2, 20_000)])
     shard.pause(shard.nodes[0])
     try:
+        with reader_at(shard.nodes[1]) as searcher:
+            assert searcher("FT.SEARCH", "index", "hello", "NOCONTENT") == [1, b"page"]
         assert (reader("GET", "a"), reader("SELECT", 9), reader("GET", "a")) == (None, "OK", b"1")
         assert reader("MGET", "a", "b") == reader("SORT_RO", "s", "ALPHA", "GET", "*") == [b"1", b"2"]
         assert reader("EVAL", "return redis.call('mget', KEYS[1], 'b')", 1, "a") == [b"1", b"2"]

@@ -70,9 +70,8 @@ class Proxying:
         sharding, config = self._ctx.sharding, self._ctx.config
         sharding.proxying = config.cluster_proxy or bool(config.endpoint_port)
         sharding.spanning = (config.cluster_proxy and config.cluster_proxy_cross_slot) or bool(config.endpoint_port)
-        offered = (
-            Mode.REDIRECTED if not config.cluster_proxy else Mode.SPANNING if sharding.spanning else Mode.FORWARDED
-        )
+        proxied = Mode.SPANNING if sharding.spanning else Mode.FORWARDED
+        offered = proxied if config.cluster_proxy else Mode.REDIRECTED
         if offered is not sharding.own_ports:
             sharding.own_ports = offered
             for session in self._ctx.clients.sessions.values():

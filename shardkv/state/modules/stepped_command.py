@@ -190,7 +190,7 @@ class SteppedCommand:
                 self._received = replies_of(answer)
             return answer is None
         if not self._sharding.sharded:
-            if not (asked.primary_first and self._may_wait and self._sharding.can_ask_primary):
+            if not (asked.primary_first and self._may_wait and self._sharding.can_ask_primary(ctx.session)):
                 self._answer_here(ctx, words)
                 return False
             self._fallback = words

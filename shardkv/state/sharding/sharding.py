@@ -128,10 +128,9 @@ class Sharding:
         """Whether this node has a MONITOR client."""
         return Objection.MONITORED in self._readiness.objections
 
-    @property
-    def can_ask_primary(self) -> bool:
-        """Whether this is a replica in a cluster that is up."""
-        if self.cluster is None or self.forwarder is None or not self._time.horizon:
+    def can_ask_primary(self, session: Session) -> bool:
+        """Whether this is a replica in a cluster that is up, and the client has not come by the replica port."""
+        if self.cluster is None or self.forwarder is None or not self._time.horizon or session.mode is Mode.REPLICA:
             return False
         return bool(self.cluster.view.me.is_replica) and self.cluster.view.state == "ok"
 

@@ -154,12 +154,12 @@ def _scores(matches: Matches, docs: Sequence[int]) -> Steps[list[float]]:
 
 def asks_primaries(ctx: Context, profile: Profile | None) -> bool:
     """Whether a query is answered by the primaries. Every node numbers its documents itself, and the numbers break
-    ties, so a replica asks even the only primary of a cluster, unless the client has chosen it with READONLY."""
+    ties, so a replica asks even the only primary of a cluster, unless the client has chosen it, as with READONLY."""
     if ctx.sharded:
         return True
     if profile is not None or ctx.inside or ctx.session.readonly:
         return False
-    return ctx.sharding.can_ask_primary and ctx.replication.linked
+    return ctx.sharding.can_ask_primary(ctx.session) and ctx.replication.linked
 
 
 def _ask_shards(request: SearchRequest, words: Sequence[bytes], profile: Profile | None) -> Steps[list[Part]]:
