@@ -194,7 +194,9 @@ class EndpointPort:
     def _take_relayed(self, sock: socket.socket, relay_address: tuple[str, int], signed: bytes) -> None:
         """Answer a relay's greeting."""
         greeting, answer = front.read_greeting(signed, self._key), front.LATER
-        if greeting is not None and self.is_front and self._view and _is_healthy(self._view, greeting.relay):
+        # A node that has just joined is listed before its key is known, which would later look like a restart.
+        is_known = greeting is not None and self._key_of(greeting.relay)
+        if greeting and is_known and self.is_front and self._view and _is_healthy(self._view, greeting.relay):
             answer = front.ACCEPTED if greeting.secure == speaks_tls(self._config) else front.MISMATCH
         try:
             sock.send(answer, socket.MSG_DONTWAIT)  # a new socket has room for a byte
