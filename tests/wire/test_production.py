@@ -145,6 +145,7 @@ def test_a_lost_password_is_replaced():
         cluster.wait_until_healthy()
 
 
+@pytest.mark.long
 def test_a_lost_primary_is_replaced_by_a_reused_host():
     with Production(**SLOW_SYNC) as cluster, writing(cluster):
         fill(cluster)

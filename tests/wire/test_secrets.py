@@ -43,6 +43,10 @@ def test_a_changed_secret_survives_a_crash_in_its_one_file(tmp_path):
         node.kill()
         with node.start().client() as client:
             assert [client("CONFIG", "GET", name)[1] for name in (SECRET, ACCEPTED)] == [b"second", b"first"]
+    file.write_text("second")
+    node.options[ACCEPTED] = "given"
+    with node, node.client() as client:
+        assert client("CONFIG", "GET", ACCEPTED)[1] == b"given"
     file.write_text("")
     with pytest.raises(RuntimeError, match=r"line 3: .*does not hold a cluster secret"):
         node.start()

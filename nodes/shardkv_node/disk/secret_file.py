@@ -40,9 +40,10 @@ def take_secrets(config: Config, log: Callable[[str, str], None]) -> None:
     path = Path(config.cluster_auth_secret_file).absolute()
     config.assign(Config.cluster_auth_secret_file, str(path))
     for option, secret in zip(SECRETS, parse_secrets(path.read_bytes()), strict=True):
-        if getattr(config, option.attribute) not in (b"", secret):
+        own = getattr(config, option.attribute)
+        if secret and own not in (b"", secret):
             log("warning", f"This node's {option.name} is not in force: {path} overrides it")
-        config.assign(option, secret)
+        config.assign(option, secret or own)
 
 
 def keep_secrets(path: Path, secrets: Secrets) -> None:

@@ -133,8 +133,7 @@ class Process:
         inspector = self.clients[INSPECTOR]
         inspector.must("FLUSHALL")
         inspector.must("DEBUG", "SET-ACTIVE-EXPIRE", "0")  # or keys would expire unpredictably
-        for name, value in setup.options.items():
-            inspector.must("CONFIG", "SET", name, value)
+        inspector.must("CONFIG", "SET", *(word for pair in setup.options.items() for word in pair))
         for client in self.clients[:INSPECTOR] if setup.resp3 else ():
             client.must("HELLO", "3")
         self.ids = [b"%d" % client.must("CLIENT", "ID") for client in self.clients]
