@@ -114,3 +114,28 @@ def test_the_admin_changes_the_cluster_and_check_names_what_differs():
             assert "of another cluster: user tester" in said("add-node", place(new), first, "--yes", *login)
             remedy()
         assert own(new, "ACL", "USERS", password="old") == [b"default"]
+
+
+def test_a_node_that_was_away_loads_its_users_and_brings_back_no_old_password(cluster_nodes, tmp_path):
+    file = tmp_path / "users.acl"
+    file.write_text("user app on >old ~* +get\n")
+    here, away = cluster_nodes(2, aclfile=str(file), cluster_auth_secret="nodes")
+
+    def change(node, *words):
+        with node.client() as client:
+            assert client.pipeline([("CLUSTER", "SHARE"), words]) == ["OK", "OK"]
+
+    own(here, "CLUSTER", "MEET", away.host, away.port)
+    wait_for(lambda: all(own(node, "CLUSTER", "NODES").count(b"master") == 2 for node in (here, away)), 30)
+    for node in (away, here):
+        node.restart()  # saves nodes.conf
+    away.kill()
+    change(here, "ACL", "SETUSER", "app", "resetpass", ">new")
+    here.kill()
+    file.write_text("user app on >old ~* +get\nuser other on >its\n")
+    change(away.start(), "ACL", "LOAD")
+    here.start()
+    wait_for_data(lambda: own(here, "CLUSTER", "SHARED") == own(away, "CLUSTER", "SHARED"), 30)
+    for node in (here, away):
+        assert [own(node, "AUTH", "app", password) == "OK" for password in ("old", "new")] == [False, True]
+        assert b"other" in own(node, "ACL", "USERS")
