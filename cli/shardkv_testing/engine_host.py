@@ -295,11 +295,7 @@ class EngineHost:
 
     def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
-        if (
-            now == self._passed_at == engine.time.now
-            and engine.keys.memory.accounting is None
-            and engine.readiness.calm
-        ):
+        if now == self._passed_at == engine.time.now and engine.keys.memory.deadline is None and engine.readiness.calm:
             return
         deadline = engine.deadline
         if deadline is not None and now >= deadline:

@@ -52,12 +52,14 @@ from .process.service_jobs import ServiceJobs
 from .process.supervision import Supervisor
 from .process.timers import (
     adapt_databases,
+    compact_memory,
     count_key_sizes,
     expire_keys,
     free_values,
     pack_values,
     sample,
     sweep_clients,
+    trim_memory,
     watch_memory,
 )
 from .process.watchdog import Watchdog
@@ -422,6 +424,8 @@ class Node:
         side_task("Expiring keys", expire_keys, self.engine, self.reactor)
         side_task("Freeing values", free_values, self.engine)
         side_task("Packing values", pack_values, self.engine)
+        side_task("Compacting memory", compact_memory, self.engine, self.world.children)
+        side_task("Trimming memory", trim_memory, self.engine)
         side_task("Adapting databases", adapt_databases, self.engine)
         side_task("Counting key sizes", count_key_sizes, self.engine)
         side_task("Detecting idleness", slow_down_when_idle, self.engine)

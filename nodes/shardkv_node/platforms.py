@@ -109,24 +109,6 @@ class _TaskInfo(ctypes.Structure):
     _fields_ = (("virtual_size", ctypes.c_uint64), ("resident_size", ctypes.c_uint64), ("after", ctypes.c_uint64 * 10))
 
 
-class _ZoneStatistics(ctypes.Structure):
-    """``malloc_statistics_t`` of macOS."""
-
-    _fields_ = (("blocks_in_use", ctypes.c_uint), ("size_in_use", ctypes.c_size_t), ("after", ctypes.c_size_t * 2))
-
-
-class _MallocInfo(ctypes.Structure):
-    """``struct mallinfo2`` of glibc."""
-
-    _fields_ = (
-        ("before", ctypes.c_size_t * 4),
-        ("hblkhd", ctypes.c_size_t),  # in mappings of their own
-        ("between", ctypes.c_size_t * 2),
-        ("uordblks", ctypes.c_size_t),  # in the heap
-        ("after", ctypes.c_size_t * 2),
-    )
-
-
 def resident_bytes() -> int:
     """Resident memory of this process; its peak if the system reports nothing else."""
     if _MACOS:
@@ -139,19 +121,6 @@ def resident_bytes() -> int:
             return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
     except OSError:
         return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if _MACOS else 1024)
-
-
-def malloc_bytes() -> int | None:
-    """What ``malloc`` has handed out and not got back; None if the C library does not count that (musl)."""
-    if _MACOS:
-        zones = _ZoneStatistics()
-        libc().malloc_zone_statistics(None, ctypes.byref(zones))
-        return int(zones.size_in_use)
-    if not hasattr(libc(), "mallinfo2"):
-        return None
-    libc().mallinfo2.restype = _MallocInfo
-    info = libc().mallinfo2()
-    return int(info.uordblks + info.hblkhd)
 
 
 def private_dirty_bytes() -> int:

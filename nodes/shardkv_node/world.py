@@ -36,7 +36,6 @@ from .disk.loading import LoadFault
 from .disk.saving_child import Children
 from .disk.secret_file import PRIVATE, SECRETS, keep_secrets, parse_secrets
 from .process import clock, collation, process
-from .process.allocator import Allocations
 from .process.shutdown import Shutdown
 
 if TYPE_CHECKING:
@@ -91,7 +90,6 @@ class NodeWorld:
         self.on_options_changed: list[Callable[[frozenset[str]], None]] = []
         self.peak_memory = self.peak_at = 0
         self.startup_memory = 0
-        self._allocations: Allocations | None = None
         self._resident = self._measured_at = 0
         self.children = Children(log)
         self._log = log
@@ -394,12 +392,8 @@ class NodeWorld:
         return clock.unix_us()
 
     def note_startup_memory(self) -> None:
-        """From now on the growth of the process counts as used memory."""
+        """Note the resident memory before any data are loaded."""
         self.startup_memory = platforms.resident_bytes()
-        self._allocations = Allocations(self.startup_memory)
-
-    def _allocated(self) -> int:
-        return 0 if self._allocations is None else self._allocations.grown(self._resident)
 
     def _measure_memory(self) -> None:
         """Read the process's memory size, at most ten times a second."""
@@ -432,7 +426,6 @@ class NodeWorld:
             "rss_peak": self.peak_memory,
             "rss_peak_at": self.peak_at,
             "rss_startup": self.startup_memory,
-            "allocated": self._allocated,
             "memory_total": process.machine_bytes(),
             "cpu_user": user,
             "cpu_sys": system,

@@ -23,6 +23,7 @@ from ..state.clients.transactions import Transactions
 from ..state.command_lookup import Names
 from ..state.context import Context
 from ..state.dispatch import Commands
+from ..state.keys.compaction import Compaction
 from ..state.keys.databases import Databases
 from ..state.keys.eviction import Evicting
 from ..state.keys.expiration import Expiring
@@ -94,7 +95,7 @@ def assemble(
     waiting = BlockedClients(
         world, call, readiness, time, sharding, propagation, observed, messages, statistics, access
     )
-    ctx.observers = observers = Observers(call, interests, observed, messages, monitors, watches, waiting)
+    ctx.observers = observers = Observers(interests, observed, messages, monitors, watches, waiting)
 
     routes = Routes(call, sharding, store, modules)
     ctx.commands = commands = Commands(
@@ -109,11 +110,14 @@ def assemble(
 
     expiring = Expiring(config, call, readiness, time, databases, propagation, statistics, observers, sharding.locks)
     evicting = Evicting(config, rng, time, databases, propagation, statistics, observers, sharding.locks)
-    footprint = Footprint(config, world, readiness, stats, sessions, history, primary, databases, limits)
+    footprint = Footprint(readiness, sessions, history, primary, databases, limits)
     memory = MemoryLimit(config, rng, readiness, time, databases, interests, evicting, footprint)
     keyspace = partial(Keyspace, config, world, time, sharding, databases, commands, expiring, memory)
     services = Services(world, readiness, time, databases, interests, keyspace)
-    ctx.keys = keys = Keys(sessions, databases, observers, expiring, memory, services, KeySizes(databases, time))
+    compaction = Compaction(config, readiness, time, databases, statistics)
+    ctx.keys = keys = Keys(
+        sessions, databases, observers, expiring, memory, services, KeySizes(databases, time), compaction
+    )
 
     downstream = Downstream(
         config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation
@@ -143,6 +147,7 @@ def assemble(
         overtime,
     )
 
+    commands.check_memory = memory.check
     footprint.overheads += [ctx.scripts.memory, lambda: sum(services.memory().values())]
     ctx.stepped = partial(
         SteppedCommand, call, readiness, time, sharding, propagation, waiting, commands, services, downstream

@@ -6,7 +6,6 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from ..extensions import is_compiled
-from .size_estimate import ENTRY, EXPIRY
 
 if TYPE_CHECKING:
     from .database import Database
@@ -15,25 +14,19 @@ if TYPE_CHECKING:
 
 def delete_keys(database: Database, keys: Iterable[bytes]) -> Sequence[bytes]:
     """Delete keys and return those that existed."""
-    accounting = database.accounting
-    if accounting is not None and not accounting.complete:
-        return [key for key in keys if database.discard(key)]
-    deleted, others, emptied, size, expiring = delete_embedded(database.values, list(keys))
+    deleted, others, emptied, expiring = delete_embedded(database.values, list(keys))
     database.size -= len(deleted)
     database.expiring -= expiring
     database.emptied(emptied)
-    if accounting is not None:
-        accounting.used -= ENTRY * len(deleted) + size + EXPIRY * expiring
     return deleted + [key for key in others if database.discard(key)]
 
 
-def delete_embedded(tables: list[KeyTable], keys: list[bytes]) -> tuple[list[bytes], list[bytes], list[int], int, int]:
-    """The fast path: delete the keys whose values are embedded, of which a plain table has none.
+def delete_embedded(tables: list[KeyTable], keys: list[bytes]) -> tuple[list[bytes], list[bytes], list[int], int]:
+    """The fast path: delete the keys whose values are embedded and in no schedule, of which a plain table has none.
 
-    Returns the deleted keys, the remaining ones, the slots that became empty, the bytes of the deleted keys and values,
-    and how many of them had an expiry.
+    Returns the deleted keys, the remaining ones, the slots that became empty, and how many of the keys had an expiry.
     """
-    return [], keys, [], 0, 0
+    return [], keys, [], 0
 
 
 if not TYPE_CHECKING and is_compiled(".eviction_kernels", __package__):

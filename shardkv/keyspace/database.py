@@ -9,21 +9,20 @@ from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from ..values.deadlines import Deadlines
+from ..values.hashes import HashValue
 from ..values.streams import StreamValue
-from .extended_values import REVISIT_MS, is_extended
+from .extended_values import EXTENDED_TYPES, REVISIT_MS, is_extended
 from .feed import ChangeFeed
 from .key_usage import LFU_START, Frequency, Recency
 from .lazy_free import LONG, Freeing
 from .size_estimate import STRINGS
 from .slot_tables import NO_SLOTS, SlotTables
 from .slots import SLOT_COUNT, key_slot
-from .table import KeyTable
+from .table import Accounting, KeyTable
 from .table import Value as Value
 
 if TYPE_CHECKING:
     from collections.abc import Callable
-
-    from .memory_accounting import MemoryAccounting
 
 #: A flush replaces up to this many tables one by one, and otherwise the whole list.
 FEW_SLOTS: Final = SLOT_COUNT // 8
@@ -36,7 +35,6 @@ class Database(SlotTables):
     """The keys of one database. Times are Unix milliseconds."""
 
     __slots__ = (
-        "accounting",
         "clock",
         "dirty",
         "expiring",
@@ -64,9 +62,26 @@ class Database(SlotTables):
         self.hash_times = Deadlines()  #: hashes with expiring fields, each with a time no later than the first
         self.extended = Deadlines()  #: see ``extended_values``; each key with the time of its next visit
         self.freeing = Freeing()
-        self.accounting: MemoryAccounting | None = None  #: only while ``maxmemory`` or its policy needs it
         self.feed = ChangeFeed()  #: an engine replaces it with the one that all its databases share
         self.observed = False  #: a client watches, waits for, caches or subscribes to keys
+
+    # ---- memory
+
+    @property
+    def accounting(self) -> Accounting:
+        """The count that its memory is part of: that of the engine, once it belongs to one."""
+        return self.tally.accounting
+
+    def settle(self) -> None:
+        """Weigh the objects that may have changed. Call it when no command is about to change one."""
+        if self.tally.unweighed:
+            for key in self.tally.take_unweighed():
+                self.values[key_slot(key)].reweigh(key)
+
+    @property
+    def schedule_bytes(self) -> int:
+        """The memory of ``hash_times`` and ``extended``."""
+        return sum(schedule.memory() for schedule in (self.hash_times, self.extended) if schedule)
 
     # ---- single keys
 
@@ -80,12 +95,10 @@ class Database(SlotTables):
 
     def check_in(self, count: int) -> None:
         """Embed the small collections that have been objects the longest, up to ``count`` of them."""
-        keys, accounting = self.checked_out, self.accounting
+        keys = self.checked_out
         for _ in range(min(count, len(keys))):
             key = keys.popleft()
-            slot = key_slot(key)
-            counted = accounting is not None and accounting.has_counted(self, slot)
-            self.values[slot].embed(key, accounting.reweigh if accounting is not None and counted else None)
+            self.values[key_slot(key)].embed(key)
 
     def expired(self, key: bytes, slot: int) -> bool:
         """Whether the key has an expiry time that has passed."""
@@ -99,16 +112,17 @@ class Database(SlotTables):
         old = table.put(key, value)
         if old is None:
             self.grown(slot, len(table))
-        if self.accounting is not None:
-            self.accounting.put(self, slot, key, old, value)
-            if self.usage is not None:
-                self.usage.new(slot, key)
+        elif type(old) not in STRINGS and old is not value:
+            self.unschedule(key, old)
+        self.settle()
+        if self.usage is not None:
+            self.usage.new(slot, key)
         return old is None
 
     def add_strings(self, slot: int, strings: dict[bytes, bytes]) -> bool:
         """Store new keys of one slot in bulk. False, and nothing is stored, if each key needs individual attention."""
         table = self.values[slot]
-        if self.observed or self.accounting is not None or any(map(table.__contains__, strings)):
+        if self.observed or self.usage is not None or any(map(table.__contains__, strings)):
             return False
         before = len(table)
         if strings:
@@ -120,7 +134,7 @@ class Database(SlotTables):
         return True
 
     def remove(self, key: bytes) -> Value | None:
-        """Remove a key. Returns its value, or None."""
+        """Remove a key. Returns the ``outline`` of its value, or None."""
         slot = key_slot(key)
         table = self.values[slot]
         expiring = table.expiring
@@ -133,10 +147,18 @@ class Database(SlotTables):
         if not table:
             self.emptied((slot,))
         if expiring != table.expiring:
-            self._count_expiring(slot, -1)
-        if self.accounting is not None:
-            self.accounting.gone(self, slot, key, value)
+            self.expiring -= 1
+        if type(value) not in STRINGS:
+            self.unschedule(key, value)
         return value
+
+    def unschedule(self, key: bytes, value: Value) -> None:
+        """A value has left its key."""
+        if type(value) is HashValue:
+            if value.timed:
+                self.hash_times.drop(key)
+        elif type(value) in EXTENDED_TYPES:
+            self.extended.drop(key)
 
     def discard(self, key: bytes) -> bool:
         """Delete a key; a large value is freed in the background. False if there was none."""
@@ -156,12 +178,7 @@ class Database(SlotTables):
         slot = key_slot(key)
         if change := self.values[slot].expire_at(key, at):
             self.volatile[slot] = 1
-            self._count_expiring(slot, change)
-
-    def _count_expiring(self, slot: int, change: int) -> None:
-        self.expiring += change
-        if self.accounting is not None:
-            self.accounting.timed(self, slot, change)
+            self.expiring += change
 
     def note_fields(self, key: bytes, first: int) -> None:
         """Schedule active expiry for a hash whose first field expires at ``first``."""
@@ -183,8 +200,7 @@ class Database(SlotTables):
                 self.extended.set(key, now + REVISIT_MS)
             if type(value) is StreamValue and value.producers is not None and value.producers.tracked:
                 value.producers.expire(now)
-                if self.accounting is not None:
-                    self.accounting.reweigh(value)
+                self.values[key_slot(key)].reweigh(key)
         return len(keys) == _REVISITED_PER_STEP
 
     # ---- LRU and LFU
@@ -215,11 +231,14 @@ class Database(SlotTables):
 
     def clear(self) -> None:
         """Remove all keys. They are freed in the background."""
+        for slot in self.live:
+            self.values[slot].disown()
+        self.tally.reset()
         if len(self.live) <= FEW_SLOTS or not self.is_dense:
             tables = self.values
             self.freeing.give_all([tables[slot] for slot in self.live], self.size)
             for slot in self.live:
-                tables[slot] = KeyTable(self.checked_out)
+                tables[slot] = KeyTable(self.tally)
         else:
             self.freeing.give_all(self.values, self.size)
             self._set_tables(self._new_tables())
@@ -229,22 +248,21 @@ class Database(SlotTables):
         self.hash_times = Deadlines()
         self.extended = Deadlines()
         self.track_usage(self.usage)
-        if self.accounting is not None:
-            self.accounting.recount()
 
     def take_over(self, other: Database) -> None:
         """Replace all keys by those of another database, which must not be used any more."""
         self.clear()
-        for name in ("values", "access", "size", "filled", "live", "place", "occupied", "checked_out"):
+        other.settle()
+        other.tally.join(self.accounting)
+        for name in ("tally", "values", "access", "size", "filled", "live", "place", "occupied", "checked_out"):
             setattr(self, name, getattr(other, name))
         self.expiring, self.volatile = other.expiring, other.volatile
         self.hash_times, self.extended = other.hash_times, other.extended
         if type(self.usage) is type(other.usage):
             self.usage = other.usage
+            self.expect_unstamped()
         else:
             self.track_usage(self.usage)
-        if self.accounting is not None:
-            self.accounting.recount()
 
     def merge(self, other: Database) -> None:
         """Add the keys of another database, which must not be used any more. They replace keys of the same name."""
@@ -264,6 +282,8 @@ class Database(SlotTables):
     def check(self) -> None:
         """Assert the invariants."""
         assert sorted(self.live) == [slot for slot, table in enumerate(self.values) if table]
+        assert all(type(self.view(key)) is HashValue for key in self.hash_times)
+        assert all(type(self.view(key)) in EXTENDED_TYPES for key in self.extended)
         assert self.occupied.count(1) == len(self.live)
         assert 1 not in NO_SLOTS
         assert self.size == sum(len(self.values[slot]) for slot in self.live)

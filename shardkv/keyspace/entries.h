@@ -5,25 +5,26 @@
 
 #include "pack_format.h"
 
-/* ---- An entry is one block: this header, [the expiry time,] [the length of a long key,] the key, the value. */
+/* ---- An entry is one block: this header, [the expiry time,] [long sizes,] the key, the value. */
 
 typedef struct {
-    uint64_t key_size : 8;  /* LONG_KEY: the length follows */
-    uint64_t short_size : 12; /* of the value, unless it is a collection, which has its own header */
+    uint64_t key_size : 8;  /* LONG_KEY: a word follows that has it, and above it the size of a long text */
+    uint64_t short_size : 12; /* of the value, or LONG_TEXT; a collection has its own header */
     uint64_t kind : 4;
     uint64_t expires : 1;
     uint64_t stamp : 39;
 } Entry;
 
-enum { LONG_KEY = 255, EMBEDDED_MAX = 1024 };
+enum { LONG_KEY = 255, LONG_TEXT = 4095, KEY_BITS = 40, EMBEDDED_MAX = 64 * 1024, REFERENCE_SIZE = 16 };
 
-/* What the value's bytes are: its text, an int64, a reference, or with a greater kind a collection's small form. */
+/* What the value's bytes are: its text, an int64, a reference with the object's recorded weight, or with a greater kind
+   a collection's small form. */
 enum { AS_TEXT, AS_INTEGER, AS_OBJECT };
 
 static inline int64_t *expiry_of(Entry *entry) { return (int64_t *)(entry + 1); }
 
 static inline Py_ssize_t key_size_of(Entry *entry) {
-    return entry->key_size == LONG_KEY ? expiry_of(entry)[entry->expires] : (int64_t)entry->key_size;
+    return entry->key_size == LONG_KEY ? expiry_of(entry)[entry->expires] & ((1LL << KEY_BITS) - 1) : (int64_t)entry->key_size;
 }
 
 static inline char *key_of(Entry *entry) {
@@ -33,7 +34,26 @@ static inline char *key_of(Entry *entry) {
 static inline char *value_of(Entry *entry) { return key_of(entry) + key_size_of(entry); }
 
 static inline Py_ssize_t value_size_of(Entry *entry) {
-    return entry->kind > AS_OBJECT ? small_size(entry->kind, (uint8_t *)value_of(entry)) : (Py_ssize_t)entry->short_size;
+    if (entry->kind > AS_OBJECT) return small_size(entry->kind, (uint8_t *)value_of(entry));
+    return entry->short_size == LONG_TEXT ? expiry_of(entry)[entry->expires] >> KEY_BITS : (Py_ssize_t)entry->short_size;
+}
+
+static inline int has_long_sizes(Py_ssize_t key_size, int kind, Py_ssize_t value_size) {
+    return key_size >= LONG_KEY || (kind == AS_TEXT && value_size >= LONG_TEXT);
+}
+
+static inline Py_ssize_t entry_size(Py_ssize_t key_size, int kind, Py_ssize_t value_size, int expires) {
+    return sizeof(Entry) * (1 + expires + has_long_sizes(key_size, kind, value_size)) + key_size + value_size;
+}
+
+/* `expires` must be set. */
+static inline void write_sizes(Entry *entry, Py_ssize_t key_size, int kind, Py_ssize_t value_size) {
+    int is_long = has_long_sizes(key_size, kind, value_size);
+    if (kind > AS_OBJECT) value_size = 0;
+    entry->kind = kind;
+    entry->key_size = is_long ? LONG_KEY : key_size;
+    entry->short_size = value_size < LONG_TEXT ? value_size : LONG_TEXT;
+    if (is_long) expiry_of(entry)[entry->expires] = (int64_t)value_size << KEY_BITS | key_size;
 }
 
 static inline int64_t integer_of(Entry *entry) {
@@ -47,6 +67,14 @@ static inline PyObject *object_of(Entry *entry) {
     memcpy(&object, value_of(entry), sizeof object);
     return object;
 }
+
+static inline int64_t weight_of(Entry *entry) {
+    int64_t weight;
+    memcpy(&weight, value_of(entry) + 8, sizeof weight);
+    return weight;
+}
+
+static inline void set_weight(Entry *entry, int64_t weight) { memcpy(value_of(entry) + 8, &weight, sizeof weight); }
 
 /* ---- A cell is 0, or 16 bits of a key's hash (its tag), the address of its entry, and flags in the alignment bits.
 

@@ -2,16 +2,16 @@
 
 cimport cython
 from cpython cimport array
-from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.list cimport PyList_CheckExact, PyList_GET_ITEM
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.string cimport memchr
 
+from ..values.pack_format cimport AS_TIMED_HASH
 from .hash_slots cimport slot_of
 from .table.compact cimport (
     AS_OBJECT, Bucket, Entry, Key, KeyTable, delete_entry, entry_of, find_entry, key_of, key_size_of, prefetch_bucket,
-    scan_bucket, value_size_of,
+    scan_bucket,
 )
 
 cdef extern from *:
@@ -25,10 +25,6 @@ cdef enum:
     SLOTS_PER_CHECK = 2048
 
 cdef array.array CHARACTERS = array.array("b"), NUMBERS = array.array("q")
-
-
-cdef inline Py_ssize_t embedded_bytes(Entry *entry) noexcept:
-    return key_size_of(entry) + value_size_of(entry)
 
 
 cdef inline void prefetch_table(tables, Py_ssize_t slot) noexcept:
@@ -102,7 +98,7 @@ def worth_least(keys, array.array worths not None, long long least, Py_ssize_t c
 def delete_embedded(tables, list keys):
     """See ``bulk_delete``."""
     cdef list deleted = [], others = [], emptied = []
-    cdef Py_ssize_t size = 0, expiring = 0
+    cdef Py_ssize_t expiring = 0
     cdef KeyTable table
     cdef Entry *entry
     cdef Key key
@@ -115,33 +111,15 @@ def delete_embedded(tables, list keys):
         entry = find_entry(table, key)
         if entry == NULL:
             continue
-        if entry.kind == AS_OBJECT:
+        if entry.kind == AS_OBJECT or entry.kind == AS_TIMED_HASH:
             others.append(name)
             continue
-        size += embedded_bytes(entry)
         expiring += entry.expires
         delete_entry(table, key)
         deleted.append(name)
         if not table.count:
             emptied.append(slot)
-    return deleted, others, emptied, size, expiring
-
-
-def weigh_embedded(KeyTable table):
-    """See ``memory_accounting``."""
-    cdef list others = []
-    cdef Py_ssize_t size = 0
-    cdef uint32_t index, place
-    cdef Entry *entry
-    for index in range(table.bucket_count):
-        prefetch_bucket(&table.buckets[index], 0)
-        for place in range(table.buckets[index].capacity):
-            entry = entry_of(table.buckets[index].cells[place])
-            if entry != NULL and entry.kind == AS_OBJECT:
-                others.append(PyBytes_FromStringAndSize(key_of(entry), key_size_of(entry)))
-            elif entry != NULL:
-                size += embedded_bytes(entry)
-    return size, others
+    return deleted, others, emptied, expiring
 
 
 def find_due(tables, bytearray volatile, Py_ssize_t slot, Py_ssize_t end, int64_t now, Py_ssize_t enough):

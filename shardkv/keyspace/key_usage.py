@@ -34,7 +34,7 @@ class Clock(Protocol):
 class Usage:
     """The stamps of one database (``Database.track_usage``). A subclass defines their meaning."""
 
-    __slots__ = ("clock", "stale", "tables")
+    __slots__ = ("clock", "stale", "tables", "unstamped")
 
     counts_reads = True  #: if not, callers report only writes to ``used``
 
@@ -42,6 +42,7 @@ class Usage:
         self.clock = clock
         self.tables: Sequence[KeyTable] = ()
         self.stale: set[int] = set()  #: slots that may have stamps of an earlier policy; each is cleared at first use
+        self.unstamped: list[int] = []  #: slots that may have keys without a stamp; eviction waits for them
 
     def fresh(self) -> int:
         """The stamp of a new key."""

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 from array import array
-from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice, repeat
 from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
 from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
 from .sparse_slots import sparse_tables
-from .table import KeyTable, Value
+from .table import KeyTable, Tally, Value
 
 if TYPE_CHECKING:
     from random import Random
@@ -22,7 +21,7 @@ if TYPE_CHECKING:
 NO_SLOTS: Final = bytearray(SLOT_COUNT)
 _NO_PLACES: Final = array("H")
 #: The bytes of a dense database without keys, of the maps by slot, and of one slot of a sparse database.
-DENSE_BYTES: Final = getsizeof(KeyTable(deque())) * SLOT_COUNT
+DENSE_BYTES: Final = getsizeof(KeyTable(Tally())) * SLOT_COUNT
 _MAPS_BYTES: Final = 4 * SLOT_COUNT
 _SPARSE_SLOT_BYTES: Final = DENSE_BYTES // SLOT_COUNT + 130
 
@@ -39,6 +38,7 @@ class SlotTables:
         "occupied",
         "place",
         "size",
+        "tally",
         "usage",
         "values",
         "volatile",
@@ -50,9 +50,9 @@ class SlotTables:
     def __init__(self, hidden: dict[int, bool], *, sparse: bool) -> None:
         #: Slots that walks skip: their keys are not this node's any more (True) or not yet. Shared by all databases.
         self.hidden = hidden
-        #: Keys whose small collections are objects for now, because Python has used them. See ``Database.check_in``.
-        self.checked_out: deque[bytes] = deque()
-        self.values, self.access = sparse_tables(self.checked_out) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
+        self.tally = Tally()
+        self.checked_out = self.tally.checked_out
+        self.values, self.access = sparse_tables(self.tally) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
         self.size = 0
         self.filled = 0  #: the most keys that a slot has had, for weighting random picks
         self.live: list[int] = []  #: the slots that hold keys, in no order
@@ -62,7 +62,7 @@ class SlotTables:
         self.usage: Usage | None = None  #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
 
     def _new_tables(self) -> list[KeyTable]:
-        return list(map(KeyTable, repeat(self.checked_out, SLOT_COUNT)))
+        return list(map(KeyTable, repeat(self.tally, SLOT_COUNT)))
 
     def _set_tables(self, tables: list[KeyTable]) -> None:
         self.values = tables
@@ -93,7 +93,7 @@ class SlotTables:
 
     def make_sparse(self) -> None:
         """Free the tables of empty slots. No other code may hold one at this time."""
-        self._move_to(*sparse_tables(self.checked_out))
+        self._move_to(*sparse_tables(self.tally))
         if not self.live:
             self._release_maps()
 
@@ -118,7 +118,22 @@ class SlotTables:
         """Start or stop stamping keys. Existing stamps were made for another policy and are discarded."""
         self.usage = usage
         if usage is not None:
-            usage.tables, usage.stale = self.values, set(self.live)
+            usage.tables, usage.stale, usage.unstamped = self.values, set(self.live), self.live.copy()
+
+    def expect_unstamped(self) -> None:
+        """Keys were loaded, perhaps without stamps."""
+        if self.usage is not None:
+            self.usage.unstamped = self.live.copy()
+
+    def stamp_keys(self, spent: Callable[[], bool]) -> bool:
+        """Give the keys that have no stamp the access time of their slot, until ``spent()``. True if there are more."""
+        usage = self.usage
+        while usage is not None and usage.unstamped:
+            slot = usage.unstamped.pop()
+            usage.fill(slot, self.access[slot])
+            if spent():
+                return bool(usage.unstamped)
+        return False
 
     def grown(self, slot: int, count: int) -> None:
         """A key was added to a slot, which now has ``count``."""

@@ -5,14 +5,14 @@ They are indexed and iterated like a dense database's lists of all slots, which 
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+from collections import defaultdict
 from collections.abc import Iterator
 from functools import partial
 from itertools import repeat
 from typing import Any
 
 from .slots import SLOT_COUNT
-from .table import KeyTable
+from .table import KeyTable, Tally
 
 
 class _SparseTable(defaultdict[int, Any]):
@@ -24,6 +24,6 @@ class _SparseTable(defaultdict[int, Any]):
         return map(self.get, range(SLOT_COUNT), repeat(self.default_factory()))
 
 
-def sparse_tables(checked_out: deque[bytes]) -> Any:
+def sparse_tables(tally: Tally) -> Any:
     """Stand-ins for ``values`` and ``access``."""
-    return _SparseTable(partial(KeyTable, checked_out)), _SparseTable(int)
+    return _SparseTable(partial(KeyTable, tally)), _SparseTable(int)

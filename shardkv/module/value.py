@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 
 from ..persist.aof.rewriting import restore_command
 from ..persist.rdb.module_codec import Reader, Writer, module_id
-from ..values.memory_account import Accounted
 
 if TYPE_CHECKING:
     from ..state.context import Context
@@ -20,7 +19,7 @@ _SAMPLES: Final = 8
 _DEPTH: Final = 4
 
 
-class Value(Accounted):
+class Value:
     """A data type: ``class Filter(Value, name="seen-bits", version=1)``.
 
     ``name`` has nine characters and identifies the type in RDB files and in TYPE. ``version`` is stored with each value
@@ -33,7 +32,6 @@ class Value(Accounted):
     type_version: ClassVar[int] = 0
     dump_version: ClassVar[int] = 0  #: the least RDB version that a DUMP payload of the type is marked with
     encoding: ClassVar[str] = "raw"
-    weighed_each_write = True
 
     def __init_subclass__(cls, name: str = "", version: int = 0) -> None:
         super().__init_subclass__()
@@ -62,7 +60,7 @@ class Value(Accounted):
         return self.load(Reader(_fields(self)), self.type_version)
 
     def memory(self, samples: int | None = None) -> int:
-        """An estimate of the bytes held. Under ``maxmemory`` it is called after each write."""
+        """An estimate of the bytes held. It may be called after each command that uses the value."""
         return _size(self, _DEPTH)
 
     def rewrite(self, key: bytes) -> Iterable[list[bytes]]:
@@ -113,6 +111,6 @@ def _size(thing: Any, depth: int) -> int:
         columns = (thing, thing.values()) if isinstance(thing, dict) else (thing,)
         sampled = sum(_size(part, depth - 1) for column in columns for part in islice(column, _SAMPLES))
         return size + sampled * max(len(thing), _SAMPLES) // _SAMPLES
-    slots = (name for base in type(thing).__mro__ for name in vars(base).get("__slots__", ()) if name != "account")
+    slots = (name for base in type(thing).__mro__ for name in vars(base).get("__slots__", ()))
     attributes = (*(getattr(thing, name, None) for name in slots), *getattr(thing, "__dict__", {}).values())
     return size + sum(_size(attribute, depth - 1) for attribute in attributes)

@@ -2,10 +2,9 @@
 
 The events are Redis's: command, fast-command and command-unblocking; fork; expire-cycle; eviction-cycle and
 eviction-del; aof-write (with aof-write-pending-fsync, -active-child or -alone), aof-fsync-always, aof-fstat,
-aof-rename; rdb-unlink-temp-file. Some of Redis's events never occur here: active-defrag-cycle (nothing is
-defragmented), expire-del and eviction-lazyfree (large values are always freed in small steps), while-blocked-cron
-(timers are tasks of their own) and module-acquire-GIL (modules have no threads; a slice of their background work is
-module-job).
+aof-rename; rdb-unlink-temp-file; active-defrag-cycle. Some of Redis's events never occur here: expire-del and
+eviction-lazyfree (large values are always freed in small steps), while-blocked-cron (timers are tasks of their own) and
+module-acquire-GIL (modules have no threads; a slice of their background work is module-job).
 
 Times are Unix seconds and durations are milliseconds. Each event keeps its last ``SAMPLES`` spikes, and only the
 longest within any one second.

@@ -102,6 +102,16 @@ class Context(Call):
             return None
         return value
 
+    def glance(self, key: bytes) -> Value | None:
+        """``peek`` for a question about a key: the result may be a stand-in of the same type and encoding."""
+        db = self.db
+        slot = key_slot(key)
+        value: Value | None = db.values[slot].outline(key)
+        if value is not None and db.expiring and db.expired(key, slot):
+            self.keys.expiring.expire(db, key)
+            return None
+        return value
+
     def lookup_read(self, key: bytes) -> Value | None:
         """The live value of any type for a reading command: hits and misses are counted and the access time is kept."""
         db = self.db
@@ -121,16 +131,9 @@ class Context(Call):
         stats.hits += 1
         if not self.session.no_touch:
             db.access[slot] = db.clock
-        if db.accounting is not None:
-            self._account_use(db, slot, key, value, writes=False)
+            if db.usage is not None and db.usage.counts_reads:
+                db.usage.used(slot, key)
         return value
-
-    def _account_use(self, db: Database, slot: int, key: bytes, value: Value, *, writes: bool) -> None:
-        """Record an access for memory accounting and eviction."""
-        if db.accounting is not None:
-            db.accounting.looked_at(db, slot, value, writes=writes)
-        if db.usage is not None and db.usage.counts_reads and (writes or not self.session.no_touch):
-            db.usage.used(slot, key)
 
     def read(self, key: bytes, kind: type[V]) -> V | None:
         """The value of a type, or None if there is no key. Raises WrongType."""
@@ -165,8 +168,8 @@ class Context(Call):
         db = self.db
         slot = key_slot(key)
         db.access[slot] = db.clock
-        if db.accounting is not None:
-            self._account_use(db, slot, key, value, writes=True)
+        if db.usage is not None and db.usage.counts_reads:
+            db.usage.used(slot, key)
         if isinstance(value, kind):
             return value
         raise WrongType
@@ -179,8 +182,8 @@ class Context(Call):
         db = self.db
         slot = key_slot(key)
         db.access[slot] = db.clock
-        if db.accounting is not None:
-            self._account_use(db, slot, key, value, writes=True)
+        if db.usage is not None and db.usage.counts_reads:
+            db.usage.used(slot, key)
         if type(value) in STRING_TYPES:
             return value  # type: ignore[no-any-return]  # a Value is Any
         raise WrongType
@@ -241,7 +244,7 @@ class Context(Call):
             if not keep_ttl:
                 db.expire_at(key, None)
         if self.observers.interests.observed:
-            self.overwritten(key, db.values[slot].view(key), value)
+            self.overwritten(key, db.values[slot].outline(key), value)
         self._put(slot, key, value)
 
     def overwritten(self, key: bytes, old: Value | None, new: Value) -> None:
@@ -255,7 +258,7 @@ class Context(Call):
     def supersede(self, key: bytes, value: Value, event: str, changes: int = 1) -> None:
         """Store a value, replacing any other, and touch the key. As in Redis, blocked clients are woken only if the key
         is new."""
-        is_new = self.peek(key) is None
+        is_new = self.glance(key) is None
         self.store(key, value)
         self.dirty += changes
         if self.observers.interests.observed:
@@ -270,6 +273,7 @@ class Context(Call):
             if self.observers.interests.observed:
                 self.observers.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:
+            db.unschedule(key, old)
             db.freeing.give(old)
         if type(value) in db.feed.types:
             db.feed.add(db.index, key)
@@ -278,19 +282,17 @@ class Context(Call):
         elif type(value) in EXTENDED_TYPES:
             db.note_extended(key)
         db.access[slot] = db.clock
-        if db.accounting is not None:
-            db.accounting.put(db, slot, key, old, value)
-            if db.usage is not None:
-                (db.usage.new if old is None else db.usage.used)(slot, key)
+        if db.usage is not None:
+            (db.usage.new if old is None else db.usage.used)(slot, key)
         if len(db.checked_out) > CHECKED_OUT_MAX:
             db.check_in(2)
 
     def delete(self, key: bytes, event: str | None = "del") -> bool:
         """Delete a live key and, unless ``event`` is None, touch it. False if there was none."""
         if self.opened is not None:
-            self._open(self.opened, key, changed=self.peek(key) is not None)
+            self._open(self.opened, key, changed=self.glance(key) is not None)
         db = self.db
-        if (db.expiring and self.peek(key) is None) or not db.discard(key):
+        if (db.expiring and self.glance(key) is None) or not db.discard(key):
             return False
         if event is not None:
             self.touch(key, event)
@@ -306,7 +308,7 @@ class Context(Call):
         if self.opened is not None:
             if at is not None and (type(at) is not int or not 0 < at <= INT64_MAX):
                 raise ValueError(f"an expiry must be an int of Unix milliseconds, not {at!r}")
-            if self.peek(key) is None:
+            if self.glance(key) is None:
                 return
             self._open(self.opened, key, changed=key not in self.opened)
         self.db.expire_at(key, at)

@@ -62,6 +62,7 @@ class Commands:
         #: the routing check before a command; ``Engine.join_cluster`` wraps it with the proxy
         self.route: Callable[[Session, Command, list[bytes]], Any] = routes.admit
         self.nested_calls: Callable[[], NestedCalls | None] = lambda: None  #: replaced when a lane is attached
+        self.check_memory: Callable[[], None] = lambda: None  #: replaced by ``MemoryLimit.check``
         self.replies_at_once = False  #: the caller needs the reply now, so a long command is not run in slices
         self._behind = False  #: a command took so long that the batch time is out of date
 
@@ -83,6 +84,8 @@ class Commands:
             self._time.catch_up()
         if self._waiting.ready:
             self._waiting.serve()
+        if session.db.tally.accounting.due:
+            self.check_memory()
         return reply
 
     def _import(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
@@ -182,4 +185,6 @@ class Commands:
         restore_call(ctx, saved)
         if self._waiting.ready:
             self._waiting.serve()
+        if database.accounting.due:
+            self.check_memory()
         return result

@@ -42,7 +42,6 @@ class Facts(TypedDict):
     rss_peak: int
     rss_peak_at: int  #: when it was reached
     rss_startup: int
-    allocated: NotRequired[Callable[[], int]]  #: measures the growth of the allocated memory since the start
     memory_total: int  #: of the machine
     cpu_user: float
     cpu_sys: float

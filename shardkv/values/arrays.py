@@ -12,8 +12,6 @@ from collections.abc import Iterator, Sequence
 from itertools import repeat
 from typing import Final
 
-from .memory_account import Accounted
-
 MAX_INDEX: Final = 2**64 - 2
 #: Maximum elements per chunk.
 CHUNK: Final = 512
@@ -26,7 +24,7 @@ _ELEMENT_OVERHEAD: Final = 56
 _DIGESTED_GAP: Final = 1 << 16
 
 
-class ArrayValue(Accounted):
+class ArrayValue:
     """An array. No chunk is empty."""
 
     __slots__ = ("count", "cursor", "firsts", "indexes", "size", "values")

@@ -18,7 +18,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from math import inf
-from sys import getsizeof
 from typing import TYPE_CHECKING, ClassVar, Final, Generic, TypeVar
 from zlib import crc32
 
@@ -32,7 +31,8 @@ V = TypeVar("V")
 
 _TARGET: Final = 64  #: mean bucket size: small enough for one scan step, large enough for low overhead
 _SPARSE: Final = 16  #: below this mean size, random keys are found by iteration
-_PER_KEY: Final = 48  #: bytes of an entry in a bucket's dict, free places included
+_PER_KEY: Final = 88  #: bytes of a key without its text, with its entry in a bucket's dict
+_PER_VALUE: Final = 40
 _HASHES: Final = 1 << 32
 #: A practical upper bound of a bucket's size, relative to its expected size.
 _ROOM: Final = 1.4
@@ -49,11 +49,15 @@ def _keyed_hash(key: bytes) -> int:
     return hash(key) >> 32 & _HASHES - 1
 
 
+def _bytes_of(value: object) -> int:
+    return 0 if value is True else _PER_VALUE + (len(value) if type(value) is bytes else 0)
+
+
 class Buckets(Generic[V]):
     """A dict of bytes to values in many small dicts; the part of dict's interface that the keyspace and the values
     use."""
 
-    __slots__ = ("_count", "_dicts", "_full", "_hash", "_level", "_low", "_split")
+    __slots__ = ("_count", "_dicts", "_full", "_hash", "_level", "_low", "_size", "_split")
 
     crowded: ClassVar[float] = _CROWDED
 
@@ -61,6 +65,7 @@ class Buckets(Generic[V]):
         """The buckets are those that adding the items one by one would give."""
         self._hash: Callable[[bytes], int] = crc32
         self._count = len(items)
+        self._size = sum(len(key) + _bytes_of(value) for key, value in items.items())  #: of keys and values
         size = max(1, -(-self._count // _TARGET))
         self._level = size.bit_length() - 1
         self._low = (1 << self._level) - 1  #: the bits of a hash that name a bucket
@@ -115,6 +120,7 @@ class Buckets(Generic[V]):
             index = digest & (self._low << 1 | 1)
         bucket = self._dicts[index]
         before = len(bucket)
+        self._size += _bytes_of(value) + (-_bytes_of(bucket[key]) if key in bucket else len(key))
         bucket[key] = value
         if len(bucket) == before:
             return False
@@ -126,15 +132,14 @@ class Buckets(Generic[V]):
         return True
 
     def __delitem__(self, key: bytes) -> None:
-        del self._bucket(key)[key]
-        self._one_less()
+        self._one_less(key, self._bucket(key).pop(key))
 
     def pop(self, key: bytes, default: V | None = None) -> V | None:
         """Remove and return, or ``default``."""
         bucket = self._bucket(key)
         if key in bucket:
             value = bucket.pop(key)
-            self._one_less()
+            self._one_less(key, value)
             return value
         return default
 
@@ -143,7 +148,8 @@ class Buckets(Generic[V]):
         while self._dicts:
             yield self._dicts.pop()
 
-    def _one_less(self) -> None:
+    def _one_less(self, key: bytes, value: V) -> None:
+        self._size -= len(key) + _bytes_of(value)
         self._count -= 1
         if self._count < self._full >> 1:
             self._shrink()
@@ -243,11 +249,8 @@ class Buckets(Generic[V]):
                 return next(islice(self, int(random() * self._count), None))
 
     def memory(self, samples: int | None) -> int:
-        """The approximate size in bytes, from a sample of pairs (None: all)."""
-        sizes = [
-            getsizeof(key) + (value is not True and getsizeof(value)) for key, value in islice(self.items(), samples)
-        ]
-        return _PER_KEY * self._count + sum(sizes) * self._count // max(1, len(sizes))
+        """The approximate size in bytes, where the values are bytes, floats or True."""
+        return _PER_KEY * self._count + self._size
 
     def check(self) -> None:
         """Assert the invariants."""

@@ -3,6 +3,8 @@
 from libc.stdint cimport uint8_t, uint32_t, uint64_t, uintptr_t
 from libc.string cimport memcpy
 
+from .pages cimport Count
+
 
 cdef enum:
     LONG = 255  #: in place of a key's size: both sizes follow the header
@@ -43,11 +45,12 @@ cdef class CompactBuckets:
     cdef uint32_t low  #: the bits of a hash that name a bucket which is not split yet
     cdef bint keyed  #: that hash is Python's, and not CRC-32
     cdef Py_ssize_t count
-    cdef Py_ssize_t size  #: bytes of all elements
+    cdef Count size  #: of the object and all its blocks
 
     cdef Element *find(self, Text key) noexcept
     cdef Element *store(self, Text key, int kind, Text value) except NULL
     cdef bint discard(self, Text key) noexcept
+    cdef Element *relocate(self, Element *element) noexcept
     cdef Element *draw(self, object rng) except NULL
     cdef Element **gather(self, uint64_t *cursor, Py_ssize_t count, Py_ssize_t *size) except NULL
 

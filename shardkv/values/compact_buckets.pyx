@@ -7,8 +7,10 @@ share a bucket still differ in them. Reading changes no memory, so a forked chil
 
 from itertools import chain
 
-from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from libc.string cimport memchr, memcmp, memmove, memset
+
+from .pages cimport allocate_block, allocate_zeroed, free_block, move_block, must_move, resize_block, room_of
 
 cdef extern from "Python.h":
     ctypedef struct PyHash_FuncDef:
@@ -19,12 +21,14 @@ cdef extern from "Python.h":
 
 include "crc32.pxi"
 
-cdef enum:  # all but the last as in ``buckets.py``
+cdef enum:  # all but the last three as in ``buckets.py``
     TARGET = 64
     SPARSE = 16
     CROWDED = 512
     PARTS = 128
     CELL_SIZE = 9  #: bytes of a cell with its tag
+    OBJECT_SIZE = 64
+    MOVED_AT_ONCE = 4  #: buckets
 
 cdef double ROOM = 1.4
 cdef uint64_t MARK = hash(b"cursor") & 0x7FFFF | 1
@@ -38,20 +42,11 @@ cdef inline bint is_long(Py_ssize_t key_size, Py_ssize_t value_size) noexcept:
     return key_size >= LONG or value_size > LONG
 
 
-cdef inline Py_ssize_t block_size(Py_ssize_t key_size, Py_ssize_t value_size) noexcept:
-    """Rounded up as Python's allocator does."""
-    return sizeof(Element) + is_long(key_size, value_size) * 2 * sizeof(Py_ssize_t) + key_size + value_size + 15 & ~15
-
-
-cdef inline Py_ssize_t size_of(Element *element) noexcept:
-    return block_size(key_of(element).size, value_of(element).size)
-
-
 cdef Element *new_element(Text key, int kind, Text value) except NULL:
     cdef Py_ssize_t[2] sizes = [key.size, value.size]
-    cdef Element *element = <Element *>PyMem_Malloc(block_size(key.size, value.size))
-    if element == NULL or <uint64_t><uintptr_t>element >> CHECK_SHIFT:
-        PyMem_Free(element)
+    cdef Py_ssize_t header = sizeof(Element) + is_long(key.size, value.size) * sizeof(sizes)
+    cdef Element *element = <Element *>allocate_block(NULL, header + key.size + value.size)
+    if element == NULL:
         raise MemoryError
     element.key_size, element.value_size, element.flags = key.size, value.size, kind
     if is_long(key.size, value.size):
@@ -67,7 +62,7 @@ cdef void release(Element *element) noexcept:
     if element.flags & SHARED:
         element.flags &= ~SHARED
     else:
-        PyMem_Free(element)
+        free_block(NULL, element)
 
 
 cdef object value_object(Element *element):
@@ -113,16 +108,16 @@ cdef inline void append(Bucket *bucket, uint64_t cell, uint8_t tag) noexcept:
     bucket.count += 1
 
 
-cdef bint resize(Bucket *bucket, uint32_t count) noexcept:
+cdef bint resize(CompactBuckets held, Bucket *bucket, uint32_t count) noexcept:
     """Make room for a few more than ``count`` elements. False, with nothing changed, if there is no memory."""
     cdef Bucket resized = Bucket(NULL, bucket.count, count + count // 8 + 8 & ~7)
-    resized.cells = <uint64_t *>PyMem_Malloc(<size_t>resized.capacity * CELL_SIZE)
+    resized.cells = <uint64_t *>allocate_block(&held.size, <size_t>resized.capacity * CELL_SIZE)
     if resized.cells == NULL:
         return False
     if bucket.count:
         memcpy(resized.cells, bucket.cells, bucket.count * sizeof(uint64_t))
         memcpy(tags_of(&resized), tags_of(bucket), bucket.count)
-    PyMem_Free(bucket.cells)
+    free_block(&held.size, bucket.cells)
     bucket[0] = resized
     return True
 
@@ -133,14 +128,20 @@ cdef void prefetch_elements(Bucket *bucket) noexcept:
         prefetch_line(element_at(bucket, place))
 
 
+cdef inline Element *move_element(Bucket *bucket, uint32_t place) noexcept:
+    cdef Element *old = element_at(bucket, place)
+    bucket.cells[place] += <uint64_t><uintptr_t>move_block(old) - <uint64_t><uintptr_t>old
+    return element_at(bucket, place)
+
+
 cdef void empty(CompactBuckets held, Bucket *bucket) noexcept:
     cdef uint32_t place
     prefetch_elements(bucket)
     for place in range(bucket.count):
-        held.size -= size_of(element_at(bucket, place))
+        held.size.bytes -= room_of(element_at(bucket, place))
         release(element_at(bucket, place))
     held.count -= bucket.count
-    PyMem_Free(bucket.cells)
+    free_block(&held.size, bucket.cells)
     bucket[0] = Bucket(NULL, 0, 0)
 
 
@@ -164,26 +165,26 @@ cdef inline Bucket *bucket_for(CompactBuckets held, Text key) noexcept:
     return &held.buckets[crc & mask_of(held, crc)]
 
 
-cdef Bucket *new_buckets(uint32_t count) noexcept:
+cdef Bucket *new_buckets(CompactBuckets held, uint32_t count) noexcept:
     """Empty buckets, with room for as many as the next power of two."""
     cdef size_t room = 1
     while room < count:
         room *= 2
-    return <Bucket *>PyMem_Calloc(room, sizeof(Bucket))
+    return <Bucket *>allocate_zeroed(&held.size, room * sizeof(Bucket))
 
 
-cdef void free_buckets(Bucket *buckets, uint32_t count) noexcept:
+cdef void free_buckets(CompactBuckets held, Bucket *buckets) noexcept:
     """Without their elements."""
     cdef uint32_t index
-    for index in range(count):
-        PyMem_Free(buckets[index].cells)
-    PyMem_Free(buckets)
+    for index in range(held.bucket_count):
+        free_block(&held.size, buckets[index].cells)
+    free_block(&held.size, buckets)
 
 
 cdef void scatter(CompactBuckets held) noexcept:
     """Change to the keyed hash."""
     cdef Bucket *old = held.buckets
-    cdef Bucket *spread = new_buckets(held.bucket_count)
+    cdef Bucket *spread = new_buckets(held, held.bucket_count)
     cdef Bucket *target
     cdef uint32_t index, place
     if spread == NULL:
@@ -192,12 +193,12 @@ cdef void scatter(CompactBuckets held) noexcept:
     for index in range(held.bucket_count):
         for place in range(old[index].count):
             target = bucket_for(held, key_of(element_at(&old[index], place)))
-            if target.count == target.capacity and not resize(target, target.count):
+            if target.count == target.capacity and not resize(held, target, target.count):
                 held.buckets, held.keyed = old, False
-                free_buckets(spread, held.bucket_count)
+                free_buckets(held, spread)
                 return
             append(target, old[index].cells[place], tags_of(&old[index])[place])
-    free_buckets(old, held.bucket_count)
+    free_buckets(held, old)
 
 
 cdef void split(CompactBuckets held) noexcept:
@@ -205,20 +206,20 @@ cdef void split(CompactBuckets held) noexcept:
     cdef Bucket moved = Bucket(NULL, 0, 0)
     cdef Text key
     if held.bucket_count == bit:
-        buckets = <Bucket *>PyMem_Realloc(held.buckets, 2 * sizeof(Bucket) * bit)
+        buckets = <Bucket *>resize_block(&held.size, held.buckets, 2 * sizeof(Bucket) * bit)
         if buckets == NULL:
             return
         held.buckets = buckets
     cdef Bucket *old = &held.buckets[next_split(held)]
-    if not resize(&moved, old.count):
+    if not resize(held, &moved, old.count):
         return
     prefetch_elements(old)
     count, old.count = old.count, 0
     for place in range(count):
         key = key_of(element_at(old, place))
         append(&moved if hash_of(held, key) & bit else old, old.cells[place], tags_of(old)[place])
-    resize(old, old.count)
-    resize(&moved, moved.count)
+    resize(held, old, old.count)
+    resize(held, &moved, moved.count)
     held.buckets[held.bucket_count] = moved
     held.bucket_count += 1
     if held.bucket_count == 2 * bit:
@@ -229,11 +230,15 @@ cdef void merge(CompactBuckets held) noexcept:
     cdef uint32_t place, index = held.bucket_count - 1, low = held.low if next_split(held) else held.low >> 1
     cdef Bucket *last = &held.buckets[index]
     cdef Bucket *target = &held.buckets[index & low]
-    if resize(target, target.count + last.count):
+    if resize(held, target, target.count + last.count):
         for place in range(last.count):
             append(target, last.cells[place], tags_of(last)[place])
-        PyMem_Free(last.cells)
+        free_block(&held.size, last.cells)
         held.bucket_count, held.low = index, low
+        if not next_split(held):
+            buckets = <Bucket *>resize_block(&held.size, held.buckets, index * sizeof(Bucket))
+            if buckets != NULL:
+                held.buckets = buckets
 
 
 cdef inline int part_of(uint32_t digest, int bits) noexcept:
@@ -299,7 +304,8 @@ cdef void prefetch_searches(Search *searches, int count) noexcept:
 cdef class CompactBuckets:
     def __cinit__(self, items):
         cdef uint32_t count = max(1, (len(items) + TARGET - 1) // TARGET)
-        self.buckets = new_buckets(count)
+        self.size.bytes = OBJECT_SIZE
+        self.buckets = new_buckets(self, count)
         if self.buckets == NULL:
             raise MemoryError
         self.bucket_count = count
@@ -314,7 +320,7 @@ cdef class CompactBuckets:
         cdef uint32_t index
         for index in range(self.bucket_count):
             empty(self, &self.buckets[index])
-        PyMem_Free(self.buckets)
+        free_block(NULL, self.buckets)
 
     cdef Element *find(self, Text key) noexcept:
         """The element of a key, or NULL."""
@@ -331,14 +337,14 @@ cdef class CompactBuckets:
         if old != NULL and value_of(old).size == value.size and old.flags & ~SHARED == kind:
             memmove(<char *>value_of(old).start, value.start, value.size)
             return old
-        if place == bucket.capacity and not resize(bucket, place):
+        if place == bucket.capacity and not resize(self, bucket, place):
             raise MemoryError
         cdef Element *element = new_element(key, kind, value)
         cdef uint64_t cell = <uint64_t>(digest >> 8 & 0xFFFF) << CHECK_SHIFT | <uintptr_t>element
-        self.size += size_of(element)
+        self.size.bytes += room_of(element)
         if old != NULL:
             bucket.cells[place] = cell
-            self.size -= size_of(old)
+            self.size.bytes -= room_of(old)
             release(old)
             return element
         append(bucket, cell, digest & 255)
@@ -355,17 +361,24 @@ cdef class CompactBuckets:
         cdef uint32_t place = place_of(bucket, key, digest_of(key))
         if place == bucket.count:
             return False
-        self.size -= size_of(element_at(bucket, place))
+        self.size.bytes -= room_of(element_at(bucket, place))
         release(element_at(bucket, place))
         self.count -= 1
         bucket.count -= 1
         memmove(bucket.cells + place, bucket.cells + place + 1, (bucket.count - place) * sizeof(uint64_t))
         memmove(tags_of(bucket) + place, tags_of(bucket) + place + 1, bucket.count - place)
         if bucket.capacity > 2 * bucket.count + 16:
-            resize(bucket, bucket.count)
+            resize(self, bucket, bucket.count)
         if self.bucket_count > 1 and self.count < <Py_ssize_t>self.bucket_count * TARGET // 2:
             merge(self)
         return True
+
+    cdef Element *relocate(self, Element *element) noexcept:
+        """Let a shared element move, for its other owner. Returns its new address."""
+        cdef Text key = key_of(element)
+        cdef Bucket *bucket = bucket_for(self, key)
+        cdef uint32_t place = place_of(bucket, key, digest_of(key))
+        return move_element(bucket, place) if place < bucket.count and element_at(bucket, place) == element else element
 
     cdef Element *draw(self, object rng) except NULL:
         """A random element."""
@@ -493,11 +506,24 @@ cdef class CompactBuckets:
             PyMem_Free(found)
 
     def memory(self, samples):
-        return 64 + self.size + self.count * (CELL_SIZE + 1) + self.bucket_count * (sizeof(Bucket) + 16)
+        return self.size.bytes
+
+    def compact(self, uint32_t cursor, /):
+        cdef uint32_t index, place, end = min(cursor + MOVED_AT_ONCE, self.bucket_count)
+        cdef Bucket *bucket
+        if not cursor:
+            self.buckets = <Bucket *>move_block(self.buckets)
+        for index in range(cursor, end):
+            bucket = &self.buckets[index]
+            bucket.cells = <uint64_t *>move_block(bucket.cells)
+            for place in range(bucket.count):
+                if must_move(element_at(bucket, place)) and not element_at(bucket, place).flags & SHARED:
+                    move_element(bucket, place)
+        return end if end < self.bucket_count else 0
 
     def check(self):
         cdef uint32_t index, place
-        cdef Py_ssize_t count = 0, size = 0
+        cdef Py_ssize_t count = 0, size = OBJECT_SIZE + room_of(self.buckets)
         cdef Bucket *bucket
         cdef Element *element
         assert self.low < self.bucket_count <= 2 * self.low + 1
@@ -507,9 +533,10 @@ cdef class CompactBuckets:
             for place in range(bucket.count):
                 element = element_at(bucket, place)
                 assert self.find(key_of(element)) == element
-                size += size_of(element)
+                size += room_of(element)
+            size += room_of(bucket.cells) if bucket.capacity else 0
             count += bucket.count
-        assert count == self.count and size == self.size
+        assert count == self.count and size == self.size.bytes
 
 
 cdef list listed(CompactBuckets held, uint32_t index, bint keys):

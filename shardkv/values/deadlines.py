@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import Final
 
+from .heap import Movable
 from .zsets import ZSetValue
+
+#: The limits of the small form: names, and bytes of one. The large form takes more than a kilobyte.
+_FEW: Final = 32
+_SHORT: Final = 256
+_OBJECT: Final = 48  #: bytes of the object itself
 
 
 class Deadlines:
-    """A time, in Unix milliseconds, for each of some names: the scores of a large sorted set."""
+    """A time, in Unix milliseconds, for each of some names: the scores of a sorted set."""
 
     __slots__ = ("_times",)
 
     def __init__(self, times: dict[bytes, int] | None = None) -> None:
         self._times = ZSetValue()
-        self._times.enlarge()
         for name, at in (times or {}).items():
             self.set(name, at)
 
@@ -31,7 +37,7 @@ class Deadlines:
 
     def set(self, name: bytes, at: int) -> None:
         """Set or change a name's time."""
-        self._times.add_to_large(name, float(at))
+        self._times.add_within(name, float(at), _FEW, _SHORT)
 
     def drop(self, name: bytes) -> bool:
         """Remove a name's deadline; whether it had one."""
@@ -60,9 +66,14 @@ class Deadlines:
         other._times = self._times.copy()
         return other
 
-    def memory(self, samples: int | None) -> int:
-        """The approximate size in bytes, from a sample of names (None: all)."""
-        return self._times.memory(samples)
+    @property
+    def parts(self) -> tuple[Movable, ...]:
+        """See ``Collection``."""
+        return self._times.parts
+
+    def memory(self) -> int:
+        """The size in bytes."""
+        return _OBJECT + self._times.memory()
 
     def check(self) -> None:
         """Assert the invariants."""

@@ -15,18 +15,19 @@ from .buckets import Elements
 from .corruption import Malformed
 from .deadlines import Deadlines
 from .listpack import EMPTY
-from .packs import HASH, RECORD, TIMED_HASH, Collection, Pack, fits
+from .packs import HASH, OBJECT_BYTES, RECORD, TIMED_HASH, Collection, Pack, fits
 from .random_picks import pick, sample
 
 if TYPE_CHECKING:
     from random import Random
+
+    from .heap import Movable
 
 #: The most fields of a record, and the most bytes that it may have together with the text that is added to it.
 RECORD_FIELDS_MAX: Final = 64
 RECORD_BYTES_MAX: Final = 8192
 #: A hash with more fields is not copied for a search.
 _COPIED_MAX: Final = 1024
-_OBJECT: Final = 64  #: bytes of the object itself
 
 
 class HashLimits(Protocol):
@@ -242,11 +243,13 @@ class HashValue(Collection):
 
     def expire_fields(self, now: int, limit: int) -> list[bytes]:
         """Remove up to ``limit`` fields that expired before ``now``, and return their names, earliest first."""
-        if self._times is None:
-            due = [field for at, field in sorted((at, field) for field, at in self.expiries().items()) if at < now]
-            del due[limit:]
-        else:
+        data = self._data
+        if self._times is not None:
             due = self._times.due(now, limit)
+        elif isinstance(data, Pack) and data.kind == TIMED_HASH:
+            due = [field for _, field in sorted(data.due(now))[:limit]]
+        else:
+            due = []
         return list(filter(self.delete, due))
 
     def expire_among(self, now: int, fields: Iterable[bytes]) -> list[bytes]:
@@ -286,9 +289,14 @@ class HashValue(Collection):
         if self._times is not None:
             yield from self._times.take_apart()
 
-    def memory(self, samples: int | None = 8) -> int:
-        """The approximate size in bytes, from a sample of fields (None: all)."""
-        return _OBJECT + self._data.memory(samples) + (0 if self._times is None else self._times.memory(samples))
+    @property
+    def parts(self) -> tuple[Movable, ...]:
+        """See ``Collection``."""
+        return super().parts + (() if self._times is None else self._times.parts)
+
+    def memory(self, samples: int | None = None) -> int:
+        """The size in bytes, from running totals."""
+        return OBJECT_BYTES + self._data.memory(samples) + (0 if self._times is None else self._times.memory())
 
     def check(self) -> None:
         """Assert the invariants."""

@@ -10,10 +10,8 @@ from collections.abc import Iterator, Sequence
 from itertools import chain
 from typing import Final, Self
 
-from .packs import LIST, Collection, Pack
+from .packs import LIST, OBJECT_BYTES, Collection, Pack
 from .quicklist import Quicklist, node_limits
-
-_OBJECT: Final = 48  #: bytes of the object itself
 
 
 class ListValue(Collection):
@@ -147,12 +145,13 @@ class ListValue(Collection):
     def remove(self, element: bytes, count: int, fill: int) -> int:
         """Remove ``count`` equal elements from the left, or -``count`` from the right, or (0) all; returns how many."""
         left = most = abs(count) or len(self)
+        splice = self._data.splice if isinstance(self._data, Quicklist) else Pack.splice
         for node in reversed(self.nodes) if count < 0 else self.nodes:
             places = node.positions(element)
             places = places[-left:] if count < 0 else places[:left]
             if places:
                 between = node.slice(places[0], places[-1] + 1)
-                node.splice(places[0], places[-1] + 1, [other for other in between if other != element])
+                splice(node, places[0], places[-1] + 1, [other for other in between if other != element])
             left -= len(places)
             if not left:
                 break
@@ -198,9 +197,9 @@ class ListValue(Collection):
         if isinstance(self._data, Quicklist):
             yield from self._data.take_apart()
 
-    def memory(self, samples: int | None = 16) -> int:
-        """The approximate size in bytes, from a sample of nodes (None: all)."""
-        return _OBJECT + self._data.memory(samples)
+    def memory(self, samples: int | None = None) -> int:
+        """The size in bytes, from running totals."""
+        return OBJECT_BYTES + self._data.memory(samples)
 
     def check(self) -> None:
         """Assert the invariants."""

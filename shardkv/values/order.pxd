@@ -1,10 +1,11 @@
 """The order of a large sorted set."""
 
 from .compact_buckets cimport CompactBuckets, Element
+from .pages cimport Count
 
 
 cdef enum:
-    ROOM = 64  #: entries of a block
+    ROOM = 63  #: entries of a block, which then fits into 1 KB
 
 
 cdef struct Block:
@@ -21,6 +22,7 @@ cdef class Order:
     cdef int many  #: blocks
     cdef int room
     cdef Py_ssize_t size
+    cdef Count held  #: of the object and its blocks, without the members
 
     cdef int find(self, double score, const char *text, Py_ssize_t length, int *block) noexcept
     cdef Py_ssize_t rank(self, int block, int place) noexcept
@@ -29,6 +31,7 @@ cdef class Order:
     cdef bint take_out(self, double score, const char *text, Py_ssize_t length) except -1
     cdef int delete(self, int block, int place) except -1
     cdef bint has_ranks(self, Py_ssize_t start, Py_ssize_t end) except -1
+    cdef bint make_room(self, int room) noexcept
     cdef int add_block(self, int at, Block *block) except -1
     cdef int drop_block(self, int at) except -1
     cdef void count(self, int block, int more) noexcept

@@ -5,13 +5,18 @@ member only on a tie. A Fenwick tree counts the entries before each block, so a 
 list. A member is the element that holds its score in the sorted set's ``CompactBuckets``.
 """
 
-from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
 from libc.string cimport memcmp, memcpy, memmove
 
 from .compact_buckets cimport AS_TRUE, SHARED, Text, bytes_of, key_of, new_element, release, text_of
+from .pages cimport allocate_block, free_block, move_block, must_move, resize_block
 
 cdef extern from *:
     void prefetch_line "__builtin_prefetch"(const void *) noexcept
+
+cdef enum:
+    OBJECT_SIZE = 96
+    FEW = 4  #: blocks that the arrays always have room for
+    MOVED_AT_ONCE = 2  #: blocks
 
 
 cdef inline int compare(Element *member, const char *text, Py_ssize_t length) noexcept:
@@ -25,18 +30,19 @@ cdef inline bint before(Element *member, const char *text, Py_ssize_t length) no
     return compare(member, text, length) < 0
 
 
-cdef void free_block(Block *block) noexcept:
+cdef void release_block(Order order, Block *block) noexcept:
     cdef int place
     for place in range(block.count):
         release(block.member[place])
-    PyMem_Free(block)
+    free_block(&order.held, block)
 
 
 cdef class Order:
     """Entries ``(score, member)`` in order. Each member is there once, and is ``bytes``."""
 
     def __cinit__(self):
-        block = <Block *>PyMem_Malloc(sizeof(Block))
+        self.held.bytes = OBJECT_SIZE
+        block = <Block *>allocate_block(&self.held, sizeof(Block))
         if block == NULL:
             raise MemoryError
         block.count = 0
@@ -57,35 +63,37 @@ cdef class Order:
 
     def __dealloc__(self):
         self.forget()
-        PyMem_Free(self.blocks)
-        PyMem_Free(self.last)
-        PyMem_Free(self.sums)
+        free_block(NULL, self.blocks)
+        free_block(NULL, self.last)
+        free_block(NULL, self.sums)
 
     cdef void forget(self) noexcept:
         cdef int at
         for at in range(self.many):
-            free_block(self.blocks[at])
+            release_block(self, self.blocks[at])
         self.many = 0
 
     # ---- blocks
 
-    cdef int add_block(self, int at, Block *block) except -1:
-        cdef int room
-        if self.many == self.room:
-            room = 2 * self.room if self.room else 4
-            blocks = <Block **>PyMem_Realloc(self.blocks, room * sizeof(Block *))
-            if blocks != NULL:
-                self.blocks = blocks
-            last = <double *>PyMem_Realloc(self.last, room * sizeof(double))
-            if last != NULL:
-                self.last = last
-            sums = <int *>PyMem_Realloc(self.sums, (room + 1) * sizeof(int))
-            if sums != NULL:
-                self.sums = sums
-            if blocks == NULL or last == NULL or sums == NULL:
-                PyMem_Free(block)
-                raise MemoryError
+    cdef bint make_room(self, int room) noexcept:
+        """Resize the arrays. If there is no memory, each still has ``self.room``."""
+        blocks = <Block **>resize_block(&self.held, self.blocks, room * sizeof(Block *))
+        if blocks != NULL:
+            self.blocks = blocks
+        last = <double *>resize_block(&self.held, self.last, room * sizeof(double))
+        if last != NULL:
+            self.last = last
+        sums = <int *>resize_block(&self.held, self.sums, (room + 1) * sizeof(int))
+        if sums != NULL:
+            self.sums = sums
+        if room < self.room or not (blocks == NULL or last == NULL or sums == NULL):
             self.room = room
+        return self.room == room
+
+    cdef int add_block(self, int at, Block *block) except -1:
+        if self.many == self.room and not self.make_room(max(2 * self.room, <int>FEW)):
+            free_block(&self.held, block)
+            raise MemoryError
         memmove(self.blocks + at + 1, self.blocks + at, (self.many - at) * sizeof(Block *))
         memmove(self.last + at + 1, self.last + at, (self.many - at) * sizeof(double))
         self.blocks[at] = block
@@ -95,10 +103,12 @@ cdef class Order:
         return 0
 
     cdef int drop_block(self, int at) except -1:
-        PyMem_Free(self.blocks[at])
+        free_block(&self.held, self.blocks[at])
         self.many -= 1
         memmove(self.blocks + at, self.blocks + at + 1, (self.many - at) * sizeof(Block *))
         memmove(self.last + at, self.last + at + 1, (self.many - at) * sizeof(double))
+        if self.room > FEW and self.many <= self.room // 4:
+            self.make_room(self.room // 2)
         self.recount()
         return 0
 
@@ -176,7 +186,7 @@ cdef class Order:
         cdef Block *block = self.blocks[at]
         cdef Block *after
         if block.count == ROOM:
-            after = <Block *>PyMem_Malloc(sizeof(Block))
+            after = <Block *>allocate_block(&self.held, sizeof(Block))
             if after == NULL:
                 raise MemoryError
             # Keep blocks full when entries arrive in order.
@@ -306,12 +316,28 @@ cdef class Order:
         while self.many:
             self.many -= 1
             self.size -= self.blocks[self.many].count
-            free_block(self.blocks[self.many])
+            release_block(self, self.blocks[self.many])
             yield None
 
     def memory(self):
         """The size in bytes, without the members."""
-        return self.many * (sizeof(Block) + 32)
+        return self.held.bytes
+
+    def compact(self, int cursor, /):
+        """See ``heap.Movable``. It moves the members that it shares, too."""
+        cdef int at, place, end = min(cursor + MOVED_AT_ONCE, self.many)
+        cdef Element **member
+        if not cursor:
+            self.blocks = <Block **>move_block(self.blocks)
+            self.last = <double *>move_block(self.last)
+            self.sums = <int *>move_block(self.sums)
+        for at in range(cursor, end):
+            self.blocks[at] = <Block *>move_block(self.blocks[at])
+            member = self.blocks[at].member
+            for place in range(self.blocks[at].count if self.scores is not None else 0):
+                if must_move(member[place]):
+                    member[place] = self.scores.relocate(member[place])
+        return end if end < self.many else 0
 
     def _check(self):
         """Assert the invariants."""

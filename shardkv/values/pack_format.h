@@ -8,6 +8,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "blocks.h"
+
 /* The kinds of small forms, as in packs.py. They continue the kinds of values in entries.h. */
 enum { AS_LIST = 3, AS_SET, AS_INTSET, AS_ZSET, AS_HASH, AS_RECORD, AS_TIMED_HASH };
 
@@ -201,24 +203,20 @@ static inline uint8_t *find_row(uint8_t *pack, int width, const Encoded *wanted,
 
 /* ---- Editing */
 
-/* A small form at the end of a block from PyMem_Malloc. */
+/* A small form at the end of a block of pages.pyx. */
 typedef struct {
     uint8_t *start;
     Py_ssize_t before; /* bytes of the block in front of it */
     uint64_t *owner;   /* the word that has the block's address; NULL for a buffer with enough room */
+    Count *count;      /* of the block's owner, or NULL */
+    void *(*resize)(Count *, void *, Py_ssize_t); /* resize_block, which C cannot import */
 } Packed;
-
-/* The bytes to allocate for a block. Larger ones grow in larger steps, since each move leaves a hole. */
-static inline Py_ssize_t block_room(Py_ssize_t size) {
-    Py_ssize_t step = size <= 128 ? 16 : size <= 512 ? 32 : size <= 1024 ? 64 : 128;
-    return (size + step - 1) & -step;
-}
 
 static inline int resize_packed(Packed *packed, Py_ssize_t old, Py_ssize_t size) {
     Py_ssize_t room = block_room(packed->before + size);
     if (!packed->owner || room == block_room(packed->before + old)) return 0;
     uintptr_t address = (uintptr_t)(packed->start - packed->before);
-    uint8_t *block = size > UINT32_MAX ? NULL : PyMem_Realloc((void *)address, room);
+    uint8_t *block = size > UINT32_MAX ? NULL : packed->resize(packed->count, (void *)address, room);
     if (!block) return size < old ? 0 : (PyErr_NoMemory(), -1);
     *packed->owner += (uint64_t)(uintptr_t)block - address;
     packed->start = block + packed->before;

@@ -2,6 +2,8 @@
 
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
+from .pages cimport Count
+
 
 cdef extern from "pack_format.h":
     enum:
@@ -15,6 +17,8 @@ cdef extern from "pack_format.h":
         uint8_t *start
         Py_ssize_t before
         uint64_t *owner
+        Count *count
+        void *(*resize)(Count *, void *, Py_ssize_t) noexcept
 
     int width_of(int kind) noexcept
     bint is_integer(const char *text, Py_ssize_t size, int64_t *number) noexcept
@@ -39,7 +43,6 @@ cdef extern from "pack_format.h":
     bint is_element(const uint8_t *at, const Encoded *wanted) noexcept
     uint8_t *find_row(uint8_t *pack, int width, const Encoded *wanted, Py_ssize_t *row) noexcept
 
-    Py_ssize_t block_room(Py_ssize_t size) noexcept
     void write_header(uint8_t *pack, Py_ssize_t size, Py_ssize_t count) noexcept
     void write_empty(uint8_t *start, int kind) noexcept
     uint8_t *splice(Packed *packed, uint8_t *at, uint8_t *end, Py_ssize_t added, Py_ssize_t more) except NULL

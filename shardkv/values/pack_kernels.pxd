@@ -3,6 +3,7 @@
 from libc.stdint cimport uint8_t, uint64_t, uintptr_t
 
 from .pack_format cimport Packed
+from .pages cimport resize_block
 
 
 cdef class Small:
@@ -27,4 +28,4 @@ cdef inline uint8_t *start_of(Small small) noexcept:
 
 
 cdef inline Packed packed_of(Small small) noexcept:
-    return Packed(start_of(small), 0, &small.address)
+    return Packed(start_of(small), 0, &small.address, NULL, resize_block)

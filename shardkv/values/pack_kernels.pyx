@@ -1,11 +1,12 @@
 """``Pack`` and ``IntSet`` as the bytes of Redis's formats. ``packs.py`` documents the methods."""
 
-from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc
+from cpython.mem cimport PyMem_Calloc, PyMem_Free
 from libc.math cimport isfinite, isnan
 from libc.stdint cimport int64_t, uint32_t
 from libc.string cimport memcmp, memcpy, memset
 
 from .pack_format cimport *
+from .pages cimport allocate_block, block_room, free_block, move_block
 
 cdef enum:
     FEW_PLACES = 256  #: of a hash table on the stack
@@ -13,15 +14,15 @@ cdef enum:
 
 cdef int hold(Small small, int kind, const uint8_t *start) except -1:
     """Replace the contents by a copy of a valid small form, or with ``start`` NULL by an empty one."""
-    cdef Py_ssize_t size = INTSET_HEADER if start == NULL else small_size(kind, start)
-    cdef uint8_t *block = <uint8_t *>PyMem_Malloc(block_room(size))
+    cdef Py_ssize_t size = small_size(kind, start) if start != NULL else INTSET_HEADER if kind == AS_INTSET else EMPTY_PACK
+    cdef uint8_t *block = <uint8_t *>allocate_block(NULL, size)
     if block == NULL:
         raise MemoryError
     if start == NULL:
         write_empty(block, kind)
     else:
         memcpy(block, start, size)
-    PyMem_Free(start_of(small))
+    free_block(NULL, start_of(small))
     small.address, small.kind = <uintptr_t>block, kind
     return 0
 
@@ -145,7 +146,7 @@ def adopt(int kind, bytes blob not None, Py_ssize_t most, Py_ssize_t longest):
 
 cdef class Small:
     def __dealloc__(self):
-        PyMem_Free(start_of(self))
+        free_block(NULL, start_of(self))
 
     def __len__(self):
         return rows_of(self)
@@ -164,7 +165,11 @@ cdef class Small:
         return small_size(self.kind, start_of(self))
 
     def memory(self, samples=None):
-        return small_size(self.kind, start_of(self))
+        return block_room(small_size(self.kind, start_of(self)))
+
+    def compact(self, cursor, /):
+        self.address = <uintptr_t>move_block(start_of(self))
+        return 0
 
     def copy(self):
         return copy_of(self.kind, start_of(self))
@@ -241,6 +246,18 @@ cdef class Pack(Small):
     def soonest(self):
         assert self.kind == AS_TIMED_HASH
         return soonest_time(start_of(self))
+
+    def due(self, int64_t now):
+        cdef list found = []
+        cdef uint8_t *at = pack_first(start_of(self))
+        cdef uint8_t *time
+        assert self.kind == AS_TIMED_HASH
+        while at[0] != PACK_END:
+            time = skip_elements(at, 2)
+            if 0 < element_integer(time) < now:
+                found.append((element_integer(time), bytes_at(at)))
+            at = next_element(time)
+        return found
 
     def score(self, bytes member not None):
         cdef uint8_t *at = second_element(self, member)

@@ -17,7 +17,9 @@ from typing import TYPE_CHECKING, Any, Final, Self
 from ..extensions import is_compiled
 from ..resp.numbers import integer_of
 from . import listpack
-from .memory_account import Accounted
+
+if TYPE_CHECKING:
+    from .heap import Movable
 
 #: The kinds of small forms. A record is a hash with few fields that Redis would hold in a ``hashtable``.
 LIST, SET, INTSET, ZSET, HASH, RECORD, TIMED_HASH = range(3, 10)
@@ -27,6 +29,9 @@ WIDTHS: Final = {LIST: 1, SET: 1, ZSET: 2, HASH: 2, RECORD: 2, TIMED_HASH: 3}
 #: Bounds of the ``*-max-listpack-*`` options. Within them the header of a listpack can hold its count and its size.
 ROWS_MAX: Final = 10_000
 LONGEST_MAX: Final = 16_000
+
+#: The bytes of a ``Collection`` without its data.
+OBJECT_BYTES: Final = 64
 
 _WHOLE: Final = float(1 << 53)
 _INTSET_HEAD: Final = Struct("<II")
@@ -116,6 +121,10 @@ class Pack:
     def soonest(self) -> int:
         """The earliest time in a timed hash, or 0."""
         return min(filter(None, map(int, self.column(2))), default=0)
+
+    def due(self, now: int) -> list[tuple[int, bytes]]:
+        """The fields of a timed hash that expired before ``now``, each after its time."""
+        return [(at, field) for at, field in zip(map(int, self.column(2)), self, strict=True) if 0 < at < now]
 
     def score(self, member: bytes) -> float | None:
         """The score in a sorted set, or None."""
@@ -233,7 +242,7 @@ if not TYPE_CHECKING and is_compiled(".pack_kernels", __package__):
     from .pack_kernels import IntSet, Pack, adopt  # noqa: F401  # for the other modules
 
 
-class Collection(Accounted):
+class Collection:
     """A list, set, sorted set or hash. ``_data`` is its small form or its large one."""
 
     __slots__ = ("_data",)
@@ -252,3 +261,8 @@ class Collection(Accounted):
     def rests(self) -> bool:
         """Whether it has its small form."""
         return type(self._data) in (Pack, IntSet)
+
+    @property
+    def parts(self) -> tuple[Movable, ...]:
+        """The owners of its blocks, if it is compiled."""
+        return (self._data,)

@@ -7,8 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import islice
-from typing import Final
+from typing import Any, Final
 
 from .packs import LIST, Pack
 
@@ -20,6 +19,11 @@ SAFETY: Final = 8192
 COUNT_MAX: Final = 65_000
 #: Bytes that Redis allows for the encoding of an element when it decides whether a node has room.
 OVERHEAD: Final = 8
+#: The memory of a list without nodes, and of a node without its listpack.
+_EMPTY_BYTES: Final = 700
+NODE_BYTES: Final = 40
+#: Nodes that ``compact`` examines in one call.
+_MOVED_AT_ONCE: Final = 16
 
 
 def node_limits(fill: int) -> tuple[int, int]:
@@ -27,14 +31,19 @@ def node_limits(fill: int) -> tuple[int, int]:
     return (SIZES[min(-fill, len(SIZES)) - 1], COUNT_MAX) if fill < 0 else (SAFETY, min(max(1, fill), COUNT_MAX))
 
 
+def _bytes_of(node: Pack) -> int:
+    return NODE_BYTES + node.memory()
+
+
 class Quicklist:
     """Nodes that are not empty. Indexes count from 0 and are in range."""
 
-    __slots__ = ("count", "nodes")
+    __slots__ = ("count", "nodes", "size")
 
     def __init__(self, nodes: Iterable[Pack] = ()) -> None:
         self.nodes = deque(filter(len, nodes))
         self.count = sum(map(len, self.nodes))
+        self.size = _EMPTY_BYTES + sum(map(_bytes_of, self.nodes))  #: in memory
 
     def __len__(self) -> int:
         return self.count
@@ -70,12 +79,17 @@ class Quicklist:
     def push(self, elements: Sequence[bytes], fill: int, *, left: bool) -> None:
         """Add each element in turn to one end."""
         size_max, count_max = node_limits(fill)
-        nodes = self.nodes
-        done = nodes[0 if left else -1].push(elements, 0, size_max - OVERHEAD, count_max, left) if nodes else 0
+        nodes, done = self.nodes, 0
+        if nodes:
+            node = nodes[0 if left else -1]
+            before = node.memory()
+            done = node.push(elements, 0, size_max - OVERHEAD, count_max, left)
+            self.size += node.memory() - before
         while done < len(elements):
             node = Pack(LIST)
             done = node.push(elements, done, size_max - OVERHEAD, count_max, left)
             (nodes.appendleft if left else nodes.append)(node)
+            self.size += _bytes_of(node)
         self.count += len(elements)
 
     def drop(self, count: int, *, left: bool) -> None:
@@ -86,27 +100,35 @@ class Quicklist:
             node = nodes[0 if left else -1]
             size = len(node)
             if size > count:
-                node.splice(*((0, count) if left else (size - count, size)))
+                self.splice(node, *((0, count) if left else (size - count, size)))
                 return
-            (nodes.popleft if left else nodes.pop)()
+            self.size -= _bytes_of((nodes.popleft if left else nodes.pop)())
             count -= size
 
     def put(self, index: int, element: bytes, fill: int, *, replace: bool) -> None:
         """Put an element before the one at an index, or in its place. A node that has become too large is halved."""
         number, place = self._locate(index)
         node = self.nodes[number]
-        node.splice(place, place + replace, (element,))
+        self.splice(node, place, place + replace, (element,))
         self.count += not replace
         size_max, count_max = node_limits(fill)
         size = len(node)
         if size > 1 and (node.size > size_max or size > count_max):
             self.nodes.insert(number + 1, Pack(LIST, node.slice(size // 2, size)))
-            node.splice(size // 2, size)
+            self.size += _bytes_of(self.nodes[number + 1])
+            self.splice(node, size // 2, size)
+
+    def splice(self, node: Pack, start: int, end: int, elements: Sequence[bytes] = ()) -> None:
+        """``Pack.splice`` of a node. It leaves ``count`` as it is."""
+        before = node.memory()
+        node.splice(start, end, elements)
+        self.size += node.memory() - before
 
     def forget(self, count: int) -> None:
         """Take note that the caller has removed so many elements from nodes."""
         self.count -= count
         if not all(self.nodes):
+            self.size -= sum(_bytes_of(node) for node in self.nodes if not node)
             self.nodes = deque(filter(len, self.nodes))
 
     def copy(self) -> Quicklist:
@@ -120,14 +142,22 @@ class Quicklist:
                 self.nodes.pop()
             yield
 
+    def compact(self, cursor: int, /) -> int:
+        """See ``heap.Movable``."""
+        end = min(cursor + _MOVED_AT_ONCE, len(self.nodes))
+        for number in range(cursor, end):
+            node: Any = self.nodes[number]
+            node.compact(0)
+        return end if end < len(self.nodes) else 0
+
     def memory(self, samples: int | None) -> int:
-        """The approximate size in bytes, from a sample of nodes (None: all)."""
-        some = list(islice(self.nodes, samples))
-        return 700 + sum(node.memory() + 64 for node in some) * self.count // max(1, sum(map(len, some)))
+        """The size in bytes."""
+        return self.size
 
     def check(self) -> None:
         """Assert the invariants."""
         assert self.count == sum(map(len, self.nodes))
+        assert self.size == _EMPTY_BYTES + sum(map(_bytes_of, self.nodes))
         for node in self.nodes:
             assert 0 < len(node) <= COUNT_MAX
             node.check()

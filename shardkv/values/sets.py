@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, Protocol, TypeAlias
 from ..resp.numbers import integer_of
 from .buckets import Elements
 from .corruption import Malformed
-from .packs import SET, Collection, IntSet, Pack, fits
+from .packs import OBJECT_BYTES, SET, Collection, IntSet, Pack, fits
 from .random_picks import pick, sample
 
 if TYPE_CHECKING:
@@ -22,7 +22,6 @@ Members: TypeAlias = "IntSet | Pack | Elements[bool]"
 
 #: More integers than this are never an intset, regardless of the configuration.
 INTSET_MAX: Final = 1 << 28
-_OBJECT: Final = 48  #: bytes of the object itself
 
 
 class SetLimits(Protocol):
@@ -188,9 +187,9 @@ class SetValue(Collection):
         if isinstance(self._data, Elements):
             yield from self._data.take_apart()
 
-    def memory(self, samples: int | None = 8) -> int:
-        """The approximate size in bytes, from a sample of members (None: all)."""
-        return _OBJECT + self._data.memory(samples)
+    def memory(self, samples: int | None = None) -> int:
+        """The size in bytes, from running totals."""
+        return OBJECT_BYTES + self._data.memory(samples)
 
     def check(self) -> None:
         """Assert the invariants."""

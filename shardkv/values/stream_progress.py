@@ -6,11 +6,10 @@ the result is UNKNOWN in exactly the cases where it is in Redis.
 
 from __future__ import annotations
 
-from .memory_account import Accounted
 from .stream_groups import UNKNOWN, Group
 
 
-class Progress(Accounted):
+class Progress:
     """The counters of a stream. Ids are integers (see ``stream_ids``), 0 where there is none."""
 
     __slots__ = ("entries_added", "first_id", "last_id", "length", "max_deleted_id")

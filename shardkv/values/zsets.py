@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, Self, TypeAlias
 from ..extensions import is_compiled
 from .buckets import Elements
 from .corruption import Malformed
-from .packs import ZSET, Collection, Pack, fits, score_text
+from .packs import OBJECT_BYTES, ZSET, Collection, Pack, fits, score_text
 
 if is_compiled(".order", __package__):
     from .order import Order
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from random import Random
 
     from ..config import Config
+    from .heap import Movable
 
 Entry: TypeAlias = tuple[float, bytes]
 #: A lexicographic bound: just before or after (True) a member. With None, before or after all members.
@@ -32,7 +33,6 @@ Cut: TypeAlias = tuple["bytes | None", bool]
 
 #: Up to this many members with different scores are scanned for a lexicographic range.
 _SCANNED_MAX: Final = 1024
-_OBJECT: Final = 64  #: bytes of the object itself
 
 #: The characters allowed in scores. They cannot form nan or any float syntax that Redis rejects.
 _SCORE_TEXTS: Final = re.compile(rb"[-+0-9.einfEINF]*")
@@ -99,9 +99,13 @@ class ZSetValue(Collection):
 
     def add(self, member: bytes, score: float, config: Config) -> None:
         """Add a member, or give it another score."""
+        self.add_within(member, score, config.zset_max_listpack_entries, config.zset_max_listpack_value)
+
+    def add_within(self, member: bytes, score: float, most: int, longest: int) -> None:
+        """``add``, with these limits of the small form."""
         data = self._data
         if isinstance(data, Pack):
-            if self.remove(member) or _fits(len(data) + 1, len(member), config):
+            if self.remove(member) or fits(len(data) + 1, len(member), most, longest):
                 rank = data.bisect_left((score, member))
                 data.splice(rank, rank, (member, score_text(score)))
                 return
@@ -250,9 +254,14 @@ class ZSetValue(Collection):
             for part in self._large:
                 yield from part.take_apart()
 
-    def memory(self, samples: int | None = 16) -> int:
-        """The approximate size in bytes, from a sample of members (None: all)."""
-        return _OBJECT + self._data.memory(samples) + (0 if self.rests else self._large[1].memory())
+    @property
+    def parts(self) -> tuple[Movable, ...]:
+        """See ``Collection``."""
+        return super().parts if self.rests else (*super().parts, self._large[1])
+
+    def memory(self, samples: int | None = None) -> int:
+        """The size in bytes, from running totals."""
+        return OBJECT_BYTES + self._data.memory(samples) + (0 if self.rests else self._large[1].memory())
 
     def check(self) -> None:
         """Assert the invariants."""

@@ -15,6 +15,7 @@ from tests.support.production import Production
 
 from . import (
     applications,
+    arguments,
     beside,
     beside_fakeredis,
     bulk,
@@ -38,6 +39,7 @@ from . import (
     search,
     search_scale,
     shards,
+    sizing,
     small_keys,
     snapshots,
     stalls,
@@ -182,6 +184,18 @@ def _costs(chosen: argparse.Namespace) -> list[str]:
     return costs.missed(rows)
 
 
+def _arguments(chosen: argparse.Namespace) -> list[str]:
+    rows = arguments.measure((100, 1_000) if chosen.quick else arguments.COUNTS, _progress)
+    print(f"\n{arguments.as_table(rows)}")
+    return arguments.missed(rows)
+
+
+def _sizing(chosen: argparse.Namespace) -> list[str]:
+    found = sizing.measure(sizing.LIMIT // (5 if chosen.quick else 1), _progress)
+    print(f"\n{sizing.as_table(found)}")
+    return sizing.missed(found)
+
+
 def _stalls(chosen: argparse.Namespace) -> list[str]:
     scale = 10 if chosen.quick else 1
     waits = stalls.measure(stalls.cases(stalls.ELEMENTS // scale, stalls.KEYS // scale), _progress)
@@ -298,6 +312,8 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "memory": ("growth of resident memory for the same data", _memory),
     "eviction": ("hit rates, memory at its limit, and what a limit costs SET", _eviction),
     "costs": ("time per operation as the data grow to a million, in the production configuration", _costs),
+    "arguments": ("time per argument in requests with 1,000 and 10,000", _arguments),
+    "sizing": ("memory and disk of a full cache, as multiples of maxmemory", _sizing),
     "stalls": ("client latency during mass deletion and expiry", _stalls),
     "rest": ("CPU time of a node and of a cluster that no client uses", _rest),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and recall", _vectors),
@@ -313,7 +329,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
 }
 
 
-def main(arguments: Sequence[str] | None = None) -> int:
+def main(words: Sequence[str] | None = None) -> int:
     """Measures and prints; returns 1 when a target is missed."""
     names = [workload.name for workload in WORKLOADS]
     parser = argparse.ArgumentParser(prog="python -m tests.bench", description=__doc__)
@@ -342,7 +358,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     form.add_argument("--json", action="store_true", help="print JSON")
     form.add_argument("--markdown", action="store_true", help="print the README's table")
     parser.add_argument("--report-only", action="store_true", help="exit with 0 even if a target is missed")
-    chosen = parser.parse_args(arguments)
+    chosen = parser.parse_args(words)
     if unknown := sorted(set(chosen.tests or ()) - set(names)):
         parser.error(f"no such test: {', '.join(unknown)}")
 

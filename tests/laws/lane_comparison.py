@@ -8,8 +8,9 @@ from hypothesis import strategies as st
 
 from shardkv.config import Config
 from shardkv.keyspace.database import Database
+from shardkv.keyspace.slot_tags import tag_of_slot
 from shardkv.keyspace.slots import key_slot
-from shardkv.keyspace.table import LARGE_SLOT, KeyTable, embedded_size
+from shardkv.keyspace.table import LARGE_SLOT
 from shardkv.persist.rdb.payload import dump
 from shardkv.state.clients.transactions import Transactions
 from shardkv.state.session import Session
@@ -17,6 +18,7 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.packs import Collection
 from shardkv.values.streams import StreamValue
+from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient
 
 Step: TypeAlias = "list[bytes] | int"
@@ -160,7 +162,7 @@ def compare(
         kv.pipeline(limits)
         if crowded:
             for name in (b"a", b"{", b"l", b"h", b"s", b"z", b"x"):
-                split(kv.db.values[key_slot(name)])
+                split(kv.db, key_slot(name))
         if accounted:
             kv("CONFIG", "SET", "maxmemory", 2**40, "maxmemory-policy", "allkeys-lru")
         if heard:
@@ -184,8 +186,8 @@ def compare(
             assert waiters[0].taken() == waiters[1].taken(), step
         if accounted:
             assert uses(tuned.db) == uses(untuned.db), step
-            booked_right(tuned)
-            booked_right(untuned)
+        assert_counted(tuned)
+        assert_counted(untuned)
     tuned.db.check()
     assert counted(tuned) == counted(untuned)
     if heard:
@@ -205,13 +207,13 @@ def gate_transactions(kv: EngineClient) -> None:
     kv.engine.clients.transactions.__class__ = Unhurried
 
 
-def split(table: KeyTable) -> None:
-    """Give an empty table the buckets of a large slot."""
-    keys = [b"%d" % number for number in range(LARGE_SLOT + 1)]
+def split(db: Database, slot: int) -> None:
+    """Give a slot the buckets of a large one. One key stays, to keep them."""
+    keys = [b"{%b}%d" % (tag_of_slot(slot), number) for number in range(LARGE_SLOT + 1)]
     for key in keys:
-        table.put(key, b"")
-    for key in keys:
-        table.pop(key)
+        db.put(key, b"")
+    for key in keys[1:]:
+        db.remove(key)
 
 
 def state(kv: EngineClient) -> Any:
@@ -262,19 +264,6 @@ def uses(db: Database) -> dict[bytes, int]:
     known = {key: db.values[key_slot(key)].stamp(key) for key in db}
     assert all(known.values())
     return known
-
-
-def booked_right(kv: EngineClient) -> None:
-    """Assert that what stands in the accounting is what counting finds: exactly for strings and small forms."""
-    accounting = kv.engine.keys.memory.accounting
-    assert accounting is not None
-    kv.db.check_in(len(kv.db.checked_out))
-    accounted = accounting.used
-    accounting.recount()
-    accounting.count(lambda: False)
-    assert abs(accounted - accounting.used) <= max(30_000, accounted // 3)
-    if all(isinstance(value, bytes | int | bytearray) or embedded_size(value) for _, value in kv.db.items()):
-        assert accounted == accounting.used
 
 
 def broken(kv: EngineClient) -> list[bool]:

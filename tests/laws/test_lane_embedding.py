@@ -6,6 +6,7 @@ from random import Random
 
 import pytest
 
+from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient, LaneClient
 
 from . import lane_comparison as common
@@ -15,7 +16,7 @@ def a_request(rng: Random) -> list[bytes]:
     key = rng.choice((b"{a}1", b"{a}2", b"{a}" + b"k" * 300))
     field = (b"%d" % rng.randrange(24)) * rng.choice((1, 1, 1, 16))
     short = rng.choice((b"", b"7", b"v" * 31, b"v" * 32, b"v" * 64))
-    text = rng.choice((short, b"v" * 1024, b"v" * 1025))
+    text = rng.choice((short, b"v" * 1024, b"v" * rng.choice((4094, 4095, 65536, 65537))))
     on_hash = [[b"HSET", field, short]] * 4 + [[b"HSET", field, short, b"1", short], [b"HSETNX", field, short]]
     on_hash += [[b"HINCRBY", field, b"-100"], [b"HDEL", field], [b"HGET", field], [b"HGETALL"], [b"HSCAN", b"0"]]
     on_string = [[b"SET", text], [b"SET", text, b"KEEPTTL"], [b"SETEX", b"9", text], [b"INCR"], [b"GET"], [b"DEL"]]
@@ -82,7 +83,7 @@ def test_embedded_values_are_changed_like_objects(seed: int) -> None:
         assert lane.pipeline(*requests) == plain.pipeline(*requests)
         lane.db.check_in(rng.randrange(3))
         assert common.state(lane) == common.state(plain)
+        assert_counted(lane)
     lane.db.check()
     lane("DEL", *lane.db)
-    assert lane.db.accounting is not None
-    assert lane.db.accounting.used == 0
+    assert lane.db.accounting.size == 0

@@ -68,7 +68,8 @@ def test_an_overflow_is_reported(run_sanitized):
 
 
 def test_paths_fuzzing_and_mixed_load_give_no_report(run_sanitized):
-    run_sanitized(*pytest_on("laws/test_lane.py", "laws/test_lane_paths.py", *LOAD_AND_FUZZING), "-m", "not long")
+    laws = ("laws/test_lane.py", "laws/test_lane_paths.py", "laws/test_heap_kernels.py")
+    run_sanitized(*pytest_on(*laws, *LOAD_AND_FUZZING), "-m", "not long")
 
 
 @pytest.mark.long

@@ -9,8 +9,11 @@ import pytest
 
 from shardkv.config import Config
 from shardkv.extensions import PURE
+from shardkv.keyspace.database import Database
+from shardkv.keyspace.slots import SLOT_COUNT, key_slot
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
+from tests.support.accounting import assert_counted
 from tests.support.engine_client import EngineClient, LaneClient, decode_all, refused
 from tests.support.wire_replies import Push
 
@@ -35,17 +38,6 @@ def told(kv: EngineClient, section: str, field: str) -> str:
     return found[1]
 
 
-def books_are_true(kv: EngineClient) -> bool:
-    """Whether the incremental accounting matches a full recount; approximately, for collections."""
-    accounting = kv.engine.keys.memory.accounting
-    assert accounting is not None
-    accounting.count(lambda: False)
-    accounted = accounting.used
-    accounting.recount()
-    accounting.count(lambda: False)
-    return abs(accounted - accounting.used) <= max(1000, accounting.used // 8)
-
-
 # ---- the limit
 
 
@@ -60,7 +52,7 @@ def test_memory_stays_under_the_limit_while_more_is_written(kv: EngineClient, po
     assert 1000 < kv("DBSIZE") < 8000
     assert int(told(kv, "stats", "evicted_keys")) == 8000 - kv("DBSIZE")
     kv.db.check()
-    assert books_are_true(kv)
+    assert_counted(kv)
 
 
 def test_without_a_policy_writes_are_refused_and_nothing_goes(kv: EngineClient) -> None:
@@ -84,7 +76,7 @@ def test_a_limit_holds_at_once_though_there_are_many_small_databases(kv: EngineC
     with refused(OUT):
         kv("SET", "name", "eve")
     kv("DISCARD")
-    assert books_are_true(kv)
+    assert_counted(kv)
 
 
 def test_volatile_policies_leave_keys_without_a_time_alone(kv: EngineClient) -> None:
@@ -173,7 +165,7 @@ def test_keys_of_every_database_are_evicted(kv: EngineClient) -> None:
     assert kv("DBSIZE") < 1000
     kv("SELECT", 0)
     assert kv("DBSIZE") < 1000
-    assert books_are_true(kv)
+    assert_counted(kv)
 
 
 def test_nothing_is_evicted_while_data_are_loaded_or_clients_are_paused(kv: EngineClient) -> None:
@@ -207,7 +199,7 @@ def test_a_snapshot_of_more_than_the_limit_is_loaded_whole_and_then_cut(kv: Engi
     while kv.engine.deadline is not None:
         kv.wait(1)
     assert 1000 < kv("DBSIZE") < 20_000
-    assert books_are_true(kv)
+    assert_counted(kv)
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru", "volatile-lru"])
@@ -233,14 +225,13 @@ def test_keys_are_evicted_before_a_pipeline_of_writes() -> None:
     limited(kv, "allkeys-lru")
     fill(kv, 8000)
     accounting = kv.engine.keys.memory.accounting
-    assert accounting is not None
     kv("CONFIG", "RESETSTAT")
     kv.wait(1000)
     sent = kv.propagated()
     for start in range(0, 960, 16):
         before = len(sent)
         kv.pipeline(*(("SET", f"more:{number}", VALUE) for number in range(start, start + 16)))
-        assert accounting.used <= accounting.limit
+        assert accounting.size <= accounting.limit
         verbs = [words[0] for words in sent[before:]]
         assert verbs == sorted(verbs)  # DEL before SET
         assert verbs.count(b"SET") == 16
@@ -248,7 +239,7 @@ def test_keys_are_evicted_before_a_pipeline_of_writes() -> None:
     assert kv("EXISTS", *(f"more:{number}" for number in range(960))) > 900
     assert told(kv, "commandstats", "cmdstat_set").startswith("calls=960,")
     kv.db.check()
-    assert books_are_true(kv)
+    assert_counted(kv)
 
 
 # ---- notifications and propagation
@@ -360,15 +351,13 @@ def test_a_script_says_by_its_flags_that_it_runs_without_memory(kv: EngineClient
 
 @pytest.fixture
 def counted(kv: EngineClient) -> EngineClient:
-    """A client of a node that accounts for memory and has room for everything."""
+    """A client of a node that has a limit, with room for everything."""
     limited(kv, "allkeys-lru", 2**40)
     return kv
 
 
 def used(kv: EngineClient) -> int:
-    accounting = kv.engine.keys.memory.accounting
-    assert accounting is not None
-    return accounting.used
+    return kv.engine.keys.memory.accounting.used
 
 
 @pytest.mark.parametrize(
@@ -390,13 +379,10 @@ def used(kv: EngineClient) -> int:
         ["SET a 1", "SELECT 2", "SET b 2", "FLUSHDB", "SELECT 0", "DEL a"],
     ],
 )
-@pytest.mark.parametrize("recount", [True, False])  # a recount checks each step, but it also erases drift
-def test_deleted_keys_leave_nothing_in_the_accounting(
-    counted: EngineClient, requests: list[str], recount: bool
-) -> None:
+def test_deleted_keys_leave_nothing_in_the_accounting(counted: EngineClient, requests: list[str]) -> None:
     for request in requests:
         counted.raw(*request.split())
-        assert not recount or books_are_true(counted), request
+        assert_counted(counted)
     while counted.engine.deadline is not None:
         counted.wait(1)
     assert used(counted) == 0
@@ -422,37 +408,76 @@ def test_a_pipeline_is_booked_as_its_requests_would_be(counted: EngineClient) ->
     assert used(counted) == 2 * before
     counted.pipeline(*(("INCR", f"n:{number}") for number in range(10)))
     counted.pipeline(*(("RPUSH", "l", VALUE) for _ in range(100)))
-    assert books_are_true(counted)
+    assert_counted(counted)
 
 
-def test_keys_that_are_there_when_the_limit_is_set_are_counted_step_by_step(
+def test_keys_that_are_there_when_the_policy_is_set_are_stamped_step_by_step(
     kv: EngineClient, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(maxmemory, "FIRST_COUNT", 20e-6)
-    monkeypatch.setattr(maxmemory, "NEXT_COUNT", 20e-6)
+    monkeypatch.setattr(maxmemory, "FIRST_STAMPS", 20e-6)
+    monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 200e-6)
     fill(kv, 2000)
     limited(kv, "allkeys-lru", 2**40)
-    accounting = kv.engine.keys.memory.accounting
-    assert accounting is not None
-    assert not accounting.complete
+    assert kv.engine.deadline is not None
     kv("SET", "key:1", "short")
     kv("DEL", "key:2")
     fill(kv, 100, "more")
     while kv.engine.deadline is not None:
         kv.wait(1)
-    assert accounting.complete
-    assert books_are_true(kv)
-    kv("FLUSHALL")
-    assert used(kv) == 0
+    assert all(kv.db.values[key_slot(key)].stamp(key) for key in kv.db)
 
 
-def test_without_a_limit_there_is_no_accounting(counted: EngineClient) -> None:
-    counted("SET", "k", "v")
-    counted("CONFIG", "SET", "maxmemory", 0)
-    assert counted.engine.keys.memory.accounting is None
-    assert counted.db.accounting is None
-    assert counted.db.usage is None
-    assert counted.pipeline(["SET", "k", "w"], ["GET", "k"]) == b"+OK\r\n$1\r\nw\r\n"
+def test_used_memory_is_the_same_with_and_without_a_limit(kv: EngineClient) -> None:
+    empty = int(told(kv, "memory", "used_memory"))
+    fill(kv, 100)
+    kv("RPUSH", "list", *[VALUE] * 100)
+    unlimited = int(told(kv, "memory", "used_memory"))
+    assert 200 * len(VALUE) < unlimited - empty < 400 * len(VALUE)
+    limited(kv, "allkeys-lru", 2**40)
+    assert int(told(kv, "memory", "used_memory")) == unlimited
+
+
+def test_a_list_counts_for_its_bytes_whichever_elements_are_at_its_head(counted: EngineClient) -> None:
+    for first in range(0, 20_000, 1000):
+        counted("LPUSH", "queue", *(f"job:{number}" for number in range(first, first + 1000)))
+    before = used(counted)
+    for _ in range(100):
+        counted("LPUSH", "queue", "x" * 10_000)
+    assert 1_000_000 < used(counted) - before < 1_130_000
+
+
+def test_keys_that_were_loaded_aside_count_once_they_are_taken_over(counted: EngineClient) -> None:
+    fill(counted, 10, "old")
+    loaded = Database(0, bytearray(SLOT_COUNT))
+    loaded.put(b"text", bytes(10_000))
+    loaded.put(b"bits", bytearray(10_000))
+    counted.db.take_over(loaded)
+    assert 20_000 < used(counted) < 24_000
+    assert_counted(counted)
+    counted("DEL", "text", "bits")
+    assert used(counted) == 0
+
+
+def test_what_is_buffered_for_a_replica_never_counts_against_the_limit(counted: EngineClient) -> None:
+    replica = counted.other()
+    replica.send("PSYNC", "?", -1)
+    memory, limits = counted.engine.keys.memory, counted.engine.clients.limits
+    memory.measure()
+    room = memory.accounting.limit
+    replica.session.unsent = 2**20
+    limits.weigh(replica.session)
+    replica.session.unsent = 0  # it is being sent, and has not been weighed again
+    memory.measure()
+    assert memory.accounting.limit == room
+
+
+@pytest.mark.parametrize("question", ["EXISTS h h", "TYPE h", "TTL h", "OBJECT ENCODING h", "TOUCH h h", "PERSIST h"])
+def test_a_question_about_a_key_leaves_its_value_embedded(kv: EngineClient, question: str) -> None:
+    kv("HSET", "h", *(word for number in range(100) for word in (number, "v" * 50)))
+    kv.db.check_in(len(kv.db.checked_out))
+    kv.raw(*question.split())
+    assert not kv.db.checked_out
+    assert (kv("TYPE", "h"), kv("OBJECT", "ENCODING", "h")) == ("hash", "listpack")
 
 
 def test_info_and_memory_stats_report_the_same(counted: EngineClient) -> None:

@@ -12,7 +12,7 @@ from shardkv.keyspace.database import Database
 from shardkv.keyspace.eviction import Eviction, Policy, eviction
 from shardkv.keyspace.key_usage import Frequency, Recency, Usage
 from shardkv.keyspace.lru_walk import gather
-from shardkv.keyspace.memory_accounting import MemoryAccounting
+from shardkv.keyspace.size_estimate import weight
 from shardkv.keyspace.slots import SLOT_COUNT, key_slot
 
 NOW = 1_700_000_000_000
@@ -29,7 +29,6 @@ def a_database(usage: Usage | None = None, index: int = 0) -> Database:
     database = Database(index, bytearray(b"\x01" * SLOT_COUNT))
     database.now = NOW
     database.track_usage(usage)
-    database.accounting = MemoryAccounting([database], lambda: None)
     return database
 
 
@@ -180,7 +179,6 @@ def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
     usage = Recency(Now())
     database = a_database(usage)
     accounting = database.accounting
-    assert accounting is not None
     for number in range(3000):
         key = tag + b"key:%d" % number
         put(database, key, NOW + number if number % 3 == 0 else None)
@@ -191,19 +189,16 @@ def test_an_evicted_key_leaves_nothing_behind(tag: bytes) -> None:
     assert sorted(gone) == sorted(keys[:1500])
     database.check()
     assert set(database) == set(keys[1500:])
-    used = accounting.used
-    accounting.recount()
-    accounting.count(lambda: False)
-    assert accounting.used == used
+    weights = [weight(key, value, expires=bool(database.expiry(key)), samples=None) for key, value in database.items()]
+    assert accounting.used == sum(weights)
     delete_keys(database, keys[1500:])
-    assert database.size == database.expiring == accounting.used == 0
+    assert database.size == database.expiring == accounting.size == 0
     database.check()
 
 
 def test_a_large_evicted_value_is_freed_in_the_background() -> None:
     database = a_database()
     accounting = database.accounting
-    assert accounting is not None
     database.put(b"large", bytes(9 << 20))
     assert delete_keys(database, [b"large"]) == [b"large"]
     assert database.freeing.pending == 1

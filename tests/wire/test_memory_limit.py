@@ -1,4 +1,4 @@
-"""A node enforces maxmemory, and its replicas and AOF keep the same keys."""
+"""A node enforces maxmemory and gives memory back, and its replicas and AOF keep the same keys."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from shardkv.extensions import PURE
 from tests.support.oracle import SETTINGS, Redis
 from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import digests_agree, link_to, replication
@@ -48,7 +49,7 @@ def test_the_aof_restores_the_keys_that_were_not_evicted(tmp_path: Path) -> None
     with Node(**options) as node, node.client() as client:
         write(client, 12_000)
         assert int(stats(client)["evicted_keys"]) > 1000
-        client.must("CONFIG", "SET", "maxmemory", 0)  # eviction goes on while the estimate of the overhead settles
+        client.must("CONFIG", "SET", "maxmemory", 0)  # a buffer that grows could evict more
         digest = client.must("DEBUG", "DIGEST")
     with Node(**(options | {"maxmemory": 0})) as node, node.client() as client:
         assert client.must("DEBUG", "DIGEST") == digest
@@ -75,3 +76,31 @@ def test_out_of_memory_is_reported_and_ends_when_keys_are_deleted() -> None:
         assert stats(client)["evicted_keys"] == "0"
         client.must("FLUSHALL")
         wait_for(lambda: client("SET", "key", VALUE) == "OK", 10)
+
+
+def test_a_replica_counts_the_keys_of_its_full_sync() -> None:
+    with Node(**LIMITED) as primary, Node(**LIMITED) as replica, primary.client() as one, replica.client() as two:
+        write(one, 1000)
+        link_to(primary, two)
+        here, there = (int(stats(client)["used_memory_dataset"]) for client in (one, two))
+        assert 1000 * len(VALUE) < there == here
+
+
+@pytest.mark.skipif(PURE, reason="it tests the compiled allocator")
+def test_the_memory_of_deleted_keys_goes_back_to_the_system_but_not_while_a_child_saves() -> None:
+    count, size = 20_000, 2000
+    each = "for i = 1, ARGV[1] do if i % 10 > ARGV[2] + 0 then redis.call(ARGV[3], i, unpack(ARGV, 4)) end end"
+    with Node(**SETTINGS, rdb_key_save_delay=100_000) as node, node.client() as client:
+        client.must("EVAL", each, 0, count, -1, "SET", "v" * size)
+        wait_for(lambda: int(stats(client)["used_memory_rss"]) > count * size)
+        client.must("BGSAVE")
+        client.must("EVAL", each, 0, count, 0, "DEL")
+        since = int(replication(client, "server")["server_time_usec"])
+        wait_for(lambda: int(replication(client, "server")["server_time_usec"]) > since + 300_000)
+        thin = stats(client)
+        assert thin["active_defrag_hits"] == "0"
+        assert int(thin["allocator_frag_bytes"]) > count * size * 0.8
+        client.must("BGSAVE", "CANCEL")
+        wait_for(lambda: int(stats(client)["used_memory_rss"]) < int(thin["used_memory_rss"]) - count * size * 0.7)
+        assert int(stats(client)["active_defrag_key_hits"]) > count // 20
+        assert client.must("GET", 10) == b"v" * size

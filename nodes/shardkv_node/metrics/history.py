@@ -81,7 +81,7 @@ class History:
             round(engine.time.now / 1000, 1),
             commands,
             *_latency(_between(durations, self._durations)),
-            in_use(engine.context, facts)[0],
+            in_use(engine.context)[0],
             facts["rss"],
             len(engine.clients.sessions) - len(engine.replication.primary),
             sum(database.size for database in engine.keys.databases.opened),

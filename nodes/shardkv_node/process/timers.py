@@ -1,4 +1,4 @@
-"""Timed tasks: active expiry, background freeing and packing, client timeouts and rate sampling."""
+"""Timed tasks: active expiry, background freeing, packing and compaction, client timeouts and rate sampling."""
 
 from __future__ import annotations
 
@@ -9,8 +9,11 @@ import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.modules.idle_values import IdleValues
+from shardkv.values import heap
 
 from ..clients.reactor import Reactor
+from ..disk.saving_child import Children
+from ..platforms import release_free_memory, resident_bytes
 from . import clock
 from .periodic import poll, repeat
 
@@ -117,11 +120,11 @@ async def sweep_clients(reactor: Reactor) -> None:
 
 
 async def watch_memory(engine: Engine, reactor: Reactor) -> None:
-    """Measure the memory overhead ten times a second, and continue any unfinished eviction."""
+    """Measure the memory beside the keys ten times a second, and continue any unfinished eviction."""
 
     def needs_room() -> bool:
-        if engine.keys.memory.accounting is not None:
-            engine.keys.memory.learn()
+        if engine.config.maxmemory:
+            engine.keys.memory.measure()
         return engine.keys.memory.deadline is not None
 
     while True:
@@ -129,6 +132,53 @@ async def watch_memory(engine: Engine, reactor: Reactor) -> None:
         while engine.keys.memory.deadline is not None:
             reactor.tick()
             await trio.sleep(TIDY_STEP_SECONDS)
+
+
+#: The C library is asked for its free memory when the process holds this many bytes, and this share (1/n) of the
+#: keys' memory, more than before without a known use.
+TRIM_BYTES: Final = 4 * 2**20
+TRIM_SHARE: Final = 16
+TRIM_SECONDS: Final = 1.0
+#: About what a step of compaction takes at least.
+SHORTEST_STEP_SECONDS: Final = 0.0001
+
+
+async def compact_memory(engine: Engine, children: Children) -> None:
+    """Empty thinly used pages, except while a child saves: each page that is written would be copied for it."""
+    compaction, config = engine.keys.compaction, engine.config
+
+    def step(seconds: float) -> bool:
+        return children.running is None and compaction.step(_spent_in(seconds))
+
+    while True:
+        await poll(BEAT_SECONDS, lambda: step(0))
+        more = True
+        while more:
+            seconds = max(config.active_defrag_cycle_us / 1e6, SHORTEST_STEP_SECONDS)
+            pause, started = seconds * (100 / config.active_defrag_cycle_max - 1), clock.stopwatch()
+            await trio.sleep(pause)
+            more = step(seconds * min(2, (clock.stopwatch() - started) / pause))  # a pause is often longer than asked
+
+
+async def trim_memory(engine: Engine) -> None:
+    """Have the C library return what large values and buffers have left between the blocks that it still holds."""
+    accounting = engine.keys.memory.accounting
+
+    def unexplained() -> int:
+        pages = heap.figures()
+        return resident_bytes() - pages.resident - max(0, accounting.size - pages.allocated)
+
+    least = unexplained()
+
+    def trim() -> None:
+        nonlocal least
+        now = unexplained()
+        least = min(least, now)
+        if now - least > max(TRIM_BYTES, accounting.size // TRIM_SHARE):
+            release_free_memory()
+            least = unexplained()
+
+    await repeat(TRIM_SECONDS, trim)
 
 
 async def sample(engine: Engine) -> None:

@@ -28,15 +28,13 @@ _RANDOM_TRIES = 100
 
 
 def look_no_touch(ctx: Context, name: bytes) -> Any:
-    """The unexpired value of any type, without updating the key's access time."""
-    access, usage = ctx.db.access, ctx.db.usage
-    slot = key_slot(name)
-    kept = access[slot]
-    kept_use = None if usage is None else usage.kept(slot, name)
-    held = ctx.lookup_read(name)
-    access[slot] = kept
-    if usage is not None:
-        usage.keep(slot, name, kept_use)
+    """``Context.glance``, with the hit or the miss counted."""
+    held = ctx.glance(name)
+    if held is not None:
+        ctx.statistics.stats.hits += 1
+    else:
+        ctx.statistics.stats.misses += 1
+        ctx.notify(name, "keymiss")
     return held
 
 
@@ -96,11 +94,11 @@ def touch(ctx: Context, *names: bytes) -> int:
     """Updates the last access time of keys and returns how many of them exist."""
     count = 0
     for name in names:
-        if ctx.lookup_read(name) is not None:
+        if look_no_touch(ctx, name) is not None:
             # TOUCH applies even with CLIENT NO-TOUCH.
             slot = key_slot(name)
             ctx.db.access[slot] = ctx.now // 1000
-            if ctx.session.no_touch and ctx.db.usage is not None and ctx.db.usage.counts_reads:
+            if ctx.db.usage is not None and ctx.db.usage.counts_reads:
                 ctx.db.usage.used(slot, name)
             count += 1
     return count
@@ -149,7 +147,7 @@ def randomkey(ctx: Context) -> bytes | None:
     tries = _RANDOM_TRIES if ctx.keys.expiring.suspended or ctx.sharding.locks.holds else 0
     while (name := ctx.db.choose(ctx.rng)) is not None:
         tries -= 1
-        if ctx.peek(name) is not None or tries == 0:
+        if ctx.glance(name) is not None or tries == 0:
             return name  # the lookup deletes expired keys; if expiration is suspended, all keys may be expired
     return None
 
@@ -193,7 +191,7 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
         raise ReplyError("ERR no such key")
     if name == new:
         return False
-    if (old := ctx.peek(new)) is not None and not replace:
+    if (old := ctx.glance(new)) is not None and not replace:
         return False
     require_linked_keys(ctx, name, held)
     if old is not None:
@@ -208,7 +206,7 @@ def _rename(ctx: Context, name: bytes, new: bytes, *, replace: bool) -> bool:
 
 
 def _detach(database: Database, name: bytes) -> int | None:
-    """Remove a key and return its expiry. This precedes storing its value elsewhere, which resets its recorded size."""
+    """Remove a key and return its expiry."""
     expires_at = database.expiry(name)
     database.remove(name)
     return expires_at
@@ -245,7 +243,7 @@ def copy(ctx: Context, words: list[bytes]) -> int:
         return 0
     expires_at = here.expiry(source)
     with Elsewhere(ctx, target):
-        if (old := ctx.peek(destination)) is not None:
+        if (old := ctx.glance(destination)) is not None:
             if not replace:
                 return 0
             target.discard(destination)
@@ -294,7 +292,7 @@ def move(ctx: Context, words: list[bytes]) -> int:
     if held is None:
         return 0
     with Elsewhere(ctx, target):
-        if ctx.peek(name) is not None:
+        if ctx.glance(name) is not None:
             return 0
         if not ctx.applying_stream and linked_keys(held):  # they stay behind, and a copy has no links
             held = copied(held)

@@ -48,14 +48,14 @@ def _policy(ctx: Context) -> str:
 @command("OBJECT ENCODING", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_encoding(ctx: Context, name: bytes) -> bytes | None:
     """Returns the internal encoding of the value at a key."""
-    held = ctx.peek(name)
+    held = ctx.glance(name)
     return None if held is None else encoding(held).encode()
 
 
 @command("OBJECT REFCOUNT", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
 def object_refcount(ctx: Context, name: bytes) -> int | None:
     """Returns the reference count of the value at a key: always 1, because values are not shared."""
-    return None if ctx.peek(name) is None else 1
+    return None if ctx.glance(name) is None else 1
 
 
 @command("OBJECT IDLETIME", _KEY, flags=Flags.READONLY, group="generic", since="2.2.3", tips=_TIPS)
@@ -63,7 +63,7 @@ def object_idletime(ctx: Context, name: bytes) -> int | None:
     """Returns the seconds since a key was last accessed. The keys of a hash slot share one access time unless maxmemory
     is set with an LRU policy.
     """
-    if ctx.peek(name) is None:
+    if ctx.glance(name) is None:
         return None
     if _policy(ctx).endswith("lfu"):
         raise ReplyError(_LFU)
@@ -73,7 +73,7 @@ def object_idletime(ctx: Context, name: bytes) -> int | None:
 @command("OBJECT FREQ", _KEY, flags=Flags.READONLY, group="generic", since="4.0.0", tips=_TIPS)
 def object_freq(ctx: Context, name: bytes) -> int | None:
     """Returns the logarithmic access frequency of a key (LFU)."""
-    if ctx.peek(name) is None:
+    if ctx.glance(name) is None:
         return None
     if not _policy(ctx).endswith("lfu"):
         raise ReplyError(_NOT_LFU)

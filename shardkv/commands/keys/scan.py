@@ -102,11 +102,11 @@ def shown(ctx: Context, found: list[bytes], text: bytes | None, kind: str | None
     """Filter keys by an optional pattern and an optional type."""
     matches = None if text is None else _filter(text)
     if ctx.db.expiring:  # expired keys are deleted even if they do not match
-        found = [name for name in found if ctx.peek(name) is not None]
+        found = [name for name in found if ctx.glance(name) is not None]
     if matches is not None:
         found = [name for name in found if matches(name)]
     if kind is not None:
-        found = [name for name in found if (value := ctx.peek(name)) is not None and type_name(value).lower() == kind]
+        found = [name for name in found if (value := ctx.glance(name)) is not None and type_name(value).lower() == kind]
     return found
 
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from typing import Any, Final
 
 from ...declaration.flags import Flags, KeyUse
@@ -14,6 +13,7 @@ from ...keyspace.size_estimate import weight
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple, Verbatim
 from ...state.context import Context
+from ...values import heap
 from .info.memory import memory_report
 
 _SINCE: Final = "4.0.0"
@@ -37,8 +37,8 @@ container("MEMORY", group="server", since=_SINCE, doc="A container for memory us
     raw=True,  # options may repeat, and are parsed before the key is looked up
 )
 def memory_usage(ctx: Context, words: list[bytes]) -> int | None:
-    """Returns the approximate size of a key in bytes. SAMPLES is how many elements of a collection are measured (0:
-    all).
+    """Returns the bytes that a key counts for in used_memory. SAMPLES is how many elements a module's type may base its
+    estimate on (0: all).
     """
     samples = _SAMPLES
     for place in range(3, len(words), 2):
@@ -84,7 +84,8 @@ def _advice(stats: dict[bytes, Any]) -> str:
 @command("MEMORY MALLOC-STATS", group="server", since=_SINCE, tips=_ALL_SHARDS)
 def memory_malloc_stats(ctx: Context) -> Verbatim:
     """Returns allocator statistics."""
-    return Verbatim(b"allocator: pymalloc\nblocks in use: %d\n" % sys.getallocatedblocks())
+    figures = {"allocator": heap.ALLOCATOR, **heap.figures()._asdict()}
+    return Verbatim("".join(f"{name}: {value}\n" for name, value in figures.items()).encode())
 
 
 @command(

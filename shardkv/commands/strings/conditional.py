@@ -85,7 +85,7 @@ def msetex(ctx: Context, words: list[bytes]) -> int:
     names = words[2:end:2]
     if options.condition is not None:
         wanted = options.condition == b"XX"
-        if any((ctx.peek(name) is not None) != wanted for name in names):
+        if any((ctx.glance(name) is not None) != wanted for name in names):
             return 0
     # Replicas may be too old to know this command.
     expiry = () if options.expiry is None else (b"KEEPTTL",) if at is None else (b"PXAT", b"%d" % at)

@@ -164,7 +164,7 @@ def _condition_holds(ctx: Context, name: bytes, options: StringOptions) -> bool:
         return True
     if options.condition in TOKENS:
         return agrees(ctx.find_string(name), options.condition, options.comparison)
-    return (ctx.peek(name) is None) == (options.condition == b"NX")
+    return (ctx.glance(name) is None) == (options.condition == b"NX")
 
 
 def _set_expiry(ctx: Context, name: bytes, text: bytes, at: int) -> None:
@@ -197,7 +197,7 @@ def _for_replicas(words: list[bytes]) -> list[bytes]:
 )
 def setnx(ctx: Context, name: bytes, text: bytes) -> int:
     """Sets a key to a string only if the key does not exist."""
-    if ctx.peek(name) is not None:
+    if ctx.glance(name) is not None:
         return 0
     ctx.create(name, text)
     ctx.touch(name, "set")
@@ -278,7 +278,7 @@ def mset(ctx: Context, *words: bytes) -> Any:
 def msetnx(ctx: Context, *words: bytes) -> int:
     """Sets several keys to strings at once, but none if one of them exists."""
     pairs = _pairs(ctx, words)
-    if any(ctx.peek(name) is not None for name, _ in pairs):
+    if any(ctx.glance(name) is not None for name, _ in pairs):
         return 0
     for name, text in pairs:
         ctx.store(name, text)

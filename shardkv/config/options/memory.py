@@ -10,7 +10,7 @@ from ..schema import EQUAL, IMMUTABLE, Option, Table
 
 _ALWAYS_LAZY: Final = "large values are always freed incrementally in the background"
 _NO_TEMPLATES: Final = "each hash stores its own field names"
-_NO_DEFRAG: Final = "Python's allocator cannot move allocated objects"
+_ONE_EFFORT: Final = "defragmentation always runs at active-defrag-cycle-max"
 
 
 COUNT: Final = Integer(0, LONG_MAX)
@@ -73,36 +73,40 @@ class MemoryLimit(Table, title="memory"):
         "Whether FLUSHDB, FLUSHALL and SCRIPT FLUSH default to ASYNC.",
         no_effect=_ALWAYS_LAZY,
     )
-    activedefrag = Option(Flag(), False, "Whether memory is defragmented while the node runs.", no_effect=_NO_DEFRAG)
+    activedefrag = Option(
+        Flag(),
+        True,
+        "Whether keys and elements are moved out of thinly used pages, so that those go back to the system. Needs the "
+        "compiled data plane.",
+    )
     active_defrag_ignore_bytes = Option(
-        Memory(1, LONG_MAX), 100 * 2**20, "Fragmented bytes needed to start defragmentation.", no_effect=_NO_DEFRAG
+        Memory(1, LONG_MAX), 2 * 2**20, "Bytes that defragmentation must be able to free before it starts."
     )
     active_defrag_threshold_lower = Option(
-        Integer(0, 1000), 10, "Fragmentation percentage that starts defragmentation.", no_effect=_NO_DEFRAG
+        Integer(0, 1000), 5, "The same as a percentage of the memory that keys and elements take."
     )
     active_defrag_threshold_upper = Option(
         Integer(0, 1000),
         100,
         "Fragmentation percentage at which defragmentation runs at full effort.",
-        no_effect=_NO_DEFRAG,
+        no_effect=_ONE_EFFORT,
     )
     active_defrag_cycle_min = Option(
-        Integer(1, 99), 1, "Minimum CPU percentage for defragmentation.", no_effect=_NO_DEFRAG
+        Integer(1, 99), 1, "Minimum CPU percentage for defragmentation.", no_effect=_ONE_EFFORT
     )
-    active_defrag_cycle_max = Option(
-        Integer(1, 99), 25, "Maximum CPU percentage for defragmentation.", no_effect=_NO_DEFRAG
-    )
-    active_defrag_cycle_us = Option(
-        Integer(0, 100_000), 500, "Microseconds per defragmentation cycle.", no_effect=_NO_DEFRAG
-    )
+    active_defrag_cycle_max = Option(Integer(1, 99), 25, "Maximum CPU percentage for defragmentation.")
+    active_defrag_cycle_us = Option(Integer(0, 100_000), 500, "Microseconds per defragmentation cycle.")
     active_defrag_max_scan_fields = Option(
-        Integer(1, LONG_MAX), 1000, "Collection elements scanned per defragmentation step.", no_effect=_NO_DEFRAG
+        Integer(1, LONG_MAX),
+        1000,
+        "Collection elements scanned per defragmentation step.",
+        no_effect="steps are limited by time",
     )
     jemalloc_bg_thread = Option(
         Flag(),
         True,
         "Whether jemalloc releases memory in a background thread.",
-        no_effect="Python does not use jemalloc",
+        no_effect="empty pages go back to the system at once",
     )
     hash_seed = Option(
         Text(),

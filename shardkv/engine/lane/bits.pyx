@@ -25,7 +25,7 @@ cdef int getbit(Lane lane, Request *request) except -1:
         return FALLBACK
     if request.value == NULL:
         return add_reply_integer(lane, 0) if miss(lane) else FALLBACK
-    if not reach(request.value, &text, &size):
+    if not reach(request, &text, &size):
         return FALLBACK
     lane.hits += 1
     used(lane, request)
@@ -57,7 +57,7 @@ cdef int bitcount(Lane lane, Request *request) except -1:
     """Of a whole string."""
     cdef char *text
     cdef Py_ssize_t size
-    if request.count != 2 or request.value == NULL or not reach(request.value, &text, &size) or size > MOST:
+    if request.count != 2 or request.value == NULL or not reach(request, &text, &size) or size > MOST:
         return FALLBACK
     lane.hits += 1
     used(lane, request)
@@ -75,7 +75,7 @@ cdef int bitpos(Lane lane, Request *request) except -1:
     bit = request.word[2].text[0] - c"0"
     if request.value == NULL:
         return add_reply_integer(lane, -bit) if miss(lane) else FALLBACK
-    if not reach(request.value, &text, &size) or size > MOST:
+    if not reach(request, &text, &size) or size > MOST:
         return FALLBACK
     lane.hits += 1
     used(lane, request)
@@ -180,7 +180,7 @@ cdef int bitop(Lane lane, Request *request) except -1:
         operation = c"~"
     else:
         return FALLBACK
-    if count > SOURCES + 1 or lane.reports_changes or lane.accounting != NULL:
+    if count > SOURCES + 1 or lane.reports_changes:
         return FALLBACK
     clear_requests(keys, count)
     try:
@@ -201,7 +201,7 @@ cdef int combine(Lane lane, Request *request, char operation, Request *keys, int
     cdef char *made
     cdef Py_ssize_t at
     cdef int i
-    if keys[0].timed or not (keys[0].value == NULL or reach(keys[0].value, &text, &longest) or PyLong_CheckExact(keys[0].value)):
+    if keys[0].timed or not (keys[0].value == NULL or reach(&keys[0], &text, &longest) or PyLong_CheckExact(keys[0].value)):
         return FALLBACK
     if longest > COMBINED:
         return FALLBACK
@@ -209,7 +209,7 @@ cdef int combine(Lane lane, Request *request, char operation, Request *keys, int
     for i in range(1, count):
         texts[i] = word(b"", 0)
         if keys[i].value != NULL:
-            if not reach(keys[i].value, &text, &texts[i].size):
+            if not reach(&keys[i], &text, &texts[i].size):
                 return FALLBACK
             texts[i].text = text
         longest = max(longest, texts[i].size)
@@ -254,9 +254,9 @@ cdef void merge(char operation, char *made, Py_ssize_t longest, const char *text
 
 def install(Lane lane):
     """Register the paths."""
-    lane.add_path("getbit", getbit)
-    lane.add_path("setbit", setbit)
-    lane.add_path("bitpos", bitpos)
-    lane.add_path("bitfield", bitfield)
+    lane.add_entry_path("getbit", getbit)
+    lane.add_entry_path("setbit", setbit)
+    lane.add_entry_path("bitpos", bitpos)
+    lane.add_entry_path("bitfield", bitfield)
     lane.add_path("bitop", bitop)
-    lane.add_path("bitcount", bitcount)
+    lane.add_entry_path("bitcount", bitcount)

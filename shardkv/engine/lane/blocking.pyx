@@ -10,6 +10,7 @@ from cpython.object cimport PyObject
 from libc.math cimport ceil
 from libc.string cimport memmove
 
+from ...keyspace.table.compact cimport Accounting, is_near_limit
 from ...commands.keys.blocking import run_again
 from ...keyspace.hash_slots cimport slot_of
 from ...resp.replies import NO_REPLY, NullArray
@@ -181,14 +182,13 @@ cdef class Unblocker:
         cdef Lane lane = self.lane
         cdef CommandEntry known = lane.entry_of_command(blocked.command)
         cdef list words = blocked.words
-        accounting = blocked.db.accounting
         cdef bint served = (
             known.delegates
             and len(words) <= KEYS_MAX + 2
             and lane.readiness.calm
             and not (lane.applying_stream or lane.reports_changes or lane.timed or lane.propagation_size)
             and not (blocked.elsewhere or session.reply_off or session.no_touch)
-            and (accounting is None or accounting.used <= accounting.early_limit)  # otherwise ``open`` would evict
+            and not is_near_limit(<Accounting>lane.databases.accounting)  # otherwise ``open`` would evict
             and self.try_path(session, blocked, known, words)
         )
         lane.called_python |= not served

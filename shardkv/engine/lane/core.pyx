@@ -377,6 +377,8 @@ cdef class Lane(Keyspace):
         if current >= 0:
             finish_turn(self, &turns[current])
         self.turns = NULL
+        if self.has_copies:
+            self.drop_copies()
         close_run(self)
         if self.propagation_size:
             self.flush_propagation()
@@ -497,7 +499,10 @@ cdef class Lane(Keyspace):
         if known.path == NULL or not known.fewest <= request.count <= known.most:
             return FALLBACK
         if request.key == NULL or known.delegates:
-            return run_path(self, known, request)
+            if not run_path(self, known, request):
+                return FALLBACK
+            self.check_memory()
+            return DONE
         if not (self.served[request.slot] or is_imported(self, known, request)):
             return FALLBACK
         cdef bint reported = known.writes and is_reported(self, request)
@@ -511,7 +516,7 @@ cdef class Lane(Keyspace):
             return FALLBACK
         if known.writes and self.followed:
             self.feed_key(request)
-        if known.writes and self.accounting != NULL:
+        if known.writes:
             self.settle(request)
         return DONE
 

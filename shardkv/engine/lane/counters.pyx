@@ -4,7 +4,7 @@ from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX, LLONG_MIN
 
 from ...resp.long_doubles import bounded_sum, sum_of
-from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, value_of
+from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, value_of, value_size_of
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
 from .core cimport Lane
 from .keyspace cimport used
@@ -20,7 +20,7 @@ cdef inline bint read_counter(Entry *entry, long long *number) noexcept:
     if entry == NULL or entry.kind == AS_INTEGER:
         number[0] = 0 if entry == NULL else integer_of(entry)
         return True
-    cdef Word text = word(value_of(entry), entry.short_size)
+    cdef Word text = word(value_of(entry), value_size_of(entry))
     return entry.kind == AS_TEXT and integer(&text, number)
 
 

@@ -18,7 +18,6 @@ cdef enum:
 cdef struct Held:
     int kind  #: of its small form, or AS_OBJECT
     Packed small
-    Py_ssize_t weighed  #: the bytes of an embedded small form that are accounted; otherwise 0
     PyObject *value  #: NULL if it is embedded
     PyObject *data  #: ``value._data``
 

@@ -17,6 +17,7 @@ from ...values.lists import ListValue
 from ...values.pack_format cimport *
 from ...values.pack_kernels cimport Small, packed_of
 from ...values.packs import Collection
+from ...values.pages cimport resize_block
 from ...values.quicklist import Quicklist
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
@@ -44,7 +45,7 @@ cdef long SPARSE = random_picks.SPARSE
 # ---- a collection
 
 cdef void hold_object(PyObject *value, Held *held) noexcept:
-    held.value, held.data, held.weighed, held.kind = value, field_get(value, DATA), 0, AS_OBJECT
+    held.value, held.data, held.kind = value, field_get(value, DATA), AS_OBJECT
     if type_of(held.data) != <PyObject *>CompactBuckets and isinstance(<object>held.data, Small):
         held.kind, held.small = (<Small>held.data).kind, packed_of(<Small>held.data)
 
@@ -60,8 +61,8 @@ cdef bint hold(Request *request, int family, Held *held) noexcept:
         return False
     held.kind, held.value = entry.kind, NULL
     held.small.start = <uint8_t *>embedded_value(entry)
-    held.weighed = small_size(held.kind, held.small.start)
-    while offset < min(held.weighed + 63, <Py_ssize_t>PREFETCHED):  # a walk would wait for one line after the other
+    cdef Py_ssize_t size = small_size(held.kind, held.small.start)
+    while offset < min(size + 63, <Py_ssize_t>PREFETCHED):  # a walk would wait for one line after the other
         prefetch_line(<char *>entry + offset)
         offset += 64
     return True
@@ -74,6 +75,7 @@ cdef bint hold_to_edit(Request *request, int family, Held *held) noexcept:
     if held.value == NULL:
         held.small.before = held.small.start - <uint8_t *>request.entry
         held.small.owner = find_cell(<KeyTable>request.table, first_key(request))
+        held.small.count, held.small.resize = &(<KeyTable>request.table).tally.keys, resize_block
     return True
 
 
@@ -93,11 +95,9 @@ cdef int create(Lane lane, Request *request, int family, int kind, Held *held) e
 
 
 cdef int edited(Lane lane, Request *request, Held *held) except -1:
-    """Follow the entry of an embedded collection, which may have moved, and account its new size."""
+    """Follow the entry of an embedded collection, which may have moved."""
     if held.value == NULL:
         request.entry = <Entry *>(held.small.start - held.small.before)
-        lane.weigh(small_size(held.kind, held.small.start) - held.weighed)
-        held.weighed = small_size(held.kind, held.small.start)
     return 0
 
 

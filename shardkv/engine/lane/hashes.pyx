@@ -247,8 +247,6 @@ cdef int himport_set(Lane lane, Request *request) except -1:
         used(lane, &other)
         lane.add_dirty(count)
         lane.propagate_words(rewritten, 2 * count + 2)
-        if lane.accounting != NULL:
-            lane.settle(&other)
     finally:
         Py_XDECREF(other.key)
     return add_reply(lane, b"+OK\r\n", 5)

@@ -21,7 +21,7 @@ from ...keyspace.hash_slots cimport slot_of
 
 from hiredis import Reader
 
-from ...keyspace.database import Database
+from ...keyspace.table.compact cimport Accounting, is_near_limit
 from ...state.call import Call
 from ...state.session import Session
 from ...state.statistics.instruments import EXACT_SECONDS
@@ -38,8 +38,7 @@ cdef double PLAIN = 1e18
 cdef double EXACT = EXACT_SECONDS
 
 cdef Py_ssize_t ASKED = field_offset(Session, b"commands"), RESP3 = field_offset(Session, b"resp3")
-cdef Py_ssize_t SESSION = field_offset(Call, b"session"), DB = field_offset(Session, b"db")
-cdef Py_ssize_t ACCOUNTING = field_offset(Database, b"accounting")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session")
 
 
 cdef list as_list(Word *words, int count):
@@ -69,8 +68,7 @@ cdef class LaneNestedCalls:
         self.lane.stale = True
         turn.session = <PyObject *>session
         # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
-        accounting = <object>field_get(field_get(turn.session, DB), ACCOUNTING)
-        cdef bint near_limit = accounting is not None and accounting.used > accounting.early_limit
+        cdef bint near_limit = is_near_limit(<Accounting>self.lane.databases.accounting)
         cdef bint calm = self.lane.calm
         if not calm and self.run is not None:
             self.lane.calm = self.engine.readiness.calm_but_busy  # BUSY is for the other clients

@@ -190,7 +190,7 @@ cdef object restored_value(Lane lane, bytes payload):
 cdef int restore_asking(Lane lane, Request *request) except -1:
     """RESTORE-ASKING key 0 payload [REPLACE], for a new key."""
     cdef long long ttl
-    if request.value != NULL or lane.accounting != NULL or not integer(&request.word[2], &ttl) or ttl:
+    if request.value != NULL or not integer(&request.word[2], &ttl) or ttl:
         return FALLBACK
     if request.count > 5 or (request.count == 5 and not is_word(&request.word[4], b"REPLACE", 7)):
         return FALLBACK

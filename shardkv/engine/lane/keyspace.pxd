@@ -31,12 +31,12 @@ cdef class Keyspace(Output):
     cdef bint writing  #: the current path belongs to a write command
     cdef dict observed  #: the keys that are watched or waited for
     cdef dict locked  #: the keys that only a transaction across shards may use
-    cdef PyObject *accounting  #: memory accounting, NULL if off
+    cdef PyObject *accounting  #: the engine's count of memory; NULL before the first ``open``
     cdef PyObject *usage  #: LRU or LFU data, NULL if off
-    cdef long long recent  #: the LRU stamp of a key that is used now; 0 under LFU
+    cdef long long recent  #: the LRU stamp of a key that is used now; 0 if Python stamps it
     cdef list copies  #: a ring that keeps the latest copies of embedded values alive for paths
     cdef unsigned char next_copy
-    cdef double limit  #: the memory limit
+    cdef bint has_copies
     cdef long filled
     cdef long long hits, misses
 
@@ -44,6 +44,7 @@ cdef class Keyspace(Output):
     cdef bint make_room(self) except -1
     cdef bint locate(self, Request *request) except -1
     cdef PyObject *keep_alive(self, object value) except NULL
+    cdef int drop_copies(self) except -1
     cdef int load(self, Request *request) except -1
     cdef bint find(self, Request *request) except -1
     cdef int fetch_ahead(self, Request *others, Word *keys, int step, int count) except -1
@@ -61,8 +62,8 @@ cdef class Keyspace(Output):
     cdef long long expiry(self, Request *request) except? -1
     cdef int expire_at(self, Request *request, long long at) except -1
     cdef int persist(self, Request *request) except -1
-    cdef int weigh(self, long long more) except -1
     cdef int settle(self, Request *request) except -1
+    cdef int check_memory(self) except -1
 
 
 cdef inline Key first_key(Request *request) noexcept:

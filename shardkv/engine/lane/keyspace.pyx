@@ -8,21 +8,21 @@ from libc.string cimport memcmp, memcpy
 
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport (
-    AS_OBJECT, Entry, KeyTable, Lookup, delete_entry, expiry_of, find_entry, object_of, prefetch_keys,
-    set_expiry, store_bytes, store_embedded, value_of, value_size_of, view_value,
+    AS_OBJECT, Accounting, Entry, KeyTable, Lookup, Tally, delete_entry, expiry_of, find_entry, is_due, is_near_limit,
+    note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of, value_size_of, view_value,
+    weigh_later,
 )
+from ...values.pack_format cimport AS_TIMED_HASH
 from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, PyDict_GET_SIZE, field_add,
-    field_get, field_int, field_offset, field_set,
+    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, field_add, field_get, field_int, field_offset, field_set,
 )
 
 from ...keyspace.database import Database
 from ...keyspace.key_usage import Recency
 from ...keyspace.lazy_free import SMALL
-from ...keyspace.memory_accounting import MemoryAccounting
-from ...keyspace.size_estimate import ENTRY, EXPIRY, TEXT
 from ...keyspace.slot_tables import NO_SLOTS
 from ...keyspace.table.compact_pure import STAMP_MAX
+from ...values.hashes import HashValue
 from ...values.packs import Collection
 
 VALUES = field_offset(Database, b"values")
@@ -33,35 +33,24 @@ cdef Py_ssize_t SERVED = field_offset(Database, b"served")
 cdef Py_ssize_t CLOCK = field_offset(Database, b"clock")
 cdef Py_ssize_t NOW = field_offset(Database, b"now")
 cdef Py_ssize_t EXPIRING = field_offset(Database, b"expiring")
-cdef Py_ssize_t ACCOUNTING = field_offset(Database, b"accounting")
+cdef Py_ssize_t TALLY = field_offset(Database, b"tally")
 cdef Py_ssize_t USAGE = field_offset(Database, b"usage")
 cdef Py_ssize_t SIZE = field_offset(Database, b"size")
 cdef Py_ssize_t FILLED = field_offset(Database, b"filled")
 cdef Py_ssize_t PLACE = field_offset(Database, b"place")
 cdef Py_ssize_t LIVE = field_offset(Database, b"live")
 cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied")
-cdef Py_ssize_t USED = field_offset(MemoryAccounting, b"used")
-cdef Py_ssize_t LIMIT = field_offset(MemoryAccounting, b"limit")
-cdef Py_ssize_t EARLY_LIMIT = field_offset(MemoryAccounting, b"early_limit")
-cdef Py_ssize_t UNCOUNTED = field_offset(MemoryAccounting, b"_uncounted")
 
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
-cdef long long ENTRY_WEIGHT = ENTRY, EXPIRY_WEIGHT = EXPIRY, TEXT_WEIGHT = TEXT
 cdef Py_ssize_t SMALL_COLLECTION = SMALL
 
 
-cdef inline long long entry_weight(Request *request, Entry *entry) noexcept:
-    """The size of a key whose value is embedded or ``bytes``, without its expiry (see ``keyspace.size_estimate``)."""
-    if entry == NULL:
-        return 0
-    cdef long long value = PyBytes_GET_SIZE(object_of(entry)) + TEXT_WEIGHT if entry.kind == AS_OBJECT else value_size_of(entry)
-    return ENTRY_WEIGHT + PyBytes_GET_SIZE(request.key) + value
-
-
-cdef bint is_freed_at_once(Entry *entry) except -1:
-    """Whether an object is a collection that ``keyspace.lazy_free`` would leave to reference counting."""
+cdef bint is_simply_freed(Entry *entry) except -1:
+    """Whether ``Database.discard`` would do no more than delete the entry: it is in no schedule, and not large."""
+    if entry.kind != AS_OBJECT:
+        return entry.kind != AS_TIMED_HASH
     value = <object>object_of(entry)
-    return isinstance(value, Collection) and len(value) <= SMALL_COLLECTION
+    return isinstance(value, Collection) and len(value) <= SMALL_COLLECTION and not (type(value) is HashValue and value.timed)
 
 
 cdef inline Entry *current_entry(Request *request) noexcept:
@@ -99,17 +88,11 @@ cdef class Keyspace(Output):
         self.copies = [None] * 256  # all values of ``next_copy``: four times KEYS_MAX
 
     cdef bint open(self, PyObject *db) except -1:
-        """Select a database. False if Python must handle its memory accounting."""
+        """Select a database. False if memory is short, so that requests must pass the gates."""
         self.db = db
-        self.accounting = field_get(db, ACCOUNTING)
-        if self.accounting == Py_None:
-            self.accounting = NULL
-        elif PyDict_GET_SIZE(field_get(self.accounting, UNCOUNTED)):
-            return False  # the initial count is still running
-        elif field_int(self.accounting, USED) > <object>field_get(self.accounting, EARLY_LIMIT) and not self.make_room():
+        self.accounting = <PyObject *>(<Tally>field_get(db, TALLY)).accounting
+        if is_near_limit(<Accounting>self.accounting) and not self.make_room():
             return False
-        else:
-            self.limit = <object>field_get(self.accounting, LIMIT)
         self.values = field_get(db, VALUES)
         self.access = field_get(db, ACCESS)
         self.clock = field_get(db, CLOCK)
@@ -119,8 +102,10 @@ cdef class Keyspace(Output):
         self.usage = field_get(db, USAGE)
         if self.usage == Py_None:
             self.usage = NULL
+        elif isinstance(<object>self.usage, Recency) and not (<object>self.usage).stale:
+            self.recent = max(1, min((<object>self.usage).fresh(), STAMP_MAX))
         else:
-            self.recent = max(1, min((<object>self.usage).fresh(), STAMP_MAX)) if isinstance(<object>self.usage, Recency) else 0
+            self.recent = 0
         return True
 
     cdef bint make_room(self) except -1:
@@ -128,7 +113,7 @@ cdef class Keyspace(Output):
         if self.propagation_size:
             self.flush_propagation()
         self.called_python = True
-        (<object>self.accounting).alarm()
+        self.engine.keys.memory.alarm()
         return self.engine.keys.memory.relieve() and self.engine.readiness.opens_lane
 
     # ---- finding keys
@@ -146,7 +131,16 @@ cdef class Keyspace(Output):
         """A borrowed reference that outlives the current path."""
         self.next_copy += 1
         self.copies[self.next_copy] = value
+        self.has_copies = True
         return <PyObject *>value
+
+    cdef int drop_copies(self) except -1:
+        """No path is running."""
+        while self.copies[self.next_copy] is not None:
+            self.copies[self.next_copy] = None
+            self.next_copy -= 1
+        self.has_copies = False
+        return 0
 
     cdef int load(self, Request *request) except -1:
         """After ``locate``: make an object of an embedded value. It is a copy, to be read only."""
@@ -179,7 +173,11 @@ cdef class Keyspace(Output):
             self.feed_key(other)
         if not self.served[other.slot] or (self.writing and is_reported(self, other)):
             return False
-        return not is_locked(self, other) and self.locate(other)
+        if is_locked(self, other) or not self.locate(other):
+            return False
+        if self.writing and other.value != NULL and other.value != Py_None and not PyBytes_CheckExact(other.value):
+            weigh_later(<KeyTable>other.table, <bytes>other.key)
+        return True
 
     cdef bint seek(self, Request *other, Word *key) except -1:
         """``seek_entry`` and ``load``."""
@@ -192,16 +190,12 @@ cdef class Keyspace(Output):
 
     cdef int put(self, Request *request, object value) except -1:
         """Store a string in place of ``bytes``, an embedded value or nothing; or any other value at a new key."""
-        cdef long long before = entry_weight(request, current_entry(request)) if self.accounting != NULL else 0
         cdef Py_ssize_t count = (<KeyTable>request.table).count
         request.entry = store_embedded(<KeyTable>request.table, first_key(request), value, NULL)
         if (<KeyTable>request.table).count != count:
             self.grown(request)
-        if self.accounting == NULL:
-            return 0
-        if request.entry.kind != AS_OBJECT or type(value) is bytes:
-            return self.weigh(entry_weight(request, request.entry) - before)
-        (<object>self.accounting).put(<object>self.db, request.slot, <object>request.key, None, value)
+        if request.entry.kind == AS_OBJECT and type(value) is not bytes:
+            weigh_later(<KeyTable>request.table, <bytes>request.key)
         return 0
 
     cdef int embed(self, Request *request, int kind, const void *value, Py_ssize_t size, long long at) except -1:
@@ -211,22 +205,20 @@ cdef class Keyspace(Output):
         cdef int64_t expiry = at
         if at and self.reports_changes:
             self.next_event = "expire"
-        if old != NULL and old.kind == kind and kind < AS_OBJECT and old.short_size == size and not at:
+        if old != NULL and old.kind == kind and kind < AS_OBJECT and value_size_of(old) == size and not at:
             memcpy(value_of(old), value, size)
             return 0
-        cdef long long before = entry_weight(request, old)
         request.entry = store_bytes(<KeyTable>request.table, first_key(request), kind, value, size, &expiry if at else NULL)
         if old == NULL:
             self.grown(request)
         if at and not request.timed:
             self.count_expiring(request, 1)
-        return self.weigh(entry_weight(request, request.entry) - before)
+        return 0
 
     cdef int count_expiring(self, Request *request, int change) except -1:
         if change:
             PyByteArray_AS_STRING(field_get(self.db, VOLATILE))[request.slot] = 1
             field_add(self.db, EXPIRING, change)
-            self.weigh(change * EXPIRY_WEIGHT)
         return 0
 
     cdef int grown(self, Request *request) except -1:
@@ -248,12 +240,10 @@ cdef class Keyspace(Output):
         """Delete a key that exists."""
         cdef Entry *entry = current_entry(request)
         request.entry = NULL
-        if entry == NULL or (entry.kind == AS_OBJECT and (self.accounting != NULL or not is_freed_at_once(entry))):
+        if entry == NULL or not is_simply_freed(entry):
             (<object>self.db).discard(<object>request.key)
             return 0
         self.count_expiring(request, -<int>entry.expires)
-        if self.accounting != NULL:
-            self.weigh(-entry_weight(request, entry))
         delete_entry(<KeyTable>request.table, first_key(request))
         field_add(self.db, SIZE, -1)
         if not (<KeyTable>request.table).count:
@@ -308,23 +298,16 @@ cdef class Keyspace(Output):
         """Clear the expiry of a key."""
         return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), NULL))
 
-    cdef int weigh(self, long long more) except -1:
-        """Add to the accounted memory."""
-        if self.accounting != NULL and more:
-            field_add(self.accounting, USED, more)
-            if field_int(self.accounting, USED) > self.limit:
-                (<object>self.accounting).alarm()
-                self.stale = True
-        return 0
-
     cdef int settle(self, Request *request) except -1:
-        """Update the accounting of a collection that a path may have changed."""
-        cdef Entry *entry = current_entry(request)
-        cdef Py_ssize_t written = 0
-        cdef int i
-        if entry != NULL and entry.kind == AS_OBJECT and not PyBytes_CheckExact(object_of(entry)):
-            for i in range(request.count):
-                written += request.word[i].size
-            (<object>self.accounting).changed(<object>self.db, request.slot, <object>request.key, written)
-            self.stale = True
+        """Weigh the object at the first key, which a path may have changed in place, and ``check_memory``."""
+        cdef Entry *entry = current_entry(request) if (<KeyTable>request.table).objects else NULL
+        if entry != NULL and entry.kind == AS_OBJECT:
+            note_change(<KeyTable>request.table, entry)
+        return self.check_memory()
+
+    cdef int check_memory(self) except -1:
+        """After a request: ``MemoryLimit.check``."""
+        if self.accounting != NULL and is_due(<Accounting>self.accounting):
+            self.engine.keys.memory.check()
+            self.stale |= is_near_limit(<Accounting>self.accounting)
         return 0

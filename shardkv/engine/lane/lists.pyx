@@ -6,6 +6,7 @@ from ...keyspace.table.compact cimport AS_OBJECT
 from ...values import quicklist
 from ...values.pack_format cimport *
 from ...values.pack_kernels cimport Small, copy_of, packed_of, start_of
+from ...values.pages cimport block_room
 from .borrowed cimport Py_XDECREF, field_add, field_get, field_offset
 from .core cimport Lane
 from .elements cimport (
@@ -17,7 +18,8 @@ from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_intege
 from .requests cimport Request, Word, integer, is_word
 
 cdef Py_ssize_t NODES = field_offset(quicklist.Quicklist, b"nodes"), COUNT = field_offset(quicklist.Quicklist, b"count")
-cdef long OVERHEAD = quicklist.OVERHEAD
+cdef Py_ssize_t SIZE = field_offset(quicklist.Quicklist, b"size")
+cdef long OVERHEAD = quicklist.OVERHEAD, NODE_BYTES = quicklist.NODE_BYTES
 
 
 # ---- the ends
@@ -48,8 +50,18 @@ cdef inline int hold_end(Held *held, bint left) except -1:
     return 0
 
 
+cdef inline Py_ssize_t node_bytes(Held *held) noexcept:
+    """What ``held.small`` counts for in ``Quicklist.size``."""
+    return NODE_BYTES + block_room(pack_size(held.small.start))
+
+
+cdef inline int add_size(Held *held, Py_ssize_t more) except -1:
+    return field_add(held.data, SIZE, more) if more and is_large(held) else 0
+
+
 cdef int push_words(Lane lane, Held *held, Word *words, int count, bint left) except -1:
     cdef Packed *end = &held.small
+    cdef Py_ssize_t before
     cdef int i
     if not is_large(held):
         return insert_words(end, pack_first(end.start) if left else pack_end(end.start), words, count, left)
@@ -58,9 +70,10 @@ cdef int push_words(Lane lane, Held *held, Word *words, int count, bint left) ex
         hold_end(held, left)
     for i in range(count):  # as ``Quicklist.push``
         if has_end and fits(lane, pack_size(end.start) + words[i].size + OVERHEAD, pack_count(end.start) + 1):
+            before = node_bytes(held)
             insert_words(end, pack_first(end.start) if left else pack_end(end.start), words + i, 1, False)
         else:
-            node = copy_of(AS_LIST, NULL)
+            node, before = copy_of(AS_LIST, NULL), 0
             held.small, has_end = packed_of(node), True
             insert_words(end, pack_first(end.start), words + i, 1, False)
             if left:
@@ -68,26 +81,29 @@ cdef int push_words(Lane lane, Held *held, Word *words, int count, bint left) ex
             else:
                 nodes_of(held).append(node)
         field_add(held.data, COUNT, 1)
+        add_size(held, node_bytes(held) - before)
     return 0
 
 
 cdef int drop(Held *held, Py_ssize_t count, bint left) except -1:
     """Remove elements from one end."""
     cdef Packed *end = &held.small
-    cdef Py_ssize_t size, gone
+    cdef Py_ssize_t size, gone, before
     cdef uint8_t *border
     if is_large(held):
         field_add(held.data, COUNT, -count)
     while count:
         hold_end(held, left)
-        size = pack_count(end.start)
+        size, before = pack_count(end.start), node_bytes(held)
         gone = min(size, count)
         count -= gone
         if is_large(held) and gone == size:
             nodes_of(held).popleft() if left else nodes_of(held).pop()
+            add_size(held, -before)
         else:
             border = seek_element(end.start, gone if left else size - gone)
             splice(end, pack_first(end.start) if left else border, border if left else pack_end(end.start), 0, -gone)
+            add_size(held, node_bytes(held) - before)
     return 0
 
 
@@ -184,8 +200,6 @@ cdef int move(Lane lane, Request *request, Request *other, bint from_left, bint 
         push_words(lane, &target, &element.word, 1, to_left)
         edited(lane, other, &target)
         drop(&source, 1, from_left)
-        if lane.accounting != NULL:
-            lane.settle(other)
     shrink(lane, request, &source)
     record_changes(lane, request, &source, 1)
     used(lane, other)
@@ -328,7 +342,9 @@ cdef int lset(Lane lane, Request *request) except -1:
     cdef Py_ssize_t size = pack_size(held.small.start) + element.size - (next_element(at) - at)
     if is_large(&held) and not fits(lane, size, pack_count(held.small.start)):
         return FALLBACK
+    size = node_bytes(&held)
     replace_elements(&held.small, at, 1, &element, 1)
+    add_size(&held, node_bytes(&held) - size)
     shrink(lane, request, &held)
     record_changes(lane, request, &held, 1)
     return add_reply(lane, b"+OK\r\n", 5)

@@ -1,5 +1,6 @@
 """Paths that inspect, serialize, copy or rename a value as a whole."""
 
+from ...keyspace.table.compact cimport outline_value
 from ...persist.rdb import opcodes
 from ...persist.rdb.primitives import crc64, plain_string, short_string
 from ...values.stored import encoding
@@ -28,7 +29,7 @@ cdef inline bint is_short_string(Request *key) noexcept:
 cdef int inspect(Lane lane, Request *request, Inspection inspection) except -1:
     cdef Request key = new_request()
     try:
-        if not lane.seek(&key, &request.word[2]):
+        if not lane.seek_entry(&key, &request.word[2]):
             return FALLBACK
         return add_reply_nil(lane) if key.value == NULL else inspection(lane, &key)
     finally:
@@ -36,7 +37,7 @@ cdef int inspect(Lane lane, Request *request, Inspection inspection) except -1:
 
 
 cdef int add_reply_encoding(Lane lane, Request *key) except -1:
-    cdef bytes name = (<str>encoding(<object>key.value)).encode()
+    cdef bytes name = (<str>encoding(outline_value(key.entry))).encode()
     return add_reply_bulk(lane, name, len(name))
 
 
@@ -75,7 +76,7 @@ cdef int dump_(Lane lane, Request *request) except -1:
 cdef int duplicate(Lane lane, Request *request, bint replace) except -1:
     """Store the first key's string and expiry time under the second key, and propagate the request."""
     cdef Request target = new_request()
-    if not is_short_string(request) or lane.accounting != NULL:
+    if not is_short_string(request):
         return FALLBACK
     value = <object>request.value
     cdef long long expires_at = lane.expiry(request) if request.timed else 0

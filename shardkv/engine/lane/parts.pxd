@@ -1,6 +1,6 @@
 """Access to parts of strings."""
 
-from cpython.object cimport PyObject
+from .requests cimport Request
 
 
 cdef enum:
@@ -8,4 +8,4 @@ cdef enum:
     MOST = 1024 * 1024
 
 
-cdef bint reach(PyObject *value, char **text, Py_ssize_t *size) except -1
+cdef bint reach(Request *request, char **text, Py_ssize_t *size) except -1

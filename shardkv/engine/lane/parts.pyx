@@ -7,6 +7,7 @@ from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_GET_SIZE, PyB
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
 
+from ...keyspace.table.compact cimport AS_TEXT, value_of, value_size_of
 from ...values.kernels import common_subsequence
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
@@ -17,8 +18,12 @@ cdef enum:
     MAX_LCS = 255  #: bytes of each string that LCS compares here
 
 
-cdef bint reach(PyObject *value, char **text, Py_ssize_t *size) except -1:
-    """The bytes of a string; False for integers and other types."""
+cdef bint reach(Request *request, char **text, Py_ssize_t *size) except -1:
+    """The bytes of the string at a key that exists; False for integers and other types."""
+    cdef PyObject *value = request.value
+    if request.entry.kind == AS_TEXT:
+        text[0], size[0] = value_of(request.entry), value_size_of(request.entry)
+        return True
     if PyBytes_CheckExact(value):
         text[0] = PyBytes_AS_STRING(value)
         size[0] = PyBytes_GET_SIZE(value)
@@ -38,7 +43,7 @@ cdef int getrange(Lane lane, Request *request) except -1:
         return FALLBACK
     if request.value == NULL:
         return add_reply_bulk(lane, b"", 0) if miss(lane) else FALLBACK
-    if not reach(request.value, &text, &size) or size > MOST:
+    if not reach(request, &text, &size) or size > MOST:
         return FALLBACK
     lane.hits += 1
     used(lane, request)
@@ -67,7 +72,7 @@ cdef int setrange(Lane lane, Request *request) except -1:
 
 cdef int append(Lane lane, Request *request) except -1:
     cdef Py_ssize_t size
-    if request.value == NULL or not PyByteArray_CheckExact(<object>request.value) or lane.accounting != NULL:
+    if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
         return FALLBACK
     size = PyByteArray_GET_SIZE(<object>request.value)
     if size + request.word[2].size > MOST:
@@ -105,7 +110,7 @@ cdef int lcs(Lane lane, Request *request) except -1:
 
 def install(Lane lane):
     """Register the paths."""
-    lane.add_path("getrange", getrange)
-    lane.add_path("setrange", setrange)
-    lane.add_path("append", append)
+    lane.add_entry_path("getrange", getrange)
+    lane.add_entry_path("setrange", setrange)
+    lane.add_entry_path("append", append)
     lane.add_path("lcs", lcs)

@@ -151,8 +151,6 @@ cdef int move(Lane lane, Request *request, Request *other, Word *member) except 
         changes = 1 + add_member(&target, member)
         edited(lane, other, &target)
         delete_key(&source, member)
-        if lane.accounting != NULL:
-            lane.settle(other)
     record_changes(lane, request, &source, changes)
     used(lane, other)
     return add_reply_integer(lane, found)

@@ -5,7 +5,7 @@ from libc.math cimport floor
 from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcmp, memcpy, memmove, memset
 
-from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, value_of
+from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT
 from ...values.hyperloglog import new_sketch
 from ...values.kernels cimport register_of
 from .core cimport Lane
@@ -32,14 +32,12 @@ cdef struct Sketch:
     uint8_t *text
     Py_ssize_t size
     bint is_sparse
-    bint is_mutable  #: it is a ``bytearray``, which the accounting follows by itself
+    bint is_mutable  #: it is a ``bytearray``
 
 
 cdef bint open_sketch(Request *request, Sketch *sketch) except -1:
     sketch.is_mutable = request.entry.kind == AS_OBJECT and PyByteArray_CheckExact(<object>request.value)
-    if request.entry.kind == AS_TEXT:
-        sketch.text, sketch.size = <uint8_t *>value_of(request.entry), request.entry.short_size
-    elif request.entry.kind != AS_OBJECT or not reach(request.value, <char **>&sketch.text, &sketch.size):
+    if not reach(request, <char **>&sketch.text, &sketch.size):
         return False
     if sketch.size < HEADER or memcmp(sketch.text, b"HYLL", 4) != 0:
         return False
@@ -58,11 +56,7 @@ cdef bint make_editable(Sketch *sketch, uint8_t *buffer) noexcept:
 
 
 cdef int store(Lane lane, Request *request, Sketch *sketch) except -1:
-    if not sketch.is_sparse:
-        return 0
-    if sketch.size <= EMBEDDED_MAX:
-        return lane.embed(request, AS_TEXT, sketch.text, sketch.size, 0)
-    return lane.put(request, (<char *>sketch.text)[: sketch.size])
+    return lane.embed(request, AS_TEXT, sketch.text, sketch.size, 0) if sketch.is_sparse else 0
 
 
 # ---- registers

@@ -4,7 +4,7 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.limits cimport LLONG_MAX
 from libc.string cimport memcmp
 
-from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, integer_of, value_of
+from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, integer_of, value_of, value_size_of
 from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, miss, used
@@ -33,7 +33,7 @@ cdef inline Word string_at(Request *request, char *buffer) noexcept:
     """The text of an existing value that is embedded or ``bytes``. An integer is written to ``buffer`` (24 bytes)."""
     cdef Entry *entry = request.entry
     if entry.kind == AS_TEXT:
-        return word(value_of(entry), entry.short_size)
+        return word(value_of(entry), value_size_of(entry))
     if entry.kind == AS_OBJECT:
         return word(PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
     cdef long long number = integer_of(entry)

@@ -107,6 +107,6 @@ def _rest(database: Database, key: bytes, engine: Engine) -> bool:
     except FAULTS as error:
         log_fault(engine.world.log, f"{type(value).__name__}.rest", error)
         return False
-    if packed and database.accounting is not None and database.accounting.has_counted(database, slot):
-        database.accounting.reweigh(value)
+    if packed:
+        database.values[slot].reweigh(key)
     return packed

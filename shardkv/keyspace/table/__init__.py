@@ -1,6 +1,6 @@
 """The keys of one hash slot, each with its value, its expiry time and its LRU or LFU stamp.
 
-``plain`` defines the interface with dicts. ``compact`` is its compiled equivalent, with one block of memory per key.
+``compact_pure`` defines the interface with dicts. ``compact`` is its compiled equivalent, with one block per key.
 """
 
 from __future__ import annotations
@@ -8,9 +8,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...extensions import is_compiled
-from .compact_pure import COSTS, LARGE_SLOT, KeyTable, Value, embedded_size, seed_hash, slots_with_objects
+from .compact_pure import LARGE_SLOT, KeyTable, Value, key_weight, seed_hash, slots_with_objects
+from .tally_pure import Accounting, Tally
 
 if not TYPE_CHECKING and is_compiled(".compact", __package__):
-    from .compact import COSTS, KeyTable, embedded_size, seed_hash, slots_with_objects
+    from .compact import Accounting, KeyTable, Tally, key_weight, seed_hash, slots_with_objects
 
-__all__ = ["COSTS", "LARGE_SLOT", "KeyTable", "Value", "embedded_size", "seed_hash", "slots_with_objects"]
+__all__ = ["LARGE_SLOT", "Accounting", "KeyTable", "Tally", "Value", "key_weight", "seed_hash", "slots_with_objects"]

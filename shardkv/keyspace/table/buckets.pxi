@@ -15,13 +15,13 @@ cdef Bucket EMPTY_BUCKET = Bucket(&NO_CELL, INT64_MAX, 1, 0, 0, 0)
 
 # ---- one bucket
 
-cdef bint allocate_bucket(Bucket *bucket, uint32_t count) noexcept:
+cdef bint allocate_bucket(KeyTable table, Bucket *bucket, uint32_t count) noexcept:
     """An empty bucket that ``count`` keys fill to about 55 %."""
     bucket[0] = EMPTY_BUCKET
     if not count:
         return True
     cdef uint32_t capacity = 4 if count < 4 else 8 if count < 7 else 16 if count < 13 else count + count // 5 * 4 + 7 & ~7
-    cdef Cell *cells = <Cell *>PyMem_Calloc(capacity, sizeof(Cell))
+    cdef Cell *cells = <Cell *>allocate_zeroed(&table.tally.tables, capacity * sizeof(Cell))
     if cells == NULL:
         return False
     bucket.cells, bucket.capacity = cells, capacity
@@ -29,9 +29,9 @@ cdef bint allocate_bucket(Bucket *bucket, uint32_t count) noexcept:
     return True
 
 
-cdef void free_bucket(Bucket *bucket) noexcept:
+cdef void free_bucket(KeyTable table, Bucket *bucket) noexcept:
     if bucket.cells != &NO_CELL:
-        PyMem_Free(bucket.cells)
+        free_block(&table.tally.tables, bucket.cells)
     bucket[0] = EMPTY_BUCKET
 
 
@@ -62,20 +62,20 @@ cdef void remove_cell(Bucket *bucket, Cell *cell) noexcept:
     bucket.cells[gap] = 0
 
 
-cdef void move_cells(Bucket *source, Bucket *target) noexcept:
+cdef void move_cells(KeyTable table, Bucket *source, Bucket *target) noexcept:
     cdef uint32_t place
     for place in range(source.capacity):
         if source.cells[place]:
             add_cell(target, source.cells[place])
     target.soonest = min(target.soonest, source.soonest)
-    free_bucket(source)
+    free_bucket(table, source)
 
 
-cdef bint resize_bucket(Bucket *bucket, uint32_t count) noexcept:
+cdef bint resize_bucket(KeyTable table, Bucket *bucket, uint32_t count) noexcept:
     cdef Bucket resized
-    if not allocate_bucket(&resized, count):
+    if not allocate_bucket(table, &resized, count):
         return False
-    move_cells(bucket, &resized)
+    move_cells(table, bucket, &resized)
     bucket[0] = resized
     return True
 
@@ -107,6 +107,10 @@ cdef inline Bucket *bucket_for(KeyTable table, Key key) noexcept:
     return &table.only if table.buckets == &table.only else &table.buckets[index_of(table, crc32(key.text, key.size))]
 
 
+cdef inline Bucket *resize_buckets(KeyTable table, uint32_t count) noexcept:
+    return <Bucket *>resize_block(&table.tally.tables, NULL if table.buckets == &table.only else table.buckets, count * sizeof(Bucket))
+
+
 cdef bint split_bucket(KeyTable table) noexcept:
     """Add a bucket, with about half of the keys of the next one in turn."""
     cdef uint32_t count = table.bucket_count, bit = highest_bit(count), place
@@ -114,15 +118,15 @@ cdef bint split_bucket(KeyTable table) noexcept:
     cdef Bucket[2] halves
     cdef Entry *entry
     if count == bit:
-        buckets = <Bucket *>PyMem_Realloc(NULL if buckets == &table.only else buckets, 2 * count * sizeof(Bucket))
+        buckets = resize_buckets(table, 2 * count)
         if buckets == NULL:
             return False
         if table.buckets == &table.only:
             buckets[0] = table.only
         table.buckets = buckets
     cdef Bucket *old = &buckets[count - bit]
-    if not allocate_bucket(&halves[0], old.count) or not allocate_bucket(&halves[1], old.count):
-        free_bucket(&halves[0])
+    if not allocate_bucket(table, &halves[0], old.count) or not allocate_bucket(table, &halves[1], old.count):
+        free_bucket(table, &halves[0])
         return False
     prefetch_bucket(old, 0)
     for place in range(old.capacity):
@@ -131,8 +135,8 @@ cdef bint split_bucket(KeyTable table) noexcept:
             add_cell(&halves[crc32(key_of(entry), key_size_of(entry)) & bit != 0], old.cells[place])
     for place in range(2):
         halves[place].soonest = old.soonest
-        resize_bucket(&halves[place], halves[place].count)
-    free_bucket(old)
+        resize_bucket(table, &halves[place], halves[place].count)
+    free_bucket(table, old)
     old[0] = halves[0]
     buckets[count] = halves[1]
     table.bucket_count += 1
@@ -143,9 +147,22 @@ cdef void merge_bucket(KeyTable table) noexcept:
     """Undo the last split."""
     cdef uint32_t last = table.bucket_count - 1
     cdef Bucket *target = &table.buckets[last - highest_bit(last)]
-    if resize_bucket(target, target.count + table.buckets[last].count):
-        move_cells(&table.buckets[last], target)
+    if resize_bucket(table, target, target.count + table.buckets[last].count):
+        move_cells(table, &table.buckets[last], target)
         table.bucket_count = last
+        if last == highest_bit(last):
+            buckets = resize_buckets(table, last)
+            if buckets != NULL:
+                table.buckets = buckets
+
+
+cdef void unsplit(KeyTable table) noexcept:
+    """Free the buckets of a split table that has no keys."""
+    cdef uint32_t index
+    for index in range(table.bucket_count):
+        free_bucket(table, &table.buckets[index])
+    free_block(&table.tally.tables, table.buckets)
+    table.only, table.buckets, table.bucket_count = EMPTY_BUCKET, &table.only, 1
 
 
 cdef inline void grow(KeyTable table) noexcept:
@@ -158,9 +175,11 @@ cdef inline void grow(KeyTable table) noexcept:
 cdef inline void shrink(KeyTable table, Bucket *bucket) noexcept:
     """A key was removed from this bucket."""
     if bucket.count < bucket.capacity // 4:
-        resize_bucket(bucket, bucket.count)
+        resize_bucket(table, bucket, bucket.count)
     if table.bucket_count > 2 and table.count < <Py_ssize_t>table.bucket_count * BUCKET_MEAN // 2:
         merge_bucket(table)
+    if not table.count and table.buckets != &table.only:
+        unsplit(table)
 
 
 cdef Bucket *scan_bucket(KeyTable table, uint64_t *cursor) noexcept:

@@ -1,53 +1,74 @@
-"""The table of a slot with one block of memory per key (``entries.h``). ``plain`` documents the methods.
+"""The table of a slot with one block of memory per key (``entries.h``). ``compact_pure`` documents the methods.
 
 The garbage collector does not traverse a table: that would touch every entry.
 """
 
+from collections import deque
+
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_Check, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.long cimport PyLong_AsLongLongAndOverflow, PyLong_AsUnsignedLongLongMask
-from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_XDECREF, Py_XINCREF
+from libc.math cimport INFINITY
 from libc.stdint cimport INT64_MAX, uint8_t, uintptr_t
 from libc.string cimport memcpy, memmove, memset
 
+from ...values import streams
+from ...values.compact_buckets cimport CompactBuckets
+from ...values.fields cimport field_of, offset_of
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
-from ...values.memory_account import Account
-from ...values.pack_format cimport AS_LIST, AS_ZSET, block_room, small_rows, small_size
+from ...values.order cimport Order
+from ...values.pack_format cimport AS_LIST, AS_ZSET, small_size
 from ...values.pack_kernels cimport Small, copy_of, start_of
-from ...values.packs import Collection
+from ...values.packs import OBJECT_BYTES, Collection
+from ...values.pages cimport (
+    add_bytes, allocate_block, allocate_zeroed, block_room, free_block, move_block, must_move, resize_block, room_of,
+)
+from ...values.quicklist import Quicklist
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
 from ..hash_slots cimport crc32
-from .compact_pure import DUE_MAX, LARGE_SLOT, STAMP_MAX, Costs
+from .compact_pure import DUE_MAX, LARGE_SLOT, STAMP_MAX
+from .tally_pure import HOLE_MAX, MAY_WAIT, TEXT, object_weight, weigh
 
 cdef extern from *:
     """
     #define allocate_object(type, items) PyType_GenericAlloc((PyTypeObject *)(type), items)
+    #define type_of(object) ((PyObject *)Py_TYPE(object))
+    #define buffer_room(object) (((PyByteArrayObject *)(object))->ob_alloc)
     """
+    PyObject *type_of(PyObject *) noexcept
+    Py_ssize_t buffer_room(PyObject *) noexcept
     object PyType_GenericAlloc "allocate_object"(object, Py_ssize_t)
     Py_ssize_t references_to "Py_REFCNT"(PyObject *) noexcept
 
 cdef Py_ssize_t LARGE = LARGE_SLOT, MOST_DUE = DUE_MAX
 cdef uint64_t next_seed = 0
+cdef object COLLECTION = Collection, HASH = HashValue, LIST = ListValue, SET = SetValue, ZSET = ZSetValue
+cdef object QUICKLIST = Quicklist
 
 cdef enum:
-    CELLS_PER_KEY = 12  #: bytes, at the mean load
-    ROUNDING = 8  #: bytes of a block that are unused, on average
+    OUTLINE_MAX = 1024  #: bytes that ``outline`` copies
+    MOVED_AT_ONCE = 1 << 17  #: bytes, or a 256th as many cells
     EXAMINED_MAX = 8192  #: buckets and entries that one call of ``due`` looks at
     DRAWS_MAX = 64
 
-COSTS = Costs(entry=sizeof(Entry) + CELLS_PER_KEY + ROUNDING, expiry=8, integer=8, embedded_max=EMBEDDED_MAX)
-
 include "buckets.pxi"
 include "entries.pxi"
+include "tally.pxi"
 
 
-def embedded_size(value, /):
+def key_weight(bytes key not None, value, bint expires, samples, /):
     cdef Small small = small_form(value)
-    return 0 if small is None else small_size(small.kind, start_of(small))
+    if small is not None:
+        return block_room(entry_size(len(key), small.kind, small_size(small.kind, start_of(small)), expires))
+    if type(value) is bytes and len(value) <= EMBEDDED_MAX:
+        return block_room(entry_size(len(key), AS_TEXT, len(value), expires))
+    if type(value) is int and -INT64_MAX - 1 <= value <= INT64_MAX:
+        return block_room(entry_size(len(key), AS_INTEGER, sizeof(int64_t), expires))
+    return block_room(entry_size(len(key), AS_OBJECT, REFERENCE_SIZE, expires)) + object_weight(value, samples)
 
 
 def slots_with_objects(tables, list slots, /):
@@ -124,6 +145,13 @@ cdef uint32_t draw_place(KeyTable table, object rng, bint volatile, uint32_t *in
     return rank
 
 
+cdef void prefetch_leaving(Bucket *bucket) noexcept:
+    cdef uint32_t place
+    for place in range(bucket.capacity):
+        if must_move(entry_of(bucket.cells[place])):
+            prefetch_line(entry_of(bucket.cells[place]))
+
+
 cdef int drop_bucket(KeyTable table, list objects) except -1:
     """Free the last bucket with its entries. Their objects are appended to ``objects``, unless that is None."""
     cdef Bucket bucket = table.buckets[table.bucket_count - 1]
@@ -139,27 +167,27 @@ cdef int drop_bucket(KeyTable table, list objects) except -1:
             if objects is not None:
                 objects.append(<object>object_of(entry_of(bucket.cells[place])))
         if bucket.cells[place]:
-            free_entry(entry_of(bucket.cells[place]))
-    free_bucket(&bucket)
+            free_entry(table, entry_of(bucket.cells[place]))
+    free_bucket(table, &bucket)
     return 0
 
 
 @cython.no_gc
 cdef class KeyTable:
-    def __cinit__(self):
+    def __cinit__(self, Tally tally not None):
+        self.tally = tally
         self.only = EMPTY_BUCKET
         self.buckets = &self.only
         self.bucket_count = 1
         self.seed = next_seed
 
-    def __init__(self, checked_out):
-        self.checked_out = checked_out
-
     def __dealloc__(self):
+        if self.tally is None:
+            return
         for _ in range(self.bucket_count):
             drop_bucket(self, None)
         if self.buckets != &self.only:
-            PyMem_Free(self.buckets)
+            free_block(&self.tally.tables, self.buckets)
 
     # ---- values
 
@@ -170,21 +198,23 @@ cdef class KeyTable:
         return find_entry(self, as_key(key)) != NULL
 
     def get(self, key, /):
-        cdef Key name = as_key(key)
-        cdef Entry *entry = find_entry(self, name)
-        return None if entry == NULL else check_out(self, name, entry)
+        cdef Entry *entry = find_entry(self, as_key(key))
+        return None if entry == NULL else check_out(self, <bytes>key, entry)
 
     def view(self, key, /):
         cdef Entry *entry = find_entry(self, as_key(key))
         return None if entry == NULL else view_value(entry)
 
+    def outline(self, key, /):
+        cdef Entry *entry = find_entry(self, as_key(key))
+        return None if entry == NULL else outline_value(entry)
+
     def put(self, key, value, /):
-        cdef Key name = as_key(key)
-        cdef Entry *entry = find_entry(self, name)
-        old = None if entry == NULL else accounted_value(entry)
-        store_value(self, name, value, NULL)
-        if small_form(value) is not None:
-            self.checked_out.append(key)
+        old = self.outline(key)
+        if store_value(self, as_key(key), value, NULL).kind == AS_OBJECT and type(value) is not bytes:
+            weigh_later(self, <bytes>key)
+            if small_form(value) is not None:
+                self.tally.checked_out.append(key)
         return old
 
     def pop(self, key, /):
@@ -192,23 +222,66 @@ cdef class KeyTable:
         cdef Entry *entry = find_entry(self, name)
         if entry == NULL:
             return None
-        value = accounted_value(entry)
+        value = outline_value(entry)
         delete_entry(self, name)
         return value
 
-    def embed(self, key, before, /):
+    def embed(self, key, /):
         cdef Key name = as_key(key)
         cdef Entry *entry = find_entry(self, name)
-        if entry == NULL or entry.kind != AS_OBJECT:
+        if entry == NULL or entry.kind != AS_OBJECT or small_form(<object>object_of(entry)) is None:
             return
-        cdef bint is_shared = references_to(object_of(entry)) > 1
+        if references_to(object_of(entry)) > 1:
+            self.tally.checked_out.append(key)
+        else:
+            store_embedded(self, name, <object>object_of(entry), NULL)
+
+    # ---- memory
+
+    def reweigh(self, key, /):
+        cdef Key name = as_key(key)
+        cdef Entry *entry = find_entry(self, name)
+        if entry == NULL or entry.kind != AS_OBJECT or weigh_quickly(self, entry):
+            return
         value = <object>object_of(entry)
-        if before is not None:
-            before(value)
-        if not is_shared:
-            store_embedded(self, name, value, NULL)
-        elif small_form(value) is not None:
-            self.checked_out.append(key)
+        cdef int64_t weight = weigh(value)
+        entry = find_entry(self, name)  # a module's code has run
+        if entry != NULL and entry.kind == AS_OBJECT and object_of(entry) == <PyObject *>value:
+            record_weight(self, entry, weight)
+
+    def disown(self):
+        self.tally = DISOWNED
+
+    def compact(self, uint64_t cursor, list collections not None, /):
+        cdef uint32_t index = cursor >> 32, place = <uint32_t>cursor
+        cdef Py_ssize_t left = MOVED_AT_ONCE, examined = 0, moved = 0
+        cdef Bucket *bucket
+        cdef Entry *entry
+        if not cursor and self.buckets != &self.only:
+            self.buckets = <Bucket *>move_block(self.buckets)
+        while index < self.bucket_count:
+            bucket = &self.buckets[index]
+            if not place and bucket.cells != &NO_CELL:
+                bucket.cells = <Cell *>move_block(bucket.cells)
+                prefetch_leaving(bucket)
+            while place < bucket.capacity:
+                if left <= 0:
+                    return <uint64_t>index << 32 | place, examined, moved
+                entry = entry_of(bucket.cells[place])
+                if entry != NULL:
+                    examined += 1
+                    left -= 256
+                    if must_move(entry):
+                        moved += 1
+                        left -= room_of(entry)
+                    entry = <Entry *>move_block(entry)
+                    if entry != entry_of(bucket.cells[place]):
+                        bucket.cells[place] = cell_for(bucket.cells[place] >> TAG_SHIFT, entry)
+                    if bucket.cells[place] & CELL_OBJECT and PyObject_TypeCheck(<object>object_of(entry), <PyTypeObject *>COLLECTION):
+                        collections.append(<object>object_of(entry))
+                place += 1
+            index, place = index + 1, 0
+        return 0, examined, moved
 
     # ---- expiry
 
@@ -325,11 +398,6 @@ cdef class KeyTable:
             before, objects = self.count, []
             drop_bucket(self, objects)
             yield before - self.count, objects
-
-    def overhead(self):
-        if self.bucket_count > 1:
-            return self.bucket_count * sizeof(Bucket)
-        return <Py_ssize_t>(self.buckets[0].capacity * sizeof(Cell)) - CELLS_PER_KEY * self.count
 
     def check(self):
         cdef uint32_t index, place, count, expiring

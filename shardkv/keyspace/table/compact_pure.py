@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
-from sys import getsizeof
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ...values.buckets import Buckets, KeyBuckets
+from .tally_pure import Tally, add_bytes, object_weight, weigh
 
 if TYPE_CHECKING:
     from random import Random
@@ -23,25 +22,17 @@ DUE_MAX: Final = 512
 STAMP_MAX: Final = (1 << 39) - 1
 #: Keys that ``take_apart`` frees in one step.
 _FREED_AT_ONCE: Final = 64
-#: Bytes of an entry of ``Buckets``, free places included.
-_BUCKET_ENTRY: Final = 75
+#: Average bytes of a key without its text and its value, and of an expiry time, with their shares of the dicts.
+_ENTRY: Final = 128
+_EXPIRY: Final = 80
+#: The values that cannot change.
+_FIXED: Final = (bytes, int)
+_DISOWNED: Final = Tally()
 
 
-class Costs(NamedTuple):
-    """Average bytes of memory in an implementation of the table."""
-
-    entry: int  #: per key, without its text and its value
-    expiry: int
-    integer: int
-    embedded_max: int  #: a string of up to this length costs only its text
-
-
-COSTS: Final = Costs(entry=88, expiry=72, integer=32, embedded_max=-1)
-
-
-def embedded_size(value: Value) -> int:
-    """The bytes that a collection takes inside its entry, or 0 if it has to be an object."""
-    return 0
+def key_weight(key: bytes, value: Value, expires: bool, samples: int | None) -> int:
+    """The bytes that a table counts for a key. A collection that will be embedded counts as if it were."""
+    return _ENTRY + len(key) + _EXPIRY * expires + object_weight(value, samples)
 
 
 def slots_with_objects(tables: list[KeyTable], slots: list[int]) -> list[int]:
@@ -57,13 +48,15 @@ class KeyTable:
     """The keys of a slot, in no particular order. Keys must not be added or removed during an iteration.
 
     A table may *embed* a small value: store its bytes instead of an object. ``get`` turns an embedded collection back
-    into an object that can be changed in place. It appends the key to ``checked_out``, as ``put`` does for a collection
-    that could be embedded, and the owner of that queue calls ``embed`` later.
+    into an object that can be changed in place. It appends the key to the tally's ``checked_out``, as ``put`` does for
+    a collection that could be embedded, and the owner of that queue calls ``embed`` later.
     """
 
-    __slots__ = ("_stamps", "_times", "_values")
+    __slots__ = ("_stamps", "_tally", "_times", "_values", "_weights")
 
-    def __init__(self, checked_out: deque[bytes]) -> None:
+    def __init__(self, tally: Tally) -> None:
+        self._tally = tally
+        self._weights: dict[bytes, int] | None = None  #: as recorded, of the values that can change
         self._values: dict[bytes, Value] | Buckets[Value] = {}
         self._times: dict[bytes, int] | None = None
         self._stamps: dict[bytes, int] | None = None
@@ -77,38 +70,87 @@ class KeyTable:
         return key in self._values
 
     def get(self, key: bytes) -> Value | None:
-        """The value, or None."""
-        return self._values.get(key)
+        """The value, which may be changed until its key is weighed again; or None."""
+        value = self._values.get(key)
+        if value is not None and type(value) not in _FIXED:
+            self._weigh_later(key)
+        return value
 
     def view(self, key: bytes) -> Value | None:
         """The value for reading only: it may be a copy."""
         return self._values.get(key)
 
+    def outline(self, key: bytes) -> Value | None:
+        """``view``, but a long value may be replaced by a short one of the same type and encoding."""
+        return self._values.get(key)
+
     def put(self, key: bytes, value: Value) -> Value | None:
-        """Store a value and return the old one. The expiry and the stamp stay."""
+        """Store a value and return the ``outline`` of the old one. The expiry and the stamp stay."""
         values = self._values
         old = values.get(key)
         values[key] = value
+        more = _ENTRY + len(key) if old is None else -self._take_weight(key, old)
+        if type(value) in _FIXED:
+            more += object_weight(value, None)
+        else:
+            self._weigh_later(key)
+        add_bytes(self._tally, more)
         if type(values) is dict and len(values) > LARGE_SLOT:
             self._values = KeyBuckets(values)
         return old
 
     def pop(self, key: bytes) -> Value | None:
-        """Remove a key with its expiry and stamp. Returns its value, or None."""
+        """Remove a key with its expiry and stamp. Returns the ``outline`` of its value, or None."""
         if self._times:
             self.expire_at(key, None)
         if self._stamps:
             self._stamps.pop(key, None)
-        return self._values.pop(key, None)
+        value = self._values.pop(key, None)
+        if value is not None:
+            add_bytes(self._tally, -_ENTRY - len(key) - self._take_weight(key, value))
+            if not self._values:
+                self._values, self._stamps, self._weights = {}, None, None
+        return value
 
     @property
     def objects(self) -> int:
         """The number of values that are not embedded."""
         return len(self._values)
 
-    def embed(self, key: bytes, before: Callable[[Value], None] | None) -> None:
-        """Show a value that is an object to ``before``, and embed it if it has an ``embedded_size``. One that is
-        referenced elsewhere, and so may still be changed, is queued again."""
+    def embed(self, key: bytes) -> None:
+        """Embed a small collection. One that is referenced elsewhere, and so may still be changed, is queued again."""
+
+    # ---- memory
+
+    def reweigh(self, key: bytes) -> None:
+        """Record the weight of a key's value, if that is an object that can change."""
+        value = self._values.get(key)
+        if value is not None and type(value) not in _FIXED:
+            weight = weigh(value)
+            if self._weights is None:
+                self._weights = {}
+            add_bytes(self._tally, weight - self._weights.get(key, 0))
+            self._weights[key] = weight
+
+    def _weigh_later(self, key: bytes) -> None:
+        tally = self._tally
+        if key not in tally.unweighed:
+            tally.unweighed.add(key)
+            tally.accounting.waiting += 1
+
+    def _take_weight(self, key: bytes, value: Value) -> int:
+        if type(value) in _FIXED:
+            return object_weight(value, None)
+        return self._weights.pop(key, 0) if self._weights else 0
+
+    def disown(self) -> None:
+        """Stop counting, before the table is freed. See ``Tally.reset``."""
+        self._tally = _DISOWNED
+
+    def compact(self, cursor: int, collections: list[Value]) -> tuple[int, int, int]:
+        """Like ``heap.Movable.compact``; appends the collections among the keys that own further blocks. Returns the
+        next cursor, and the numbers of keys that were examined and moved."""
+        return 0, 0, 0
 
     # ---- expiry
 
@@ -130,6 +172,7 @@ class KeyTable:
         elif key in self._values:
             times[key] = at
         self._times = times or None
+        add_bytes(self._tally, _EXPIRY * (len(times) - before))
         return len(times) - before
 
     def some_expiry(self) -> int | None:
@@ -209,19 +252,11 @@ class KeyTable:
         for bucket in (values,) if isinstance(values, dict) else values.take_apart():
             while count := min(len(bucket), _FREED_AT_ONCE):
                 yield count, [bucket.popitem()[1] for _ in range(count)]
-        for numbers in (self._times, self._stamps):
+        for numbers in (self._times, self._stamps, self._weights):
             while numbers:
                 for _ in range(min(len(numbers), _FREED_AT_ONCE)):
                     numbers.popitem()
                 yield 0, []
-
-    def overhead(self) -> int:
-        """Bytes that the table takes beyond the ``COSTS`` of its keys. May be negative."""
-        values = self._values
-        size = getsizeof(values) - getsizeof({}) if isinstance(values, dict) else _BUCKET_ENTRY * len(values)
-        size += getsizeof(self._times) if self._times else 0
-        size += getsizeof(self._stamps) + COSTS.integer * len(self._stamps) if self._stamps else 0
-        return size - (COSTS.expiry - COSTS.integer) * (len(values) + self.expiring)
 
     def check(self) -> None:
         """Assert the invariants."""

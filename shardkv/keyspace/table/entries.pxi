@@ -1,27 +1,31 @@
 # Entries: finding, storing and deleting them, and converting their values from and to objects.
 # An old object is released last, when the table is consistent again: that can run arbitrary code.
 
-cdef inline Py_ssize_t block_size(Py_ssize_t key_size, Py_ssize_t value_size, bint expires) noexcept:
-    return block_room(sizeof(Entry) * (1 + expires + (key_size >= LONG_KEY)) + key_size + value_size)
-
-
-cdef Entry *new_entry(Key key, Py_ssize_t value_size, bint expires) except NULL:
-    cdef Entry *entry = <Entry *>PyMem_Malloc(block_size(key.size, value_size, expires))
-    if entry == NULL or <uint64_t><uintptr_t>entry >> TAG_SHIFT:
-        PyMem_Free(entry)
+cdef Entry *new_entry(KeyTable table, Key key, int kind, Py_ssize_t size, bint expires) except NULL:
+    cdef Entry *entry = <Entry *>allocate_block(&table.tally.keys, entry_size(key.size, kind, size, expires))
+    if entry == NULL:
         raise MemoryError
     memset(entry, 0, sizeof(Entry))
-    entry.key_size = min(key.size, <Py_ssize_t>LONG_KEY)
     entry.expires = expires
-    if key.size >= LONG_KEY:
-        expiry_of(entry)[expires] = key.size
+    write_sizes(entry, key.size, kind, size)
     memcpy(key_of(entry), key.text, key.size)
     return entry
 
 
-cdef inline void free_entry(Entry *entry) noexcept:
+cdef inline bint has_room_for(Entry *entry, Key key, int kind, Py_ssize_t size, bint expires) noexcept:
+    """Whether a value would have the same place in a block of the same size."""
+    return (
+        expires == entry.expires
+        and has_long_sizes(key.size, kind, size) == (entry.key_size == LONG_KEY)
+        and block_room(entry_size(key.size, kind, size, expires)) == room_of(entry)
+    )
+
+
+cdef inline void free_entry(KeyTable table, Entry *entry) noexcept:
     cdef PyObject *value = object_of(entry) if entry.kind == AS_OBJECT else NULL
-    PyMem_Free(entry)
+    if value != NULL:
+        record_weight(table, entry, 0)
+    free_block(&table.tally.keys, entry)
     Py_XDECREF(value)
 
 
@@ -51,19 +55,21 @@ cdef Entry *write_entry(
     cdef bint expires = expiry != NULL
     if old == NULL:
         if is_full(bucket):
-            if not resize_bucket(bucket, bucket.count + 1):
+            if not resize_bucket(table, bucket, bucket.count + 1):
                 raise MemoryError
             cell = probe(bucket, tag, key.text, key.size)
-        entry = new_entry(key, size, expires)
+        entry = new_entry(table, key, kind, size, expires)
     else:
-        if expires != had_expiry or block_size(key.size, size, expires) != block_size(key.size, value_size_of(old), expires):
-            entry = new_entry(key, size, expires)
+        if not has_room_for(old, key, kind, size, expires):
+            entry = new_entry(table, key, kind, size, expires)
             entry.stamp = old.stamp
         if old.kind == AS_OBJECT:
             released = object_of(old)
+            add_bytes(&table.tally.keys, -weight_of(old))
     memmove(value_of(entry), value, size)
-    entry.kind, entry.short_size = kind, 0 if kind > AS_OBJECT else size
+    write_sizes(entry, key.size, kind, size)
     if kind == AS_OBJECT:
+        add_bytes(&table.tally.keys, weight_of(entry))
         Py_XINCREF(object_of(entry))
         table.objects += 1
     if released != NULL:
@@ -80,8 +86,12 @@ cdef Entry *write_entry(
         table.count += 1
         grow(table)
     elif old != entry:
-        PyMem_Free(old)
-    Py_XDECREF(released)
+        free_block(&table.tally.keys, old)
+    try:
+        if kind == AS_OBJECT:
+            note_change(table, entry)
+    finally:
+        Py_XDECREF(released)
     return entry
 
 
@@ -92,7 +102,7 @@ cdef Entry *store_bytes(KeyTable table, Key key, int kind, const void *value, Py
 
 cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) except NULL:
     """Store any value. Only immutable ones are embedded, so the caller may go on changing a collection."""
-    cdef PyObject *pointer = <PyObject *>value
+    cdef uint64_t[2] reference = [<uintptr_t><PyObject *>value, 0]
     cdef int64_t number
     cdef int overflow = 0
     if type(value) is bytes and len(<bytes>value) <= EMBEDDED_MAX:
@@ -101,7 +111,7 @@ cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) 
         number = PyLong_AsLongLongAndOverflow(value, &overflow)
         if not overflow:
             return store_bytes(table, key, AS_INTEGER, &number, sizeof(number), expiry)
-    return store_bytes(table, key, AS_OBJECT, &pointer, sizeof(pointer), expiry)
+    return store_bytes(table, key, AS_OBJECT, reference, REFERENCE_SIZE, expiry)
 
 
 cdef Entry *store_embedded(KeyTable table, Key key, object value, int64_t *expiry) except NULL:
@@ -133,19 +143,16 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
     table.expiring -= entry.expires
     table.objects -= entry.kind == AS_OBJECT
     shrink(table, bucket)
-    free_entry(entry)
+    free_entry(table, entry)
     return True
 
 
 # ---- values as objects
 
-cdef object COLLECTION = Collection, HASH = HashValue, LIST = ListValue, SET = SetValue, ZSET = ZSetValue
-
-
 cdef Small small_form(object value):
     """The small form of a collection, or None for any other value."""
-    data = value._data if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else None
-    return <Small>data if isinstance(data, Small) else None
+    cdef PyObject *data = field_of(<PyObject *>value, DATA) if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else NULL
+    return <Small>data if data != NULL and isinstance(<object>data, Small) else None
 
 
 cdef object view_value(Entry *entry):
@@ -156,9 +163,13 @@ cdef object view_value(Entry *entry):
     if kind == AS_INTEGER:
         return integer_of(entry)
     if kind == AS_TEXT:
-        return PyBytes_FromStringAndSize(value_of(entry), entry.short_size)
+        return PyBytes_FromStringAndSize(value_of(entry), value_size_of(entry))
+    return collection_of(kind, <uint8_t *>value_of(entry))
+
+
+cdef object collection_of(int kind, const uint8_t *start):
     value = PyType_GenericAlloc(HASH if kind > AS_ZSET else ZSET if kind == AS_ZSET else LIST if kind == AS_LIST else SET, 0)
-    value._data = small = copy_of(kind, <uint8_t *>value_of(entry))
+    value._data = small = copy_of(kind, start)
     if kind == AS_ZSET:
         value._order = small
     elif kind > AS_ZSET:
@@ -166,21 +177,19 @@ cdef object view_value(Entry *entry):
     return value
 
 
-cdef object accounted_value(Entry *entry):
-    """The value, with the account that memory accounting expects of a collection."""
-    cdef int kind = entry.kind
-    cdef Py_ssize_t size = value_size_of(entry), rows = small_rows(kind, <uint8_t *>value_of(entry)) if kind > AS_OBJECT else 0
-    value = view_value(entry)
-    if kind > AS_OBJECT:
-        value.account = Account(size, rows, True)
-    return value
-
-
-cdef object check_out(KeyTable table, Key key, Entry *entry):
-    """The value, to be changed in place: an embedded collection becomes an object, which replaces the entry."""
-    if entry.kind <= AS_OBJECT:
+cdef object outline_value(Entry *entry):
+    """The value, but of a long embedded one only as much as tells its type and encoding."""
+    if value_size_of(entry) <= OUTLINE_MAX:
         return view_value(entry)
-    value = accounted_value(entry)
-    store_value(table, key, value, NULL)
-    table.checked_out.append(PyBytes_FromStringAndSize(key.text, key.size))
+    return PyBytes_FromStringAndSize(value_of(entry), OUTLINE_MAX) if entry.kind == AS_TEXT else collection_of(entry.kind, NULL)
+
+
+cdef object check_out(KeyTable table, bytes key, Entry *entry):
+    """The value, to be changed in place: an embedded collection becomes an object, which replaces the entry."""
+    value = view_value(entry)
+    if entry.kind > AS_OBJECT:
+        entry = store_value(table, as_key(key), value, NULL)
+        table.tally.checked_out.append(key)
+    if entry.kind == AS_OBJECT and type(value) is not bytes:
+        weigh_later(table, key)
     return value

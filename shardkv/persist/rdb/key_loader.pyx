@@ -21,7 +21,7 @@ from ...values.packs import LONGEST_MAX, ROWS_MAX
 from ...values.quicklist import node_limits
 from ...values.stream_nodes import Node
 from ...values.streams import StreamValue
-from .fields cimport offset_of, set_field
+from ...values.fields cimport offset_of, set_field
 
 if sys.byteorder != "little":
     raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
@@ -451,7 +451,6 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     cdef object values = database.values, key, value, idle, frequency
     database.allocate_maps()
     cdef bytearray volatile_slots = database.volatile
-    cdef bint accounted_elsewhere = database.accounting is not None
     cdef Py_ssize_t usual = database.filled
     cdef Py_ssize_t keys = 0, accounted = 0, expiring = 0, before, after, seconds = 0
     cdef KeyTable table
@@ -505,7 +504,7 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         table = values[slot]
         before = table.count
         expiring -= table.expiring
-        expiry = &time if timed and not accounted_elsewhere else NULL
+        expiry = &time if timed else NULL
         if form.start == NULL:
             store_value(table, Key(PyBytes_AS_STRING(key), len(key)), value, expiry)
         else:
@@ -521,13 +520,12 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
         else:
             database.grown(slot, after)
             usual = database.filled
-        if timed and accounted_elsewhere:
-            database.expire_at(key, time)
         if idle is not None or frequency is not None:
             mark(database, key, idle, frequency)
         done = source.at
     database.size += accounted
     database.expiring += expiring
+    database.settle()
     return done - text, keys
 
 

@@ -123,14 +123,14 @@ class RdbLoader:
             slot = key_slot(key)
             held = values[slot]
             before = len(held)
-            held.put(key, value)
+            old = held.put(key, value)
             after = len(held)
             if before and before < after <= usual:
                 accounted += 1
             elif before == after:
                 self._repair(key, "duplicate key, the later value is used")
                 database.expire_at(key, None)
-                database.hash_times.drop(key)
+                database.unschedule(key, old)
             else:
                 self.keys += 1
                 database.grown(slot, after)
@@ -145,6 +145,7 @@ class RdbLoader:
                 database.note_extended(key)
             if len(database.checked_out) > CHECKED_OUT_MAX:
                 database.check_in(2)
+            database.settle()
         self._count_keys(accounted)
 
     def _repair(self, key: bytes, reason: str) -> None:

@@ -14,7 +14,7 @@ from libc.string cimport memcpy, memset
 
 from ...keyspace.table.compact cimport (
     AS_OBJECT, AS_TEXT, Bucket, Entry, Key, KeyTable, entry_of, expiry_of, find_entry, key_of, key_size_of, object_of,
-    prefetch_bucket, value_of, view_value,
+    prefetch_bucket, value_of, value_size_of, view_value,
 )
 from ...values cimport compact_buckets as large
 from ...values.hashes import HashValue
@@ -30,7 +30,7 @@ from ...values.sets import SetValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
 from .codecs import encode_value
-from .fields cimport field_of, offset_of
+from ...values.fields cimport field_of, offset_of
 from .lzf import compress
 
 if sys.byteorder != "little":
@@ -475,7 +475,7 @@ cdef int put_value(Sheet *out, Sheet *pack, Entry *entry, object packing, bint c
     cdef PyObject *kind = kind_of(object_of(entry)) if entry.kind == AS_OBJECT else NULL
     cdef int made = BY_PYTHON
     if entry.kind == AS_TEXT:
-        put_text(out, value_of(entry), entry.short_size, NULL, compressed)
+        put_text(out, value_of(entry), value_size_of(entry), NULL, compressed)
         return TYPE_STRING
     if entry.kind > AS_OBJECT:
         made = put_small(out, entry.kind, <uint8_t *>value_of(entry), compressed)

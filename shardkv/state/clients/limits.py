@@ -123,6 +123,10 @@ class ClientLimits:
         else:
             self._weights.pop(session, None)
 
+    def total_without(self, sessions: Iterable[Session]) -> int:
+        """``total``, less what it has for these clients."""
+        return self.total - sum(self._weights.get(session, 0) for session in sessions)
+
     def forget(self, session: Session) -> None:
         """Drop a disconnected client."""
         self.total -= self._weights.pop(session, 0)

@@ -9,6 +9,7 @@ from ...errors import ReplyError
 from ...keyspace.database import Database
 from ...keyspace.feed import ChangeFeed
 from ...keyspace.slot_tables import DENSE_BYTES
+from ...keyspace.table import Accounting
 from ..batch_time import BatchTime
 from ..sharding.sharding import Sharding
 
@@ -26,7 +27,7 @@ class Databases(list[Database | None]):
     The first is dense unless ``sparse``. The others begin sparse, and ``adapt_layouts`` follows their use.
     """
 
-    __slots__ = ("_sharding", "_sparse", "_time", "feed", "observed", "on_open", "opened")
+    __slots__ = ("_sharding", "_sparse", "_time", "accounting", "feed", "observed", "on_open", "opened")
 
     def __init__(self, time: BatchTime, sharding: Sharding, count: int, *, sparse: bool) -> None:
         super().__init__([None] * count)
@@ -36,6 +37,7 @@ class Databases(list[Database | None]):
         self.opened = time.databases  #: those that have been used
         self.on_open: list[Callable[[Database], None]] = []
         self.feed = ChangeFeed()  #: changed keys, for the services of modules
+        self.accounting = Accounting()
         self._sparse = sparse
 
     def open(self, index: int) -> Database:
@@ -48,6 +50,7 @@ class Databases(list[Database | None]):
             database = self[index] = Database(index, self._sharding.served, self._sharding.hidden, sparse=sparse)
             database.observed = self.observed
             database.feed = self.feed
+            database.tally.join(self.accounting)
             self.opened.append(database)
             for listener in self.on_open:
                 listener(database)
@@ -82,6 +85,11 @@ class Databases(list[Database | None]):
             self.observed = observed
             for database in self.opened:
                 database.observed = observed
+
+    def settle(self) -> None:
+        """See ``Database.settle``."""
+        for database in self.opened:
+            database.settle()
 
     def free(self, spent: Callable[[], bool]) -> bool:
         """Free deleted large values until ``spent()``. Returns whether more are left."""

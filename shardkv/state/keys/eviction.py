@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from random import Random
 
     from ...keyspace.database import Database
-    from ...keyspace.memory_accounting import MemoryAccounting
 
 #: About how many keys are sampled between two time checks.
 LOOKED_AT: Final = 1024
@@ -59,15 +58,15 @@ class Evicting:
             self.policy = policy
             self._eviction = eviction(policy, self._rng)
 
-    def make_room(self, accounting: MemoryAccounting, target: float) -> bool:
+    def make_room(self, target: float) -> bool:
         """Evict until at most ``target`` bytes are accounted, or the time of ``maxmemory-eviction-tenacity`` is spent.
         Returns False if nothing is left to evict."""
         stopwatch = self._time.stopwatch
         started = stopwatch()
         until = started + _time_limit(self._config.maxmemory_eviction_tenacity)
         fruitless = 0
-        while accounting.used > target and fruitless < FRUITLESS:
-            fruitless = 0 if self._portion(accounting, target) else fruitless + 1
+        while self._databases.accounting.size > target and fruitless < FRUITLESS:
+            fruitless = 0 if self._portion(target) else fruitless + 1
             if stopwatch() >= until:
                 break
         self._statistics.instruments.held_up("eviction-cycle", stopwatch() - started)
@@ -75,13 +74,14 @@ class Evicting:
             self._observers.waiting.serve()
         return fruitless < FRUITLESS
 
-    def _portion(self, accounting: MemoryAccounting, target: float) -> int:
+    def _portion(self, target: float) -> int:
         """Evict one batch. Returns the number of evicted keys."""
         keys = sum(database.size for database in self._databases.opened)
         if not keys:
             return 0
         samples = self._config.maxmemory_samples
-        wanted = int((accounting.used - target) * keys / accounting.used) + 1  # assuming keys of average size
+        size = self._databases.accounting.size
+        wanted = int((size - target) * keys / size) + 1  # assuming keys of average size
         wanted += wanted // 4  # a margin, to avoid a tiny last batch
         found = 0
         for database, chosen in self._eviction.choose(

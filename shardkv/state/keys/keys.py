@@ -9,6 +9,7 @@ from ...keyspace.database import Database
 from ..clients.sessions import Sessions
 from ..modules.services import Services
 from ..observers.observers import Observers
+from .compaction import Compaction
 from .databases import Databases
 from .expiration import Expiring
 from .key_sizes import KeySizes
@@ -27,6 +28,7 @@ class Keys:
         memory: MemoryLimit,
         services: Services,
         sizes: KeySizes,
+        compaction: Compaction,
     ) -> None:
         self._sessions = sessions
         self._observers = observers
@@ -35,6 +37,7 @@ class Keys:
         self.memory = memory
         self.services = services
         self.sizes = sizes
+        self.compaction = compaction
         self.collation: Callable[[bytes], Any] | None = None  #: the sort key for SORT ALPHA; None compares bytes
         databases.on_open += [memory.adopt, expiring.opened]
 

@@ -1,8 +1,8 @@
 """Enforces ``maxmemory``.
 
-While a limit is set, the memory of all keys is accounted (``keyspace/memory_accounting.py``), and LRU and LFU policies
-record accesses (``keyspace/key_usage.py``). Exceeding the limit raises an objection, so the next request passes the
-gates, where ``relieve`` evicts keys. ``footprint.py`` defines what counts against the limit.
+The memory of all keys is always counted (``keyspace/table/tally_pure.py``), and ``footprint.py`` adds the rest. LRU and
+LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit raises an objection, so the next request
+passes the gates, where ``relieve`` evicts keys.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final
 from ...config import Config
 from ...keyspace.eviction import Policy
 from ...keyspace.key_usage import Frequency, Modification, Recency, Usage
-from ...keyspace.memory_accounting import MemoryAccounting
 from ..batch_time import BatchTime
 from ..observers.interests import Interest, Interests
 from ..readiness import Objection, Readiness
@@ -22,7 +21,6 @@ from .eviction import Evicting
 from .footprint import Footprint
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from random import Random
 
     from ...keyspace.database import Database
@@ -33,13 +31,13 @@ SPARE_BYTES: Final = 128 * 1024
 SPARE_SHARE: Final = 128
 #: The footprint is measured again when the accounted memory has changed by this fraction (1/n).
 MEASURED_SHARE: Final = 32
-#: Time limits in seconds for accounting the existing keys: when the limit is set, and in each later step.
-FIRST_COUNT: Final = 0.004
-NEXT_COUNT: Final = 0.001
+#: Time limits in seconds for stamping the existing keys: when the policy is set, and in each later step.
+FIRST_STAMPS: Final = 0.004
+NEXT_STAMPS: Final = 0.001
 
 
 class MemoryLimit:
-    """The limit of one engine. ``accounting`` is None while no option needs it."""
+    """The limit of one engine."""
 
     def __init__(
         self,
@@ -59,7 +57,7 @@ class MemoryLimit:
         self._databases = databases
         self._interests = interests
         self._evicting = evicting
-        self.accounting: MemoryAccounting | None = None
+        self.accounting = databases.accounting
         self._known: tuple[Any, ...] = ()  #: the options at the last ``configure``
         self._usage_kind = ""
         self.footprint = footprint
@@ -75,40 +73,28 @@ class MemoryLimit:
         """Call after options, the role or the loading state have changed."""
         config = self._config
         exempt = self._readiness.loading or (self._readiness.is_replica and config.replica_ignore_maxmemory)
-        known = (config.maxmemory, config.maxmemory_policy, config.lfu_decay_time, exempt)
+        known = (config.maxmemory, config.maxmemory_policy, self._readiness.loading, exempt)
         if known == self._known:
             return
+        has_loaded = bool(self._known) and self._known[2] and not self._readiness.loading
         self._known = known
         policy = Policy.named(str(config.maxmemory_policy))
         self._evicting.obey(policy)
         kind = policy.order if policy.order == "lfu" or (policy.order == "lru" and config.maxmemory) else ""
         kind = "lrm" if policy.writes_only else kind
-        keeps = bool(kind or config.maxmemory) and not self._readiness.loading
-        if kind != self._usage_kind or keeps != (self.accounting is not None):
-            self._keep(kind, keeps)
-        self.measure()
-
-    def _keep(self, kind: str, keeps: bool) -> None:
-        """Start or stop accounting, and choose the kind of access tracking."""
+        if has_loaded:
+            for database in self._databases.opened:
+                database.expect_unstamped()
         if kind != self._usage_kind:
             self._usage_kind = kind
             for database in self._databases.opened:
-                database.track_usage(self._new_usage())
-            if self.accounting is not None:
-                self.accounting.recount()  # registers every key with the new tracker
-        if not keeps:
-            self.accounting = None
-        elif self.accounting is None:
-            self.accounting = MemoryAccounting(self._databases.opened, self._alarm)
-        for database in self._databases.opened:
-            database.accounting = self.accounting
-        self._interests.declare(Interest.ACCOUNTING, keeps)
-        if self.accounting is not None:
-            self.accounting.count(self._spent_in(FIRST_COUNT))
+                self.adopt(database)
+            self._interests.declare(Interest.WRITE_STAMPS, kind == "lrm")
+        self._stamp(FIRST_STAMPS)
+        self.measure()
 
     def adopt(self, database: Database) -> None:
-        """A database is used for the first time."""
-        database.accounting = self.accounting
+        """A database is used for the first time, or under another policy."""
         database.track_usage(self._new_usage())
 
     def _new_usage(self) -> Usage | None:
@@ -119,54 +105,56 @@ class MemoryLimit:
             return Modification(self._time)
         return Recency(self._time) if self._usage_kind == "lru" else None
 
-    def _spent_in(self, seconds: float) -> Callable[[], bool]:
-        stopwatch = self._time.stopwatch
-        until = stopwatch() + seconds
-        return lambda: stopwatch() >= until
+    @property
+    def _is_stamping(self) -> bool:
+        """Whether keys wait for their first stamp."""
+        if not self._usage_kind or self._readiness.loading:
+            return False
+        return any(database.usage is not None and database.usage.unstamped for database in self._databases.opened)
+
+    def _stamp(self, seconds: float) -> None:
+        if self._is_stamping:
+            stopwatch = self._time.stopwatch
+            until = stopwatch() + seconds
+            any(database.stamp_keys(lambda: stopwatch() >= until) for database in self._databases.opened)
 
     # ---- measuring
 
+    def check(self) -> None:
+        """Call after a command if ``accounting.due``."""
+        accounting = self.accounting
+        if not accounting.complete:
+            self._databases.settle()
+        if accounting.size > accounting.limit:
+            self.alarm()
+
     def measure(self) -> None:
-        """Measure the memory other than keys. Called about ten times a second."""
-        self.footprint.measure(self.accounting)
-        self._measured = 0 if self.accounting is None else self.accounting.used
-        self._set_limit()
-
-    def learn(self) -> None:
-        """Update the estimate of the allocator's overhead, and measure."""
-        self.footprint.learn(self.accounting)
-        self.measure()
-
-    def has_room(self, size: int) -> bool:
-        """Whether ``size`` more bytes fit under the limit, after eviction if the policy allows it."""
+        """Measure the memory other than keys. Called about ten times a second while there is a limit."""
         accounting = self.accounting
-        if accounting is None:
-            return True
-        evicts = self._evicting.policy.order and not self.starved
-        return size + (0 if evicts else accounting.used) <= accounting.limit
-
-    def _set_limit(self) -> None:
-        accounting = self.accounting
-        if accounting is None:
-            self._relieved()
-            return
-        limit, exempt = self._config.maxmemory, self._known[-1]
-        accounting.limit = inf if not limit or exempt else self.footprint.room(limit)
-        accounting.early_limit = accounting.limit - self._spare // 2
-        if accounting.used > accounting.limit and accounting.complete:
-            self._alarm()
+        self._databases.settle()
+        self.footprint.measure()
+        self._measured = accounting.size
+        maxmemory, exempt = self._config.maxmemory, self._known[-1]
+        limit = inf if not maxmemory or exempt else maxmemory - self.footprint.beside
+        accounting.set_limits(limit, limit - self._spare(limit) // 2)
+        if accounting.size > limit:
+            self.alarm()
         elif self.pressed:
             self._relieved()
 
-    @property
-    def _spare(self) -> int:
-        """The reserve that eviction frees beyond what is needed, in bytes."""
-        accounting = self.accounting
-        if accounting is None or accounting.limit == inf or not self._evicting.policy.order:
-            return 0
-        return min(SPARE_BYTES, max(0, int(accounting.limit)) // SPARE_SHARE)
+    def has_room(self, size: int) -> bool:
+        """Whether ``size`` more bytes fit under the limit, after eviction if the policy allows it."""
+        evicts = self._evicting.policy.order and not self.starved
+        return size + (0 if evicts else self.accounting.size) <= self.accounting.limit
 
-    def _alarm(self) -> None:
+    def _spare(self, limit: float) -> int:
+        """The reserve that eviction frees beyond what is needed, in bytes."""
+        if limit == inf or not self._evicting.policy.order:
+            return 0
+        return min(SPARE_BYTES, max(0, int(limit)) // SPARE_SHARE)
+
+    def alarm(self) -> None:
+        """Have the next request pass the gates."""
         if not self.pressed:
             self.pressed = True
             self._readiness.object_if(Objection.MAXMEMORY, True)
@@ -176,32 +164,29 @@ class MemoryLimit:
     def relieve(self) -> bool:
         """Evict keys if the limit is exceeded. Returns False if the node is out of memory."""
         accounting = self.accounting
-        if accounting is None or not self.pressed or not self._may_evict():
+        if not self.pressed or not self._may_evict():
             return True
-        if abs(accounting.used - self._measured) * MEASURED_SHARE > self._measured:
+        if abs(accounting.size - self._measured) * MEASURED_SHARE > self._measured:
             self.measure()
         evicts = self._evicting.policy.order and not self._config.import_mode
-        if evicts and accounting.used > accounting.early_limit:
-            self.starved = not self._evicting.make_room(accounting, accounting.limit - self._spare)
+        if evicts and accounting.size > accounting.early_limit:
+            self.starved = not self._evicting.make_room(accounting.limit - self._spare(accounting.limit))
         else:
             self.starved = True
-        self.starved = self.starved and accounting.used > accounting.limit
-        if accounting.used <= accounting.limit:
+        self.starved = self.starved and accounting.size > accounting.limit
+        if accounting.size <= accounting.limit:
             self._relieved()
         elif self._exceeded_since is None:
             self._exceeded_since = self._time.stopwatch()
         return not self.starved
 
     def _may_evict(self) -> bool:
-        return (
-            self.accounting is not None
-            and self.accounting.complete
-            and not (
-                self._readiness.loading
-                or self._readiness.pausing.until is not None
-                or self._readiness.busy is not None
-                or (self._readiness.is_replica and self._config.replica_ignore_maxmemory)
-            )
+        return not (
+            self._is_stamping
+            or self._readiness.loading
+            or self._readiness.pausing.until is not None
+            or self._readiness.busy is not None
+            or (self._readiness.is_replica and self._config.replica_ignore_maxmemory)
         )
 
     def _relieved(self) -> None:
@@ -216,23 +201,13 @@ class MemoryLimit:
     @property
     def deadline(self) -> int | None:
         """The current time if ``tick`` has work to do, or None."""
-        accounting = self.accounting
-        if accounting is None or not (
-            not accounting.complete or (self.pressed and self._evicting.policy.order and not self.starved)
-        ):
-            return None
-        return self._time.now if not accounting.complete or self._may_evict() else None
+        evicts = self.pressed and self._evicting.policy.order and not self.starved and self._may_evict()
+        return self._time.now if evicts or self._is_stamping else None
 
     def tick(self) -> None:
-        """Continue unfinished accounting or eviction."""
-        accounting = self.accounting
-        if accounting is None:
-            return
-        if not accounting.complete:
-            if not accounting.count(self._spent_in(NEXT_COUNT)):
-                self.measure()
-        elif self.pressed:
-            self.relieve()
+        """Continue unfinished stamping or eviction."""
+        self._stamp(NEXT_STAMPS)
+        self.relieve()
 
     # ---- INFO
 

@@ -15,7 +15,7 @@ class Interest(IntEnum):
     MESSAGES = auto()  #: client-side caching or keyspace events
     DETAILS = auto()  #: events that only plain commands publish, such as those for misses, new keys and hash fields
     SERVICES = auto()
-    ACCOUNTING = auto()
+    WRITE_STAMPS = auto()  #: the LRM policies
     MIGRATION = auto()  #: slots are being sent to another node
 
 
@@ -39,6 +39,6 @@ class Interests:
         if applies != (interest in declared):
             declared ^= {interest}
             self.observed = bool(declared)
-            self._databases.observe(bool(declared - {Interest.ACCOUNTING}))
+            self._databases.observe(bool(declared - {Interest.WRITE_STAMPS}))
             if interest is not Interest.OBSERVED_KEYS:
                 self._readiness.update_lane()

@@ -6,7 +6,6 @@ from collections.abc import Callable, Sequence
 
 from ...keyspace.database import Database
 from ...keyspace.slots import key_slot
-from ..call import Call
 from .blocking import BlockedClients
 from .interests import Interest, Interests
 from .monitors import Monitors
@@ -20,7 +19,6 @@ class Observers:
 
     def __init__(
         self,
-        call: Call,
         interests: Interests,
         observed: ObservedKeys,
         messages: Messages,
@@ -28,7 +26,6 @@ class Observers:
         watches: Watches,
         waiting: BlockedClients,
     ) -> None:
-        self._call = call
         self.interests = interests
         self.observed = observed
         self.messages = messages
@@ -44,11 +41,9 @@ class Observers:
 
     def signal_modified(self, database: Database, key: bytes, event: str | None, *, wakes: bool = True) -> None:
         """Report a changed key. Blocked clients are retried only if ``wakes``."""
-        if database.accounting is not None:
-            database.accounting.changed(database, key_slot(key), key, self._call.words)
         if database.feed.prefixes:
             database.feed.changed(database.index, key)
-        if database.usage is not None and not database.usage.counts_reads and database.get(key) is not None:
+        if database.usage is not None and not database.usage.counts_reads and key in database.values[key_slot(key)]:
             database.usage.used(key_slot(key), key)
         if self.migration is not None:
             self.migration(database, key)

@@ -56,6 +56,11 @@ class Stats:
     expire_cycle_cpu_ms: float = 0.0
     expire_time_cap_reached: int = 0
     evicted: int = 0
+    defrag_hits: int = 0
+    defrag_misses: int = 0
+    defrag_key_hits: int = 0
+    defrag_key_misses: int = 0
+    defrag_ms: int = 0
     bytes_in: int = 0
     bytes_out: int = 0
     protocol_faults: int = 0

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from heapq import nsmallest
 from itertools import count, islice
-from sys import getsizeof
 from typing import TYPE_CHECKING, Final, Self
 
 from sortedcontainers import SortedList
@@ -28,7 +27,10 @@ _THINNING: Final = 4
 #: Bytes of an empty one.
 _OVERHEAD: Final = 900
 #: Overhead per element in dicts, lists and tuples, in bytes.
-_ELEMENT: Final = 220
+_ELEMENT: Final = 340
+#: Bytes for each link that an element may have on the lowest layer, and of attributes without their text.
+_LINK: Final = 4
+_ATTRIBUTES: Final = 120
 #: Elements freed per step.
 _PORTION: Final = 256
 
@@ -43,9 +45,7 @@ _numbers: Final = count(1)
 class VectorSet(Value, name="vectorset"):
     """A vector set. ``degree``: the links of an element (M of VADD)."""
 
-    __slots__ = ("_names", "_number", "_sorted", "added", "attributes", "graph", "places", "projection")
-
-    weighed_each_write = False
+    __slots__ = ("_names", "_number", "_sorted", "_text", "added", "attributes", "graph", "places", "projection")
 
     def __init__(self, dimension: int, coding: Coding, degree: int, projection: Projection | None = None) -> None:
         self.graph = Graph(dimension, coding, degree)
@@ -56,6 +56,7 @@ class VectorSet(Value, name="vectorset"):
         self._sorted: SortedList[bytes] | None = None  #: all names; built on the first range query
         self.added = 0  #: elements that have ever been added
         self._number = 0
+        self._text = 0  #: bytes of all names and attributes
 
     def __len__(self) -> int:
         return len(self._names)
@@ -97,6 +98,7 @@ class VectorSet(Value, name="vectorset"):
         self.graph.add(self.code(vector), level, width)
         self.places[name] = len(self._names)
         self._names.append(name)
+        self._text += len(name)
         self.added += 1
         return not known
 
@@ -105,13 +107,14 @@ class VectorSet(Value, name="vectorset"):
         if name not in self.places:
             return False
         self._forget(name)
-        self.attributes.pop(name, None)
+        self.describe(name, b"")
         if self._sorted is not None:
             self._sorted.remove(name)
         return True
 
     def _forget(self, name: bytes) -> None:
         place = self.places.pop(name)
+        self._text -= len(name)
         self.graph.remove(place)
         last = self._names.pop()
         if place < len(self._names):
@@ -120,6 +123,7 @@ class VectorSet(Value, name="vectorset"):
 
     def describe(self, name: bytes, attributes: bytes) -> None:
         """Set the attributes of an element; an empty value removes them."""
+        self._text += len(attributes) - len(self.attributes.get(name, b""))
         if attributes:
             self.attributes[name] = attributes
         else:
@@ -129,6 +133,7 @@ class VectorSet(Value, name="vectorset"):
         """Add an element whose links are still to come, for a loader."""
         self.places[name] = len(self._names)
         self._names.append(name)
+        self._text += len(name)
         self.graph.points.append(code)
 
     # ---- reading
@@ -215,7 +220,7 @@ class VectorSet(Value, name="vectorset"):
         made.places = self.places.copy()
         made._names = self._names[:]
         made.attributes = self.attributes.copy()
-        made.added = self.added
+        made.added, made._text = self.added, self._text
         return made
 
     def take_apart(self) -> Iterator[object]:
@@ -232,25 +237,18 @@ class VectorSet(Value, name="vectorset"):
             yield None
 
     def memory(self, samples: int | None = None) -> int:
-        """Estimate the size in bytes from a sample of elements (None: all)."""
-        size = len(self._names)
-        looked = size if not samples else min(size, samples)
-        total = _OVERHEAD + len(self.graph.points.data) + (len(self.projection.weights) if self.projection else 0)
-        if looked:
-            names = sum(getsizeof(name) for name in self._names[:looked])
-            links = sum(getsizeof(others) for layers in self.graph.links[:looked] for others in layers)
-            total += (names + links) * size // looked + _ELEMENT * size
-        described = len(self.attributes)
-        if described:
-            some = list(islice(self.attributes.values(), looked))
-            total += (sum(map(getsizeof, some)) // len(some) + 90) * described
-        return total
+        """An estimate of the bytes held, from running totals."""
+        size, graph = len(self._names), self.graph
+        total = _OVERHEAD + len(graph.points.data) + (len(self.projection.weights) if self.projection else 0)
+        links = _LINK * min(size, 2 * graph.degree)
+        return total + self._text + (_ELEMENT + links) * size + _ATTRIBUTES * len(self.attributes)
 
     def check(self) -> None:
         """Assert the invariants."""
         size = len(self._names)
         assert len(self.places) == len(self.graph) == len(self.graph.points) == size
         assert all(self.places[name] == place for place, name in enumerate(self._names))
+        assert self._text == sum(map(len, (*self._names, *self.attributes.values())))
         assert self.attributes.keys() <= self.places.keys()
         assert self._sorted is None or list(self._sorted) == sorted(self._names)
         assert sound(self.graph.links)

@@ -162,10 +162,6 @@ resource.setrlimit(resource.RLIMIT_NOFILE, (256, resource.getrlimit(resource.RLI
 _function = ctypes.CDLL.__getitem__
 
 
-class _MallocInfo(ctypes.Structure):
-    _fields_ = (("fields", ctypes.c_size_t * 10),)
-
-
 def _second_word(reference):
     return ctypes.c_uint64.from_buffer(reference._obj, 8)
 
@@ -178,18 +174,10 @@ def _proc_pidinfo(pid, flavor, argument, task, size):
     return size
 
 
-def _malloc_zone_statistics(zone, statistics):
-    mallinfo = _function(ctypes.CDLL(None), "mallinfo2")
-    mallinfo.restype = _MallocInfo
-    fields = mallinfo().fields
-    _second_word(statistics).value = fields[4] + fields[7]
-
-
 def _function_of_macos(library, name):
     if name in ("prctl", "malloc_trim", "mallinfo2", "pthread_setname_np"):
         raise AttributeError(name)
-    own = {"proc_pidinfo": _proc_pidinfo, "malloc_zone_statistics": _malloc_zone_statistics}
-    return own.get(name) or _function(library, name)
+    return _proc_pidinfo if name == "proc_pidinfo" else _function(library, name)
 
 
 ctypes.CDLL.__getitem__ = _function_of_macos

@@ -1,18 +1,18 @@
 """INFO memory.
 
-``used_memory`` excludes the interpreter and the program, so it can be compared with ``maxmemory``. It comes from the
-memory accounting while that is on, and otherwise from what the process has allocated since its start.
+``used_memory`` excludes the interpreter and the program, so it can be compared with ``maxmemory``. The allocator's
+figures add to it what the pages of the process's heap hold beyond their blocks.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ....keyspace.size_estimate import ENTRY, EXPIRY
 from ....resp.info_text import human
 from ....state.context import Context
 from ....state.keys.footprint import STARTUP
 from ....state.world import Facts
+from ....values import heap
 from .fields import Fields, two_decimals
 
 if TYPE_CHECKING:
@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 def memory(ctx: Context, facts: Facts) -> Fields:
     """The fields of the section."""
     rss, startup = facts["rss"], facts["rss_startup"]
-    used, dataset, overhead = in_use(ctx, facts)
+    used, dataset, overhead = in_use(ctx)
+    pages = heap.figures()
+    active, resident = used + pages.active - pages.allocated, used + pages.resident - pages.allocated
     peak = max(facts["rss_peak"] - startup, used)
     limit = ctx.config.maxmemory
     pending = freed = 0
@@ -43,8 +45,8 @@ def memory(ctx: Context, facts: Facts) -> Fields:
         ("used_memory_dataset", dataset),
         ("used_memory_dataset_perc", two_decimals(100 * dataset / max(1, used - STARTUP)) + "%"),
         ("allocator_allocated", used),
-        ("allocator_active", used),
-        ("allocator_resident", used),
+        ("allocator_active", active),
+        ("allocator_resident", resident),
         ("total_system_memory", facts["memory_total"]),
         ("total_system_memory_human", human(facts["memory_total"])),
         *_scripts(ctx.scripts),
@@ -52,37 +54,30 @@ def memory(ctx: Context, facts: Facts) -> Fields:
         ("maxmemory", limit),
         ("maxmemory_human", human(limit)),
         ("maxmemory_policy", ctx.config.maxmemory_policy),
-        ("allocator_frag_ratio", "1.00"),
-        ("allocator_frag_bytes", 0),
-        ("allocator_rss_ratio", "1.00"),
-        ("allocator_rss_bytes", 0),
-        ("rss_overhead_ratio", "1.00"),
-        ("rss_overhead_bytes", 0),
+        ("allocator_frag_ratio", two_decimals(active / used)),
+        ("allocator_frag_bytes", active - used),
+        ("allocator_rss_ratio", two_decimals(resident / active)),
+        ("allocator_rss_bytes", resident - active),
+        ("rss_overhead_ratio", two_decimals(rss / resident)),
+        ("rss_overhead_bytes", rss - resident),
         ("mem_fragmentation_ratio", two_decimals(rss / used)),
         ("mem_fragmentation_bytes", rss - used),
         *_buffers(ctx),
         *_slot_migrations(ctx),
         ("mem_cluster_links", 0),
         ("mem_aof_buffer", ctx.readiness.aof.buffered),
-        ("mem_allocator", "pymalloc"),
-        ("active_defrag_running", 0),
+        ("mem_allocator", heap.ALLOCATOR),
+        ("active_defrag_running", ctx.config.active_defrag_cycle_max if ctx.keys.compaction.running else 0),
         ("lazyfree_pending_objects", pending),
         ("lazyfreed_objects", freed),
     ]
 
 
-def in_use(ctx: Context, facts: Facts) -> tuple[int, int, int]:
+def in_use(ctx: Context) -> tuple[int, int, int]:
     """The used memory, split into data set and overhead."""
     ctx.keys.memory.measure()
-    accounting, footprint = ctx.keys.memory.accounting, ctx.keys.memory.footprint
-    if accounting is None:
-        grown = facts["allocated"]() if "allocated" in facts else facts["rss"] - facts["rss_startup"]
-        used = STARTUP + max(0, grown)
-        overhead = min(used, footprint.beside)
-    else:
-        used = footprint.used(accounting.used)
-        overhead = used - accounting.used
-    return used, used - overhead, overhead
+    used, dataset = ctx.keys.memory.footprint.used, ctx.keys.memory.accounting.used
+    return used, dataset, used - dataset
 
 
 def _buffers(ctx: Context) -> Fields:
@@ -163,8 +158,8 @@ def memory_report(ctx: Context) -> dict[bytes, Any]:
     for database in sorted(ctx.keys.databases.opened, key=lambda opened: opened.index):
         if database.size:
             found[b"db.%d" % database.index] = {
-                b"overhead.hashtable.main": ENTRY * database.size,
-                b"overhead.hashtable.expires": EXPIRY * database.expiring,
+                b"overhead.hashtable.main": database.tally.table_bytes,
+                b"overhead.hashtable.expires": 0,  # a key's time is in its entry
                 b"overhead.hashtable.slot-to-keys": 0,  # keys are stored by slot, so there is no index
             }
     found |= {

@@ -90,8 +90,6 @@ cdef int append(Lane lane, Addition *addition) except -1:
     cdef Py_ssize_t position = 0
     if not (<Chunk>tail_of(series)).append(addition.time, addition.value):
         (<object>field_get(series, TIMELINE)).append(addition.time, addition.value)
-        if lane.accounting != NULL:
-            lane.settle(&addition.target)
     while PyDict_Next(field_get(series, RULES), &position, NULL, &rule):
         (<Aggregator>rule).add(addition.time, addition.value)
     used(lane, &addition.target)

@@ -27,6 +27,7 @@ cdef int call_plain(Lane lane, Turn *turn, Request *request) except -1:
             if known.path != NULL and not known.keyed:
                 request.known = <PyObject *>known  # the path of a subcommand looks up its key itself
                 if run_path(lane, known, request):
+                    lane.check_memory()
                     return lane.record_call(turn, request, before)
     if known is None or not known.fewest <= request.count <= known.most or not served_here(lane, request, known, words):
         return perform(lane, turn, words)
@@ -135,6 +136,7 @@ cdef int invoke(Lane lane, Turn *turn, CommandEntry known, list words) except -1
     if PyDict_GET_SIZE(field_get(<PyObject *>lane.waiting, READY)):
         close_run(lane)
         lane.waiting.serve()
+    lane.check_memory()
     if PyList_GET_SIZE(field_get(session, SESSION.out)) > first_reply:
         # The command has queued output itself; the earlier replies must precede it.
         out = <object>field_get(session, SESSION.out)

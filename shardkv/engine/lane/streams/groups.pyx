@@ -131,8 +131,6 @@ cdef int xreadgroup(Lane lane, Request *request) except -1:
     try:
         if lane.seek(&other, reading.key):
             done = read_group(lane, &other, &reading)
-            if done and lane.accounting != NULL:
-                lane.settle(&other)
     finally:
         Py_XDECREF(other.key)
     return done

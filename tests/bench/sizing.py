@@ -1,0 +1,107 @@
+"""What a full cache needs of its machine: memory and disk, as multiples of ``maxmemory``."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from random import Random
+from typing import Final
+
+from tests.support.processes import Node
+from tests.support.replication import link_to, replication
+
+from .memory import resident, send
+
+LIMIT: Final = 500 * 2**20
+#: The most that a node may grow by while it does not save.
+MOST: Final = 1.25
+#: Writes between two measurements take this share (1/n) of the limit.
+PORTIONS: Final = 100
+
+
+def _writes(rng: Random, size: int, count: int, keys: int) -> Iterator[tuple[bytes, ...]]:
+    """Values of about ``size`` bytes, which cannot be compressed."""
+    for _ in range(count):
+        yield (
+            b"SET",
+            b"%d:%d" % (size, rng.randrange(keys)),
+            rng.randbytes(rng.randint(size * 9 // 10, size * 11 // 10)),
+        )
+
+
+def _with_children(pid: int) -> int:
+    """The memory of a process and its children, with shared pages counted once."""
+    total = 0
+    for each in (pid, *Path(f"/proc/{pid}/task/{pid}/children").read_text().split()):
+        with contextlib.suppress(OSError):
+            total += sum(map(int, re.findall(r"^Pss: +(\d+)", Path(f"/proc/{each}/smaps_rollup").read_text(), re.M)))
+    return total * 1024
+
+
+def _disk(node: Node) -> int:
+    total = 0
+    for path in node.directory.rglob("*"):
+        with contextlib.suppress(OSError):
+            total += path.stat().st_size
+    return total
+
+
+def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: None) -> dict[str, float]:
+    """The growth of memory and the size of the files in each situation."""
+    rng, found = Random(1), dict[str, float]()
+
+    def note(name: str, size: int) -> None:
+        found[name] = max(found.get(name, 0), size / limit)
+
+    def write(size: int) -> None:
+        send(node, _writes(rng, size, limit // PORTIONS // size, 2 * limit // size))
+
+    options = {"save": "", "maxmemory": limit, "maxmemory_policy": "allkeys-lru", "repl_diskless_sync_delay": 0}
+    with Node(**options) as node, node.client(timeout=120) as client:
+        empty, shared = resident(node.pid), _with_children(node.pid)
+        for name, size in (("full", 300), ("values change in size", 3000), ("values change in size", 1000)):
+            progress(f"sizing: {name}")
+            for _ in range(2 * PORTIONS):
+                write(size)
+                note(f"memory: {name}", resident(node.pid) - empty)
+        client.must("BGSAVE")
+        while replication(client, "persistence")["rdb_bgsave_in_progress"] == "1":
+            write(1000)
+            note("memory: with the child that saves", _with_children(node.pid) - shared)
+        note("disk: a snapshot", _disk(node))
+        for mode in ("disabled", "swapdb"):
+            progress(f"sizing: repl-diskless-load {mode}")
+            with Node(**options, repl_diskless_load=mode) as replica, replica.client(timeout=120) as copy:
+                before = resident(replica.pid)
+                link_to(node, copy, 120)
+                copy.must("REPLICAOF", "NO", "ONE")
+                link_to(node, copy, 120)
+                peak = int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{replica.pid}/status").read_text())[0]) * 1024
+                note(f"memory: a replica's second full sync, repl-diskless-load {mode}", peak - before)
+        progress("sizing: the AOF")
+        (node.directory / "dump.rdb").unlink()
+        client.must("CONFIG", "SET", "appendonly", "yes")
+        rewrites = 0
+        while rewrites < 2:
+            state = replication(client, "persistence")
+            if state["aof_rewrite_in_progress"] == "0":
+                rewrites = int(state["aof_rewrites"])
+                write(1000)
+            note("disk: the AOF, without writes during its rewrite", _disk(node))
+    return found
+
+
+def missed(found: dict[str, float]) -> list[str]:
+    """One sentence for each situation without a copy in which the node grows too much."""
+    return [
+        f"sizing: {name}: {found[name]:.2f} times maxmemory, promised {MOST} at most"
+        for name in ("memory: full", "memory: values change in size")
+        if found[name] > MOST
+    ]
+
+
+def as_table(found: dict[str, float]) -> str:
+    """One line for each situation."""
+    return "\n".join(f"{name:<70}{share:>6.2f}" for name, share in found.items())
