@@ -17,8 +17,8 @@ from .core import Core
 from .effects import CountKeys, Persist
 from .failover.manual_failover import fail_over
 from .failover.resignation import resign
-from .handover import begin_taking, doubt
-from .losses import hand_over, keep
+from .migration.handover import begin_taking, doubt
+from .migration.losses import hand_over, keep
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from .orders import (
     AddSlots,
@@ -120,8 +120,8 @@ def _reset(core: Core, order: ResetNode) -> Reply:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.
     core.view = core.view.amend(me.id, shard_id=core.new_id())
-    core.successor = None
-    core.lost.clear()
+    core.losses.successor = None
+    core.losses.unclaimed.clear()
     core.remove_nodes(list(core.peers))
     core.forgotten.clear()
     core.view = core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={})
@@ -203,7 +203,7 @@ def _set_slot_stable(core: Core, order: SetSlotStable) -> Reply:
     core.view = core.view.but(
         migrating=_less(core.view.migrating, order.slot), importing=_less(core.view.importing, order.slot)
     )
-    for target in core.doubts:
+    for target in core.doubts.since:
         core.view = core.view.withdraw_offer(target, core.view.doubted & 1 << order.slot)
     return OK
 
@@ -283,7 +283,7 @@ def _give_slots(core: Core, order: GiveSlots) -> Reply:
 def _lost_last(core: Core, owner: NodeId) -> None:
     """If this node lost its last slot, replicate the new owner once no keys are left."""
     if not core.view.me.slots and core.settings.allow_replica_migration:
-        core.successor = owner
+        core.losses.successor = owner
         core.out.append(CountKeys(0))
 
 

@@ -1,8 +1,7 @@
 """The cluster machine's mutable state, shared by its modules, and basic operations on it.
 
-The rules are in other modules (``links``, ``gossip``, ``message_handling``, ``failure_detection``, ``slot_claims``,
-``administration``). This one holds what they share: the current view, the peers, the effects collected so far and the
-header that every message carries.
+The rules are in other modules, which ``machine.py`` lists. Each keeps its own state in one record here. What they share
+is the current view, the peers, the effects collected so far and the header that every message carries.
 """
 
 from __future__ import annotations
@@ -15,10 +14,15 @@ from typing import TYPE_CHECKING
 
 from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, Header, Message, Pong
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
+from .events import Progress
 from .failover.position import Position
 from .failover.replica_staleness import ReplicaStaleness
-from .nodes import HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
-from .peers import Peer, Search
+from .failover.state import Comparison, Election, ManualFailover, Resignation, Watch
+from .migration.state import Doubts, Losses, Strays, Succession
+from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
+from .peers import Pace, Peer, Search
+from .phases import Health, Phase, Standing
+from .promises import Promises
 from .quorum.leadership import Leadership
 from .replica_lag import ReplicaLag
 from .view import ClusterView
@@ -27,9 +31,7 @@ from .voters.state import Change, Leases
 if TYPE_CHECKING:
     from random import Random
 
-    from .failover.candidacy import Candidacy
     from .settings import Settings
-    from .slot_state import SlotState
 
 _LONGEST_REDIAL = 1.0
 _OPEN_SLOTS_TOLD = 256
@@ -46,64 +48,30 @@ class Core:
         self.now = now
         self.started = now
         self.out: list[Effect] = []
-        self.offset = 0
-        self.keys = 0
-        self.loading = False
+        # What the node has reported
+        self.data = Progress(0)
         self.position = Position(loading=True)
-        self.mflags = 0
         self.discovered = False
-        self.resigned_at: float | None = None
+        # Who may serve
+        self.standing = Standing(Phase.LOADING, "it is loading its data")
+        self.health = Health(now)
+        self.watch = Watch(now)
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
-        self.candidacy: Candidacy | None = None
-        self.election_due = float("inf")
-        self.last_vote: tuple[int, NodeId] = (0, "")
-        self.complained_at = float("-inf")
-        self.refused_at = float("-inf")
-        """When it was last logged that a node cannot join."""
-        self.takeover_ordered = False
-        self.manual_until: float | None = None
-        self.manual_target: int | None = None
-        self.pausing_for: NodeId | None = None
-        self.checking_replicas = bool(view.me.slots and view.shard_mates)
-        self.newborn = False
-        """The cluster has never served a client, so this node cannot have missed any change."""
-        self.aside_for: NodeId | None = None
-        self.aside_since = self.insist_at = now
-        self.watch_due = now
-        self.alerted = False
-        self.adopt_due = now
-        self.partners: dict[NodeId, None] = {}
-        self.partners_of: ClusterView | None = None
-        self.lost: dict[NodeId, int] = {}
-        """Slots taken from this node's shard whose new owners have not yet claimed them directly."""
-        self.successor: NodeId | None = None
-        """The node that took the last slot. This node replicates it once it has no keys left."""
-        self.split = False
-        """Another node of this shard has also become a primary."""
-        self.slot_state: SlotState | None = None
-        """On a primary its own, on a replica the one in its data (``succession.py``)."""
-        self.stated_view: ClusterView | None = None
-        self.replicated: SlotState | None = None
-        """The last state that all awaited copies have."""
-        self.unsettled = False
-        self.left: Mapping[NodeId, int] = {}
-        self.taking: Mapping[NodeId, int] = {}
-        self.doubts = dict.fromkeys(view.offered, now)
-        """The targets of the slots in doubt, and since when each one's answer counts (``handover.py``)."""
-        self.doubt_due = now if view.offered else float("inf")
-        self.primary_strays = 0
-        """The slots that this replica's primary has named in ``Header.strays``."""
-        self.inherited = view.strays if view.me.is_replica else 0
-        """Stray slots whose keys were copied from a primary (``strays.py``)."""
-        self.owned_slots = view.me.owns_slots
-        self.granted_until = float("-inf")
-        """The end of a lease that needs no answers: after a promotion, or under an earlier voter list."""
-        self.handover_until = float("-inf")
-        """Until when this replica's primary, paused for a manual failover, is sure to accept no writes."""
-        self.leases = Leases()
+        self.election = Election()
+        self.manual = ManualFailover()
+        self.resignation = Resignation()
+        self.comparison = Comparison(now, pending=bool(view.me.slots and view.shard_mates), electable_since=now)
+        self.promises = Promises(view, now + settings.node_timeout)
+        self.leases = Leases(owned_slots=view.me.owns_slots)
         self.change: Change | None = None
         self.leadership = Leadership()
+        # Slots that move
+        self.succession = Succession()
+        self.doubts = Doubts(dict.fromkeys(view.offered, now), now if view.offered else float("inf"))
+        self.strays = Strays(view.strays if view.me.is_replica else 0)
+        self.losses = Losses()
+        # Peers and links
         self.peers: dict[NodeId, Peer] = {}
         self.ids: list[NodeId] = []
         self.suspects: dict[NodeId, None] = {}
@@ -112,13 +80,11 @@ class Core:
         self.inbound: dict[int, NodeId] = {}
         self.forgotten: dict[NodeId, float] = {}
         self.agenda: list[tuple[float, int, NodeId]] = []
-        self.next_random_ping = now
-        self.gossip_since, self.gossip_pings = now, 0
-        self.health_due = now
-        self.news_due = float("inf")
+        self.pace = Pace(now, now, now)
+        self.refused_at = float("-inf")
+        """When it was last logged that a node cannot join."""
         self.address_confirmed = False
         self.search = Search(now)
-        self.minority_until = -1e18
         self.sent: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
         self.received: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
         self._links_made = 0
@@ -267,14 +233,18 @@ class Core:
         """Log a line."""
         self.out.append(Log(level, text))
 
+    def back(self, shard: str, primary: NodeId, epoch: int, seconds: float) -> None:
+        """Promise a primary a lease. This node will not help to replace it, so it no longer counts it as failed."""
+        self.promises.give(shard, primary, epoch, self.now, seconds)
+        if seconds and (node := self.view.nodes[primary]).failing:
+            self.log("notice", f"Clear FAIL state for node {primary} ({node.human_nodename}): it has a lease again.")
+            self.view = self.view.flag(primary, off=FAIL)
+
     def end_takeover(self) -> None:
-        """Forget the state of a manual failover."""
-        self.manual_until = self.manual_target = None
-        self.handover_until = float("-inf")
-        if self.takeover_ordered:
-            self.candidacy = None  # a vote that comes later is void: the primary may be writing again
-        self.takeover_ordered = False
-        self.mflags = 0
+        """Forget a manual failover, on either side."""
+        if self.manual.ordered:
+            self.election.candidacy = None  # a vote that comes later is void: the primary may be writing again
+        self.manual = ManualFailover()
 
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
@@ -282,8 +252,10 @@ class Core:
             self.view = self.view.promote(self.view.myself)
         else:
             self.view = self.view.follow(self.view.myself, primary)
-        self.primary_strays = 0
-        if self.pausing_for is None:
+        self.strays.named = 0
+        self.promises.take_back_all(self.view.myself)
+        self.election.called_until = 0.0
+        if self.manual.pausing_for is None:
             self.end_takeover()  # it was meant for the former primary
         self.replica_staleness.forget()
         self.replica_lag.forget()
@@ -305,11 +277,12 @@ class Core:
             view.strays,
             view.offered,
             view.voter_list,
-            self.offset,
-            self.keys,
-            self.mflags,
+            self.data.offset,
+            self.data.keys,
+            self.manual.ordered,
+            self.manual.paused,
             self.discovered,
-            self.unsettled,
+            self.succession.unsettled,
             self.position,
             self.settings,
         )
@@ -324,18 +297,18 @@ class Core:
                 config_epoch=speaks_for.config_epoch,
                 slots=self._packed[1],
                 primary=me.primary,
-                offset=self.offset,
+                offset=self.data.offset,
                 ip=self.settings.announce_ip,
                 port=me.port,
                 tls_port=me.tls_port,
                 bus_port=me.bus_port,
                 flags=me.flags & ~MYSELF,
-                mflags=DISCOVERED * self.discovered | UNSETTLED * self.unsettled | self.mflags,
+                mflags=DISCOVERED * self.discovered | UNSETTLED * self.succession.unsettled | self.manual.flags,
                 ok=view.state == "ok",
                 shard_id=me.shard_id,
                 hostname=me.hostname,
                 human_nodename=me.human_nodename,
-                keys=self.keys,
+                keys=self.data.keys,
                 migrating=_told(view.migrating) if me.is_primary else (),
                 importing=_told(view.importing) if me.is_primary else (),
                 zone=me.zone,

@@ -97,6 +97,8 @@ class Progress:
     """None: ``offset`` stands for it."""
     replicated: SlotState | None = None
     """On a primary, the last ``machine.slot_state`` that the awaited copies have acknowledged."""
+    disk_fault: bool = False
+    """Writes are refused, because the AOF or a snapshot cannot be written."""
 
 
 @dataclass(frozen=True, slots=True)

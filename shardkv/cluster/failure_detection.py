@@ -9,8 +9,10 @@ from __future__ import annotations
 
 from .bus.messages import Fail
 from .core import Core
+from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
+from .quorum.durability import guarding_set
 from .write_lease import leased_until
 
 _LOOK_AGAIN = 0.1
@@ -18,6 +20,9 @@ _LOOK_SOON = 0.01
 _INTERREGNUM = 0.5
 """Seconds for which a failed primary's slots count as covered if it has an eligible replica. A failover takes a few
 hundredths of a second, while clients back off much longer after CLUSTERDOWN."""
+_SCAN_PAUSE = 100e-6
+"""Seconds per known node between two scans of the node table. A thousand nodes may change at once, and a full scan
+after each change would starve all other work."""
 _REPORT_LIFE = 2
 """How long a failure report is valid, in node timeouts."""
 
@@ -118,38 +123,55 @@ def receive_fail(core: Core, reporter: NodeId, accused: NodeId) -> None:
     mark_failed(core, core.peers[accused])
 
 
+def assess_if_due(core: Core) -> None:
+    """Call ``assess`` when its time has come or the view has changed. Changes to this node count at once; those to
+    others when the next scan is allowed."""
+    health, view = core.health, core.view
+    if view is not health.assessed:
+        urgent = health.assessed is None or view.me is not health.assessed.me
+        health.due = min(health.due, core.now if urgent else health.scan_paused_until)
+    if core.now >= health.due:
+        assess(core)
+        health.assessed, health.scan_paused_until = core.view, core.now + len(core.peers) * _SCAN_PAUSE
+    if core.view.state == "ok" and core.losses.split:
+        prepare_to_serve(core)
+
+
 def assess(core: Core) -> None:
-    """Decide whether this node may serve clients, and when to check again (``core.health_due``)."""
+    """Decide whether this node may serve clients, and when to check again (``core.health.due``)."""
     view, settings, now = core.view, core.settings, core.now
-    core.health_due = float("inf")
-    if view.me.owns_slots and not core.owned_slots:
+    core.health.due, core.health.backed = float("inf"), False
+    if view.me.owns_slots and not core.leases.owned_slots:
         # Promotion by election or command also grants a lease.
-        core.granted_until = now + settings.node_timeout
-    core.owned_slots = view.me.owns_slots
+        core.leases.granted_until = now + settings.node_timeout
+    core.leases.owned_slots = view.me.owns_slots
     waiting_from_start = core.started + settings.writable_delay
-    if core.newborn:
+    if core.health.newborn:
         if _in_minority(core):
-            core.health_due = now + _LOOK_SOON
+            core.health.due = now + _LOOK_SOON
             return
-        core.newborn = False
-    elif view.me.is_primary and view.state == "fail" and (now < waiting_from_start or core.checking_replicas):
-        core.health_due = max(waiting_from_start, now + _LOOK_AGAIN)
+        core.health.newborn = False
+    elif view.me.is_primary and view.state == "fail" and (now < waiting_from_start or core.comparison.pending):
+        core.health.due = max(waiting_from_start, now + _LOOK_AGAIN)
         return
     if _in_minority(core):
         healthy = False
         # The minority state lasts until a view change or a deadline causes the next check.
-        core.minority_until = float("inf")
+        core.health.minority_until = float("inf")
     else:
+        core.health.backed = True
         healthy = not settings.require_full_coverage or _covered(core) == ALL_SLOTS
-        if core.minority_until > now:
-            core.minority_until = now
+        if core.health.minority_until > now:
+            core.health.minority_until = now
     state = "ok" if healthy else "fail"
     if state == view.state:
         return
-    # An answered ping does not say that this primary has not been replaced. A voter's grant does.
-    unsure = view.me.owns_slots and not view.voter_list.ids
-    if healthy and unsure and now < core.minority_until + settings.rejoin_delay:
-        core.health_due = min(core.health_due, core.minority_until + settings.rejoin_delay)
+    # An answered ping does not say that this primary has not been replaced. A voter's grant does, and so does
+    # leadership.
+    unsure = view.me.owns_slots and not (view.voter_list.ids or guarding_set(core))
+    if healthy and unsure and now < core.health.minority_until + settings.rejoin_delay:
+        core.health.due = min(core.health.due, core.health.minority_until + settings.rejoin_delay)
+        core.health.backed = False
         return
     core.log("warning", f"Cluster state changed: {state}")
     core.view = view.but(state="ok" if healthy else "fail")
@@ -162,7 +184,7 @@ def _in_minority(core: Core) -> bool:
     if not view.me.owns_slots:
         return reachable < view.quorum
     until = leased_until(core)
-    core.health_due = until if now < until else now + _LOOK_AGAIN
+    core.health.due = until if now < until else now + _LOOK_AGAIN
     if now >= until and view.state == "ok" and view.voter_list.ids:
         core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")
     elif now >= until and view.state == "ok":
@@ -195,5 +217,5 @@ def _has_successor(core: Core, primary: Node) -> bool:
     heirs = (node for node in core.view.replicas_of(primary.id) if not node.flags & (FAIL | NOFAILOVER))
     if core.now >= until or next(heirs, None) is None:
         return False
-    core.health_due = min(core.health_due, until)
+    core.health.due = min(core.health.due, until)
     return True

@@ -1,7 +1,8 @@
 """Gossip: random pings, and building and processing gossip sections.
 
 A packet covers a random tenth of the nodes (at least three) and every PFAIL node. Failure reports therefore reach a
-majority within a node timeout at any cluster size.
+majority within a node timeout at any cluster size. Its times are converted to this node's clock, by an offset that each
+pong of the sender renews.
 """
 
 from __future__ import annotations
@@ -14,8 +15,6 @@ from .failure_detection import receive_fail_report
 from .nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from .peers import Peer
 
-_SKEW = 0.5
-"""Timestamps more than this many seconds in the future are ignored."""
 _TIME_TO_ANSWER = 0.25
 """Seconds for which a pending connect is not interrupted by an address from gossip."""
 _GOSSIP_PINGS_MAX = 32
@@ -45,10 +44,10 @@ def ping_without_gossip(core: Core, peer: Peer) -> None:
 def may_gossip(core: Core) -> bool:
     """Whether the next ping may carry gossip; only the first few per second do. Otherwise a node that joins a thousand
     others would spend seconds exchanging the same entries with each."""
-    if core.now >= core.gossip_since + 1.0:
-        core.gossip_since, core.gossip_pings = core.now, 0
-    core.gossip_pings += 1
-    return core.gossip_pings <= _GOSSIP_PINGS_MAX
+    if core.now >= core.pace.gossip_since + 1.0:
+        core.pace.gossip_since, core.pace.gossip_pings = core.now, 0
+    core.pace.gossip_pings += 1
+    return core.pace.gossip_pings <= _GOSSIP_PINGS_MAX
 
 
 def notify_replicas(core: Core, primary: Node) -> None:
@@ -84,7 +83,7 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
         node, peer = nodes[about], peers[about]
         if about != to and not node.flags & _SILENT and (peer.link is not None or node.slots):
             entry = peer.entry
-            if entry is None or peer.entry_node is not node or entry.pong_received != peer.pong_received:
+            if entry is None or peer.entry_node is not node or entry.pong_received != _last_answer(peer):
                 entry = _entry(node, peer)
             entries.append(entry)
     for about in core.suspects:
@@ -93,10 +92,14 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
     return tuple(entries)
 
 
+def _last_answer(peer: Peer) -> float:
+    return peer.pong_received if peer.pong_received > peer.born else 0.0
+
+
 def _entry(node: Node, peer: Peer) -> GossipEntry:
     peer.entry_node = node
     peer.entry = entry = GossipEntry(
-        node.id, node.ip, node.port, node.tls_port, node.bus_port, node.flags & ~MYSELF, peer.pong_received
+        node.id, node.ip, node.port, node.tls_port, node.bus_port, node.flags & ~MYSELF, _last_answer(peer)
     )
     return entry
 
@@ -104,7 +107,8 @@ def _entry(node: Node, peer: Peer) -> GossipEntry:
 def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) -> None:
     """Process a gossip section. ``sender`` is None for an unknown node's MEET: its nodes are added, but its failure
     reports are ignored."""
-    peers, myself, latest = core.peers, core.view.myself, core.now + _SKEW
+    peers, myself, now = core.peers, core.view.myself, core.now
+    offset = None if sender is None else peers[sender.id].clock_offset
     votes = sender is not None and core.view.votes(sender)
     strangers: dict[NodeId, Node] = {}
     for entry in entries:
@@ -114,14 +118,15 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
                 _add_unknown(core, entry, strangers)
             continue
         failing = entry.flags & FAILING
-        if peer.seen_alive < entry.pong_received <= latest:
-            peer.seen_alive = entry.pong_received
+        answered = 0.0 if offset is None or not entry.pong_received else entry.pong_received + offset
+        if peer.seen_alive < answered <= now:
+            peer.seen_alive = answered
         if (failing or peer.reports) and votes and sender is not None and peer.id != sender.id:
             receive_fail_report(core, sender, peer, entry.flags)
         if failing:
             continue
-        if not peer.ping_sent and not peer.reports and peer.pong_received < entry.pong_received <= latest:
-            peer.pong_received = entry.pong_received
+        if not peer.ping_sent and not peer.reports and peer.pong_received < answered <= now:
+            peer.pong_received = answered
         if not peer.link_up:
             node = core.view.nodes[entry.id]
             if (node.flags & (FAILING | NOADDR) or _moved(core, peer)) and not entry.flags & NOADDR:

@@ -30,8 +30,8 @@ _AGAIN = 0.01
 
 def tend(core: Core) -> None:
     """Run the checks that are due."""
-    if core.now >= core.next_random_ping:
-        core.next_random_ping = core.now + _PING_EVERY
+    if core.now >= core.pace.next_random_ping:
+        core.pace.next_random_ping = core.now + _PING_EVERY
         ping_random_peer(core)
     agenda = core.agenda
     while agenda and agenda[0][0] <= core.now:
@@ -45,7 +45,7 @@ def tend(core: Core) -> None:
 def _postpone(core: Core) -> None:
     """Move the next checks back where pongs have made them needless, which saves a wake-up for each."""
     agenda = core.agenda
-    while agenda and agenda[0][0] < core.next_random_ping:
+    while agenda and agenda[0][0] < core.pace.next_random_ping:
         due, _, node = agenda[0]
         peer = core.peers.get(node)
         if peer is not None and peer.due == due:
@@ -58,7 +58,7 @@ def _postpone(core: Core) -> None:
 
 def deadline(core: Core) -> float:
     """When ``tend`` is next due."""
-    return min(core.next_random_ping, core.agenda[0][0]) if core.agenda else core.next_random_ping
+    return min(core.pace.next_random_ping, core.agenda[0][0]) if core.agenda else core.pace.next_random_ping
 
 
 def link_up(core: Core, peer: Peer) -> None:

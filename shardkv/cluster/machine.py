@@ -23,24 +23,20 @@ its real id.
 
 These modules share one ``Core`` and do not import this one:
 
-- ``links``: when to connect and ping
+- ``message_handling``, ``administration``: incoming messages, and CLUSTER commands
+- ``links``, ``gossip``: when to connect and ping, and what the pings tell
 - ``admission``: who may join a cluster that has a password
 - ``addresses``, ``discovery``: address changes, and rediscovery after all addresses have changed
-- ``gossip``: building and processing gossip sections
 - ``failure_detection``: PFAIL, FAIL and the cluster state
-- ``write_lease``: until when a primary may accept writes
-- ``voters``: a list of the nodes that count for a majority, their leases, and changes of the list
-- ``slot_claims``, ``losses``: slots and epochs, and the keys of lost slots
-- ``handover``, ``succession``: the moment at which slots change their owner, and migrations across a failover
-- ``strays``: keys of slots in atomic migration, across a failover
-- ``primary_watch``, ``replica_staleness``, ``election``: automatic failover
-- ``manual_failover``: CLUSTER FAILOVER
-- ``stepping_aside``: restarted primaries that have less data than a replica
+- ``serving``: who may serve. It calls the steps of these three in order:
+
+  - ``failover``: elections, manual failovers, and which copy wins after a restart
+  - ``voters``, ``write_lease``: who counts for a majority, and until when a primary may accept writes
+  - ``quorum``: the in-sync set, and which replies may be sent
+
+- ``slot_claims``, ``migration``: slots and epochs, and slots that move
 - ``replica_reads``: the staleness bound for replica reads
 - ``replica_migration``: moving replicas to orphaned primaries
-- ``durability``, ``leading``: quorum durability
-- ``message_handling``: incoming messages
-- ``administration``: CLUSTER commands
 
 Failure model: messages may be lost, duplicated or delayed, links may break, and nodes may restart with their
 nodes.conf. The only requirement is that effects are performed in order.
@@ -58,7 +54,7 @@ from shardkv.resp.replies import Reply
 
 from .administration import known, perform
 from .admission import admit_link, admit_message
-from .bus.messages import COUNTER_NAMES, PAUSED, Header
+from .bus.messages import COUNTER_NAMES, Header
 from .core import Core
 from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
@@ -77,29 +73,28 @@ from .events import (
     Strayed,
     Tick,
 )
-from .failover.election import campaign
-from .failover.manual_failover import send_paused_offset, tend_manual, time_out
+from .failover.manual_failover import send_paused_offset, time_out
 from .failover.position import Position
-from .failover.primary_watch import watch
-from .failover.stepping_aside import compare_with_replicas
-from .failure_detection import assess, reports
-from .handover import tend_doubts
+from .failure_detection import reports
 from .links import deadline, link_lost, link_up, tend
-from .losses import follow_successor, keep, prepare_to_serve
 from .message_handling import handle_message
+from .migration.handover import tend_doubts
+from .migration.losses import follow_successor, keep
+from .migration.strays import tend_strays
+from .migration.succession import receive_slot_state, tend_succession
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
-from .quorum.leading import lead_shard, leads, may_stand, progressed
+from .phases import Standing
+from .quorum.durability import is_member
+from .quorum.leading import leads
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
+from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
 from .slot_state import SlotState
-from .strays import tend_strays
-from .succession import receive_slot_state, tend_succession
 from .view import ClusterView
 from .voters.changes import change_voters
-from .voters.leases import renew_lease
 from .write_lease import leased_until
 
 if TYPE_CHECKING:
@@ -108,11 +103,6 @@ if TYPE_CHECKING:
 
 _RELAXED_TIMEOUT = 2.0
 """The shortest node timeout, in seconds, at which ``Progress`` may come late."""
-
-
-_SCAN_PAUSE = 100e-6
-"""Seconds per known node between two scans of the node table. A thousand nodes may change at once, and a full scan
-after each change would starve all other work."""
 
 
 class ClusterMachine:
@@ -125,12 +115,10 @@ class ClusterMachine:
         doubted = reduce(or_, view.offered.values(), 0)
         self._core = Core(view.but(nodes=nodes, state="fail", newborn=False, doubted=doubted), settings, rng, now)
         if view.newborn:
-            self._core.newborn, self._core.checking_replicas = True, False
+            self._core.health.newborn, self._core.comparison.pending = True, False
         self._started = False
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
-        self._assessed: ClusterView | None = None
-        self._scan_paused_until = now
 
     @property
     def view(self) -> ClusterView:
@@ -148,13 +136,20 @@ class ClusterMachine:
         core = self._core
         if not self._started:
             return core.started
-        due = min(deadline(core), core.health_due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
+        due = min(
+            deadline(core), core.health.due, core.pace.news_due, core.search.due, core.leadership.due, core.leases.due
+        )
         if core.change is not None:
             due = min(due, core.change.due)
-        due = min(due, core.doubt_due)
+        due = min(due, core.doubts.due, core.comparison.due)
         if core.view.me.is_replica:
-            due = min(due, core.election_due, core.watch_due, lag_deadline(core))
-        return due if core.manual_until is None else min(due, core.manual_until)
+            due = min(due, core.election.due, core.watch.due, lag_deadline(core))
+        return due if core.manual.until is None else min(due, core.manual.until)
+
+    @property
+    def standing(self) -> Standing:
+        """This node's phase, and why it may not answer clients."""
+        return self._core.standing
 
     @property
     def discovered(self) -> bool:
@@ -171,22 +166,22 @@ class ClusterMachine:
         """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up or for
         this primary's final offset, or this primary for its replicas before it takes slots."""
         core = self._core
-        return bool(core.taking) or (core.manual_until is not None and not core.mflags & PAUSED)
+        return bool(core.succession.taking) or (core.manual.until is not None and not core.manual.paused)
 
     @property
     def slot_state(self) -> SlotState | None:
         """On a primary, what its replication stream and AOF must have before any further reply or write."""
-        return self._core.slot_state if self._core.view.me.is_primary else None
+        return self._core.succession.state if self._core.view.me.is_primary else None
 
     @property
     def taking(self) -> int:
         """The slots that this node will own as soon as its replicas know of it."""
-        return reduce(or_, self._core.taking.values(), 0)
+        return reduce(or_, self._core.succession.taking.values(), 0)
 
     @property
     def is_in_sync(self) -> bool:
         """Whether this copy is in its shard's in-sync set, or the shard has none."""
-        return may_stand(self._core)
+        return is_member(self._core)
 
     @property
     def copies_in_sync(self) -> int:
@@ -198,19 +193,21 @@ class ClusterMachine:
         """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
         core, settings = self._core, self._core.settings
         strict = settings.quorum or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT
-        changing = core.alerted or core.checking_replicas or core.successor or core.manual_until is not None
+        changing = (
+            core.watch.alerted or core.comparison.pending or core.losses.successor or core.manual.until is not None
+        )
         return core.view.state == "ok" and not (strict or changing or core.view.my_shard_primary.flags & FAILING)
 
     def is_behind(self, header: Header) -> bool:
         """Whether this is from this replica's primary, with an offset beyond the last ``Progress``. A new one should
         come first then, or the copy would count as stale."""
-        return header.offset > self._core.offset and header.sender == self._core.view.me.primary
+        return header.offset > self._core.data.offset and header.sender == self._core.view.me.primary
 
     @property
     def checks_replicas(self) -> bool:
         """Whether this restarted or newly elected primary is still checking if a replica has more data. Replicas must
         not sync from it meanwhile."""
-        return self._core.checking_replicas or not leads(self._core)
+        return self._core.comparison.pending or not leads(self._core)
 
     @property
     def primary_found(self) -> bool:
@@ -230,12 +227,12 @@ class ClusterMachine:
     @property
     def inherited_strays(self) -> int:
         """The stray slots whose keys were copied from a primary. They are hidden, and stay until ``DropSlots``."""
-        return self._core.inherited
+        return self._core.strays.inherited
 
     @property
     def leftover_strays(self) -> int:
         """Those of them that the primary no longer names. Report the empty ones with ``Emptied``."""
-        return self._core.inherited & ~self._core.primary_strays
+        return self._core.strays.inherited & ~self._core.strays.named
 
     def handle(self, event: Event, now: float) -> list[Effect]:
         """Process an event that happened at ``now`` and return its effects, in order."""
@@ -270,7 +267,7 @@ class ClusterMachine:
         elif isinstance(event, Strayed):
             core.view = core.view.but(strays=event.slots)
         elif isinstance(event, Emptied):
-            core.inherited &= ~event.slots
+            core.strays.inherited &= ~event.slots
         elif isinstance(event, KeysLeft):
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
@@ -279,28 +276,16 @@ class ClusterMachine:
             self._announce_self()
             if ports != (core.settings.endpoint_port, core.settings.replica_port):
                 announce(core)
-            core.health_due = core.search.due = core.now
-        tend_manual(core)
-        if core.view.me.is_replica:
-            watch(core)
-            ask_offset(core)
-            campaign(core)
-            adopt(core)
-        if core.checking_replicas:
-            compare_with_replicas(core)
+            core.health.due = core.search.due = core.now
         if core.change is not None:
             change_voters(core)
-        renew_lease(core)
-        if core.now >= core.health_due or (core.view is not self._assessed and self._worth_assessing()):
-            assess(core)
-            self._assessed = core.view
-            self._scan_paused_until = core.now + len(core.peers) * _SCAN_PAUSE
-        if core.view.state == "ok" and core.split:
-            prepare_to_serve(core)
-        if core.now >= core.news_due:
+        if core.view.me.is_replica:
+            ask_offset(core)
+            adopt(core)
+        advance(core)
+        if core.now >= core.pace.news_due:
             announce(core)
-        lead_shard(core)
-        if core.doubts:
+        if core.doubts.since:
             tend_doubts(core)
         tend_succession(core, before)
         tend_strays(core, before)
@@ -308,27 +293,16 @@ class ClusterMachine:
 
     def _progress(self, event: Progress) -> None:
         core = self._core
-        core.offset, core.keys, core.loading = event.offset, event.keys, event.loading
+        core.data = event
         core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
-        core.replicated = event.replicated
-        progressed(core, event)
         if core.view.me.is_replica:
             core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
             core.replica_lag.reached(event.offset, linked=event.linked)
-        elif core.pausing_for is not None and not event.transferring:
-            core.mflags |= PAUSED
+        elif core.manual.pausing_for is not None and not event.transferring:
+            core.manual.paused = True
             send_paused_offset(core)
-        if core.successor is not None:
+        if core.losses.successor is not None:
             follow_successor(core)
-
-    def _worth_assessing(self) -> bool:
-        """Whether changes to other nodes may affect the cluster state and the next scan is allowed. Changes to this
-        node are assessed at once."""
-        core, assessed = self._core, self._assessed
-        if assessed is None or core.view.me is not assessed.me or core.now >= self._scan_paused_until:
-            return True
-        core.health_due = min(core.health_due, self._scan_paused_until)
-        return False
 
     def _perform_order(self, event: Ordered) -> Reply:
         try:
@@ -374,7 +348,7 @@ class ClusterMachine:
 
     def liveness(self) -> dict[NodeId, Liveness]:
         """When each node was last heard from, by id, including this node."""
-        seen = {self.view.myself: Liveness(offset=self._core.offset, keys=self._core.keys)}
+        seen = {self.view.myself: Liveness(offset=self._core.data.offset, keys=self._core.data.keys)}
         for peer in self._core.peers.values():
             up = peer.link is not None
             seen[peer.id] = Liveness(peer.ping_sent, peer.pong_received, peer.offset, up, peer.keys)

@@ -12,7 +12,6 @@ from dataclasses import replace
 from .addresses import learn_own_address, relocate, update_address
 from .bus.messages import (
     DISCOVERED,
-    FORCEACK,
     RESIGNING,
     Alert,
     AuthAck,
@@ -48,7 +47,9 @@ from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_resignation
 from .failure_detection import receive_fail, trust
 from .gossip import absorb, apply_forgotten, compose, forgotten, ping
-from .handover import hear_target
+from .migration.handover import hear_target
+from .migration.strays import receive_strays
+from .migration.succession import learn_moves
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
 from .publishing import receive_publish, receive_publish_part
@@ -56,10 +57,8 @@ from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
-from .strays import receive_strays
-from .succession import learn_moves
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
-from .voters.leases import note_replica, receive_lease_grant, receive_lease_request
+from .voters.leases import receive_lease_grant, receive_lease_request
 
 _NUDGE_EVERY = 1.0
 """A failing node is pinged as soon as it is heard from, at most once in this many seconds."""
@@ -90,9 +89,9 @@ def handle_message(core: Core, event: Received) -> None:
         receive_update(core, message)
     elif isinstance(message, AuthRequest):
         _learn(core, peer, header, link)
-        receive_vote_request(core, peer, header, bool(header.mflags & FORCEACK), link)
+        receive_vote_request(core, peer, message, link)
     elif isinstance(message, AuthAck):
-        receive_vote(core, peer, header)
+        receive_vote(core, peer, message)
     elif isinstance(message, LeaseRequest):
         _learn(core, peer, header, link)
         receive_lease_request(core, peer, message, link)
@@ -130,7 +129,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.shares_config, peer.takes_secret = header.shared is not None, header.takes_secret
     peer.keys, peer.position = header.keys, header.position
     if peer.id == core.view.me.primary:
-        core.replica_staleness.record_primary_offset(core.now, header.offset, core.offset)
+        core.replica_staleness.record_primary_offset(core.now, header.offset, core.data.offset)
         receive_paused(core, header)
         if header.mflags & RESIGNING:
             receive_resignation(core, peer)
@@ -143,8 +142,8 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     peer.knows_voters = header.voters is not None
     if header.voters is not None and header.voters > core.view.voter_list:
         adopt_list(core, header.voters)
-    if header.primary is not None and core.view.holders:
-        note_replica(core, header)
+    if header.primary is not None:
+        core.promises.take_back(header.shard_id, peer.id, header.config_epoch)
 
 
 def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, known: bool) -> None:
@@ -158,7 +157,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             _greet(core, event, header)
             absorb(core, None, message.gossip)
         news = () if isinstance(message, Ping) and message.briefly else compose(core, header.sender)
-        core.send(link, Pong(core.header, news, forgotten(core), recognised=known))
+        core.send(link, Pong(core.header, news, forgotten(core), recognised=known, clock=core.now))
     if link > 0 and not _identify(core, event, header):
         return
     peer = core.peers.get(header.sender)
@@ -173,7 +172,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         _answered(core, peer, message)
     if header is not peer.heard or core.view.token is not peer.heard_in:
         _learn(core, peer, header, link)
-    if core.doubts and isinstance(message, Pong) and link > 0:
+    if core.doubts.since and isinstance(message, Pong) and link > 0:
         hear_target(core, peer, header)
     absorb(core, core.view.nodes[peer.id], message.gossip)
     if message.forgotten:
@@ -182,6 +181,8 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
 
 def _answered(core: Core, peer: Peer, pong: Pong) -> None:
     peer.pong_received = core.now
+    if peer.ping_sent and pong.clock:
+        peer.clock_offset = peer.ping_sent - pong.clock
     peer.acked = peer.ping_sent or peer.acked
     peer.ping_sent = 0.0
     peer.redials = 0

@@ -47,6 +47,8 @@ class Peer:
     data_received: float = 0.0
     acked: float = 0.0
     """When the last answered ping was sent. This node could reach it at that time."""
+    clock_offset: float | None = None
+    """What turns a time on its clock into one on this node's that is no later; None until it has told its time."""
     seen_alive: float = 0.0
     """When it last answered any node according to gossip, including nodes that now consider it failed."""
     offset: int = 0
@@ -84,6 +86,18 @@ class Peer:
     heard: Header | None = None
     heard_in: object = None
     """A header that changed nothing in the view with this token. It is skipped while both stay the same."""
+
+
+@dataclass(slots=True)
+class Pace:
+    """When the periodic work for the whole cluster is due."""
+
+    next_random_ping: float
+    adopt_due: float
+    gossip_since: float
+    gossip_pings: int = 0
+    """How many pings with gossip were asked for since then."""
+    news_due: float = float("inf")
 
 
 @dataclass(slots=True)

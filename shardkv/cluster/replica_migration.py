@@ -21,12 +21,12 @@ _ORPHANED_SECONDS = 5.0
 
 def adopt(core: Core) -> None:
     """Migrate to an orphaned primary if the rule selects this replica."""
-    if core.now < core.adopt_due:
+    if core.now < core.pace.adopt_due:
         return
-    core.adopt_due = core.now + _EVERY
+    core.pace.adopt_due = core.now + _EVERY
     view = core.view
     me = view.me
-    if me.primary is None or not core.settings.allow_replica_migration or core.manual_until is not None:
+    if me.primary is None or not core.settings.allow_replica_migration or core.manual.until is not None:
         return
     noted = view.in_sync.get(me.shard_id)
     if noted is not None and noted.names(me.id):

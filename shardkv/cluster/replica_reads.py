@@ -49,7 +49,7 @@ def receive_offset_reply(core: Core, peer: Peer, reply: OffsetReply) -> None:
     lag = core.replica_lag
     if peer.id == core.view.me.primary and core.replica_staleness.linked and lag.fresh < reply.sent <= core.now:
         lag.record_primary_offset(reply.sent, reply.header.offset)
-        lag.reached(core.offset)
+        lag.reached(core.data.offset)
 
 
 def readable_until(core: Core) -> float:

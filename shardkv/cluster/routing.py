@@ -16,6 +16,7 @@ from .nodes import SLOTS, Node, bitmap_of, slots_of
 from .settings import Endpoint, Settings
 from .view import ClusterView
 
+CLUSTER_DOWN = "CLUSTERDOWN The cluster is down"
 _TRYAGAIN = "TRYAGAIN Multiple keys request during rehashing of slot"
 _BITS_TO_FLAGS = bytes.maketrans(b"01", b"\x00\x01")
 _FEW = 32
@@ -82,9 +83,9 @@ def route(
 
 def _while_down(settings: Settings, asker: RequestTraits) -> ReplyError | None:
     if asker.shard_channels:
-        return None if settings.allow_pubsubshard_when_down else ReplyError("CLUSTERDOWN The cluster is down")
+        return None if settings.allow_pubsubshard_when_down else ReplyError(CLUSTER_DOWN)
     if not settings.allow_reads_when_down:
-        return ReplyError("CLUSTERDOWN The cluster is down")
+        return ReplyError(CLUSTER_DOWN)
     if asker.write:
         return ReplyError("CLUSTERDOWN The cluster is down and only accepts read commands")
     return None
@@ -126,7 +127,7 @@ def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: Requ
     None: it stays blocked. While the cluster is down even readers are unblocked, since no write can arrive.
     """
     if view.state != "ok":
-        return ReplyError("CLUSTERDOWN The cluster is down")
+        return ReplyError(CLUSTER_DOWN)
     owner = view.owner_of(slot)
     if slot in view.importing or (owner is not None and _serves(view, owner, asker)):
         return None

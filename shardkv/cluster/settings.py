@@ -55,6 +55,8 @@ class Settings:
     """How long a forgotten node may not come back by gossip."""
     quorum: bool = False
     """``durability quorum``: reply only once every in-sync copy has the data."""
+    min_replicas: int = 0
+    """With ``quorum``: how many other copies must have a write (``min-replicas-to-write``)."""
     writable_delay: float = 2.0
     """How long a primary waits after startup before its state is ok, so that it learns of a failover first."""
 

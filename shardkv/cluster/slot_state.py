@@ -21,7 +21,8 @@ _BY_NODE: Final = ("left", "offered", "taking", "taken")
 class SlotState:
     """A primary's config epoch, slots and migrations, with the meaning that they have in its view.
 
-    ``left``: slots that it has lost, by new owner. ``taking``: slots that it is about to take, by previous owner."""
+    ``left``: slots that it has lost, by new owner. ``taking``: slots that it is about to take, by previous owner.
+    ``term``: since when it leads its shard, with quorum durability."""
 
     primary: NodeId
     shard: str
@@ -33,12 +34,13 @@ class SlotState:
     offered: Mapping[NodeId, int] = field(default_factory=dict)
     taking: Mapping[NodeId, int] = field(default_factory=dict)
     taken: Mapping[NodeId, int] = field(default_factory=dict)
+    term: int = 0
 
     def packed(self) -> bytes:
         """A map of the fields that are not empty. Readers skip those that they do not know."""
         fields: dict[str, Any] = {"primary": self.primary, "shard": self.shard, "epoch": self.epoch}
         fields["slots"] = list(ranges_of(self.slots))
-        fields |= {name: moves for name in _BY_SLOT if (moves := getattr(self, name))}
+        fields |= {name: moves for name in (*_BY_SLOT, "term") if (moves := getattr(self, name))}
         for name in _BY_NODE:
             if by_node := getattr(self, name):
                 fields[name] = {node: list(ranges_of(slots)) for node, slots in by_node.items()}
@@ -59,7 +61,7 @@ class SlotState:
                 moves[name] = {_below(SLOTS, slot): str(node) for slot, node in fields.get(name, {}).items()}
             for name in _BY_NODE:
                 moves[name] = {str(node): _bitmap(ranges) for node, ranges in fields.get(name, {}).items()}
-            epoch = _below(1 << 62, fields["epoch"])
+            epoch, moves["term"] = _below(1 << 62, fields["epoch"]), _below(1 << 62, fields.get("term", 0))
             return cls(str(fields["primary"]), str(fields["shard"]), epoch, _bitmap(fields["slots"]), **moves)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             raise Malformed(f"invalid slot state: {error}") from None

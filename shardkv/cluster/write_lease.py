@@ -23,22 +23,22 @@ _SPARE = 4
 
 def partners(core: Core) -> dict[NodeId, None]:
     """The lease partners of a primary with slots: the next primaries in id order. Empty for other nodes."""
-    view, before = core.view, core.partners_of
+    view, before = core.view, core.leases.partners_of
     if view.voter_list.ids:
         return {}
     if before is not None and view.nodes is before.nodes:
-        return core.partners
-    core.partners_of = view
+        return core.leases.partners
+    core.leases.partners_of = view
     if before is not None and all(_stands(old) == _stands(new) for old, new in view.changes_since(before)):
-        return core.partners
-    core.partners = {}
+        return core.leases.partners
+    core.leases.partners = {}
     if view.me.owns_slots:
         voters = sorted(node.id for node in view.nodes.values() if node.owns_slots and not node.flags & FAILING)
         start = next((index for index, node in enumerate(voters) if node > view.myself), 0)
         ring = [node for node in voters[start:] + voters[:start] if node != view.myself]
         needed = view.quorum - 1
-        core.partners = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
-    return core.partners
+        core.leases.partners = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
+    return core.leases.partners
 
 
 def _stands(node: Node | None) -> tuple[str, bool] | None:
@@ -55,7 +55,7 @@ def leased_until(core: Core) -> float:
     also grants a lease."""
     view, peers = core.view, core.peers
     if view.voter_list.ids:
-        return max(backed_until(core), core.granted_until)
+        return max(backed_until(core), core.leases.granted_until)
     needed = view.quorum - view.me.owns_slots
     if needed <= 0:
         return float("inf")
@@ -63,4 +63,4 @@ def leased_until(core: Core) -> float:
         (peers[node.id].acked for node in view.nodes.values() if node.owns_slots and node.id in peers), reverse=True
     )
     answered = acked[needed - 1] + core.settings.node_timeout if len(acked) >= needed else 0.0
-    return max(answered, core.granted_until)
+    return max(answered, core.leases.granted_until)

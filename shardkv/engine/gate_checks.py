@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from ..cluster.proxy.remote_requests import LOCKED
+from ..cluster.routing import CLUSTER_DOWN
 from ..commands.server.protection import refusal_of
 from ..declaration.flags import Flags
 from ..declaration.spec import NOT_QUEUED, Command
@@ -16,6 +17,7 @@ from ..state.mode import Mode
 from ..state.readiness import NO_REPLICAS, READ_ONLY
 from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
+from ..state.standing import standing
 
 OUT_OF_MEMORY: Final = OutOfMemory()
 
@@ -50,7 +52,10 @@ def routed(ctx: Context, session: Session, command: Command, words: list[bytes])
     """MOVED, ASK, CROSSSLOT, CLUSTERDOWN: the keys have to be served here."""
     if not ctx.sharding.routing or session.is_primary:
         return None
-    return ctx.commands.route(session, command, words)
+    answer = ctx.commands.route(session, command, words)
+    if ctx.replication.quorum_acks.order.refusal and isinstance(answer, ReplyError) and answer.text == CLUSTER_DOWN:
+        return ReplyError(f"{CLUSTER_DOWN}: {standing(ctx).reason}")
+    return answer
 
 
 def redirected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:

@@ -41,12 +41,15 @@ class BatchTime:
     def begin(self, now: int, *, applying_stream: bool = False) -> None:
         """Set the time for the next requests. With ``applying_stream`` they come from an AOF or a primary, and no key
         counts as expired."""
+        self._call.client = None
+        self._advance(now, applying_stream=applying_stream)
+
+    def _advance(self, now: int, *, applying_stream: bool) -> None:
         self.now = now
         self.horizon = horizon = 0 if applying_stream else now
         if self._readiness.lane is not None:
             self._readiness.lane.begun = horizon
         self._call.now = now
-        self._call.client = None
         seconds = now // 1000
         for database in self.databases:
             database.now = horizon
@@ -57,9 +60,7 @@ class BatchTime:
 
     def catch_up(self) -> None:
         """Advance the time within a batch, after a slow command."""
-        running = self._call.client
-        self.begin(max(self.now, self._world.microseconds() // 1000), applying_stream=not self.horizon)
-        self._call.client = running
+        self._advance(max(self.now, self._world.microseconds() // 1000), applying_stream=not self.horizon)
 
     def set_horizon(self, horizon: int) -> None:
         """Treat only keys with an expiry before this time as expired."""

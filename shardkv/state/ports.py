@@ -235,8 +235,8 @@ class DataPlane(Protocol):
 
     def follow_primary(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
-    ) -> tuple[int, int]:
-        """``apply_stream`` for a primary's stream, which is passed on."""
+    ) -> tuple[int, int, int | None]:
+        """``apply_stream`` for a primary's stream, which is passed on; also the offset before its last GETACK."""
 
     def apply_stream(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
@@ -245,6 +245,9 @@ class DataPlane(Protocol):
 
     def give_way(self) -> None:
         """Hand the current round back to Python."""
+
+    def unanswered(self) -> list[Session]:
+        """The clients of the current round whose replies it still has."""
 
 
 class NestedCalls(FastPath, Protocol):

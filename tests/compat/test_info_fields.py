@@ -18,6 +18,8 @@ with Path(__file__).with_name("info-7.0.tsv").open() as _table:
 OURS: Final = {
     "shardkv_version": "our own version, beside that of the Redis we are compatible with",
     "shardkv_data_plane": "whether the data plane is compiled",
+    "shardkv_phase": "from loading to stopping",
+    "shardkv_not_ready": "why the node does not answer as its role requires",
     "python_version": "what runs us",
     "listener0": "Redis 7.2",
     "pubsub_clients": "Redis 7.4",

@@ -2,12 +2,12 @@
 Their replies are recorded as a history for ``linearizability.py``.
 
 Each node's data is a list of writes, whose length is the offset. A replica resyncs partially if it can; a full sync
-takes some time. A restarted node has its disk's data, which may be old. The list also has the primary's slot states.
+takes some time, and so does the rewrite of the AOF after it. A restarted node has its disk's data, which may be old.
+The list also has the primary's slot states. Replies are held by the node's own ``HeldReplies``.
 """
 
 from __future__ import annotations
 
-from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -15,10 +15,11 @@ from shardkv_testing.simulation.hosts import Host
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.effects import AwaitCopies, Effect, Follow
-from shardkv.cluster.events import Event, Inherited, Progress
+from shardkv.cluster.events import Event, Inherited, Progress, Tick
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.cluster.slot_state import SlotState
+from shardkv.state.replication.held_replies import HeldReplies
 from shardkv.state.replication.quorum_acks import QuorumAcks
 from tests.sim.linearizability import Operation
 
@@ -28,12 +29,10 @@ STATE = -1
 """The key of a ``SlotState`` in a log."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Reply:
-    """A held reply: its offset, when it was produced (by the node's clock and in true time), and under which ballot."""
+    """A client's reply: when it was produced, in true time, and under which ballot."""
 
-    offset: int
-    made: float
     moment: float
     ballot: tuple[int, str]
     operation: Operation
@@ -46,20 +45,27 @@ class Data:
     log: list[tuple[int, Any]] = field(default_factory=list)
     """Pairs (key, value), oldest first."""
     disk: list[tuple[int, Any]] = field(default_factory=list)
-    life: str = ""
+    copy_id: str = ""
     whole: bool = False
     """As a replica: it has fully synced since its start."""
     linked: str = ""
     """The primary that it is linked to."""
     loaded_at: float = 0.0
-    quorum_acks: QuorumAcks = field(default_factory=QuorumAcks)
-    waiting: deque[Reply] = field(default_factory=deque)
+    logged_at: float = 0.0
+    """From when its AOF has the data of the last full sync."""
+    held: HeldReplies[Reply] = field(default_factory=lambda: HeldReplies(QuorumAcks()))
+    unanswered: list[Reply] = field(default_factory=list)
+    """Those of a round that has not ended."""
     frozen_until: float = 0.0
     state: SlotState | None = None
     """The last one in the log, which ends at the offset ``stated``."""
     stated: int = 0
     loaded: int | None = None
     """The length of a restarted primary's log, while it compares that with its replicas'."""
+
+    @property
+    def quorum_acks(self) -> QuorumAcks:
+        return self.held.acks
 
     def find_state(self, start: int = 0) -> bool:
         """Look for a state from this offset on, and return whether there is one."""
@@ -73,9 +79,10 @@ class Data:
 class DurableWorld(Cluster):
     """``Cluster`` with clients. Keys are numbers, and key n is in slot n."""
 
-    def __init__(self, count: int, seed: int, *, syncs: bool, **settings: Any) -> None:
+    def __init__(self, count: int, seed: int, *, syncs: bool, skews: bool = True, **settings: Any) -> None:
         """``syncs``: nodes log with appendfsync always, so that a restart finds all. Else it finds what was there at
-        any time before, and of each set one copy is left alive (``expendable``)."""
+        any time before, and of each set one copy is left alive (``expendable``). ``skews``: clocks differ by hours."""
+        self.skews = skews
         self.stores: dict[str, Data] = {}
         self.operations: list[Operation] = []
         self.latest: dict[int, tuple[float, tuple[int, str]]] = {}
@@ -89,9 +96,12 @@ class DurableWorld(Cluster):
     def _boot(self, host: Host) -> None:
         store = self.stores.setdefault(host.name, Data())
         store.log = list(store.disk)
-        store.quorum_acks = QuorumAcks()
-        store.waiting.clear()
+        store.held, store.unanswered = HeldReplies(QuorumAcks()), []
+        store.logged_at = store.frozen_until = 0.0
+        host.skew = self.rng.uniform(-7200, 7200) if self.skews else 0.0
         store.whole, store.linked = False, ""
+        for replica in self.stores.values():
+            replica.linked = "" if replica.linked == host.name else replica.linked
         self._renew(store)
         store.state, store.loaded = None, len(store.log)
         store.find_state()
@@ -157,12 +167,12 @@ class DurableWorld(Cluster):
     def _perform(self, host: Host, effect: Effect) -> None:
         store = self.stores[host.name]
         if isinstance(effect, AwaitCopies):
+            if store.held.abandoned_by(effect, self.now + host.skew, lambda: store.unanswered):
+                store.unanswered.clear()
             store.quorum_acks.obey(effect)
-            if effect.abandon:
-                store.waiting.clear()
-        elif isinstance(effect, Follow):
-            store.linked, store.whole = "", False
-            store.waiting.clear()
+        elif isinstance(effect, Follow) and (effect.primary is None or effect.primary != host.following):
+            store.linked = ""
+            store.loaded = len(store.log) if effect.primary is None else None
             store.quorum_acks.begin(len(store.log))
             if effect.primary is not None:
                 self._at(self.now, self._inherit, host, host.lives)
@@ -189,7 +199,10 @@ class DurableWorld(Cluster):
             store.linked = ""
             return
         source = self.stores[primary.name]
-        if primary.machine.view.me.is_replica or self.now < source.frozen_until:
+        if host.disk_is_full or primary.machine.view.me.is_replica:
+            store.linked = ""
+            return
+        if self.now < source.frozen_until:
             return
         if (primary.name, host.name) in self.cuts:
             if (host.name, primary.name) in self.cuts or self.rng.random() < 0.05:
@@ -204,6 +217,7 @@ class DurableWorld(Cluster):
                 self._renew(store)
                 store.log, store.whole, store.state = [], False, None
                 store.loaded_at = self.now + self.rng.random()
+                store.logged_at = store.loaded_at + self.rng.random()
                 return
         if not store.whole and self.now < store.loaded_at:
             return
@@ -217,7 +231,7 @@ class DurableWorld(Cluster):
         if self.syncs:
             self.save(host.name)
         host.byte_at = self.now
-        if (host.name, primary.name) not in self.cuts:
+        if (host.name, primary.name) not in self.cuts and self.is_offered(store):
             self._at(
                 self._wire(),
                 self._acknowledge,
@@ -226,6 +240,10 @@ class DurableWorld(Cluster):
                 Copy(self.id(host.name), store.copy_id),
                 len(store.log),
             )
+
+    def is_offered(self, store: Data) -> bool:
+        """As ``Replication.announce_copy``."""
+        return store.whole and self.now >= store.logged_at
 
     def _acknowledge(self, primary: Host, life: int, copy: Copy, offset: int) -> None:
         if primary.lives == life and primary.machine is not None and primary.machine.view.me.is_primary:
@@ -238,7 +256,7 @@ class DurableWorld(Cluster):
         linked = [
             Copy(self.id(name), other.copy_id)
             for name, other in self.stores.items()
-            if other.linked == host.name and other.whole and self.hosts[name].machine is not None
+            if other.linked == host.name and self.is_offered(other) and self.hosts[name].machine is not None
         ]
         silence = self.now - host.byte_at if store.whole else None
         states = store.quorum_acks.states(linked, self.now)
@@ -247,21 +265,22 @@ class DurableWorld(Cluster):
         own = state is not None and host.machine is not None and state.shard == host.machine.view.me.shard_id
         if host.machine is None or not host.machine.checks_replicas:
             store.loaded = None
-        position = (
-            Position(state.epoch, store.loaded or size, live=store.whole) if state is not None and own else Position()
-        )
+        position = Position()
+        if state is not None and own:
+            position = Position(state.epoch, store.loaded or size, live=store.whole, term=state.term)
         replicated = state if store.quorum_acks.safe >= store.stated else None
         copies, transferring = (store.copy_id, states, serial), self._is_transferring(host)
-        self._handle(
-            host, Progress(size, size, silence, bool(store.linked), False, *copies, transferring, position, replicated)
-        )
+        progress = (size, size, silence, bool(store.linked), False, *copies, transferring, position, replicated)
+        self._handle(host, Progress(*progress, disk_fault=host.disk_is_full))
 
     def _is_transferring(self, host: Host) -> bool:
         return False
 
     def save(self, name: str) -> None:
         """What a node holds now is on its disk."""
-        self.stores[name].disk = list(self.stores[name].log)
+        store = self.stores[name]
+        if self.now >= store.logged_at and not self.hosts[name].disk_is_full:
+            store.disk = list(store.log)
 
     # Clients --------------------------------------------------------------------------------------------------------
 
@@ -279,46 +298,75 @@ class DurableWorld(Cluster):
             now < host.machine.leased_until and not store.quorum_acks.order.refusal and self.now >= store.frozen_until
         )
 
-    def ask(self, name: str, key: int, value: int | None = None, pause: float = 0.0) -> None:
+    def ask(self, name: str, key: int, value: int | None = None, pause: float = 0.0, slow: float = 0.0) -> None:
         """A client reads a key at a node, or writes ``value``. ``pause``: the process is stopped for this long between
-        checking that it may serve and serving."""
+        checking that it may serve and serving. ``slow``: the request, or a later one of its round, takes this long."""
         host = self.hosts[name]
-        if not self._serves(host, key) or (value is not None and self.now < host.paused_until):
+        if not self._serves(host, key) or (value is not None and not self._takes_writes(host)):
             return
         operation = Operation(key, value, self.now)
         if pause:
             self.freeze(name, pause)
-        self._at(self.now + pause, self._carry_out, host, host.lives, operation, value is None)
+        self._at(self.now + pause, self._carry_out, host, host.lives, operation, slow)
 
-    def _carry_out(self, host: Host, life: int, operation: Operation, reads: bool) -> None:
+    def _takes_writes(self, host: Host) -> bool:
+        copies = self.stores[host.name].quorum_acks.order.copies or ()
+        return self.now >= host.paused_until and not host.disk_is_full and len(copies) >= host.settings.min_replicas
+
+    def _carry_out(self, host: Host, life: int, operation: Operation, slow: float) -> None:
         store = self.stores[host.name]
         if host.lives != life or host.machine is None or host.machine.view.me.is_replica:
             return
+        if (
+            store.quorum_acks.order.refusal
+            or store.unanswered
+            or not (operation.value is None or self._takes_writes(host))
+        ):
+            return
         self.operations.append(operation)
-        if reads:
+        if operation.value is None:
             operation.reads = True
             operation.value = next((value for key, value in reversed(store.log) if key == operation.key), None)
         else:
-            assert operation.value is not None
             self.append(host.name, operation.key, operation.value)
         view = host.machine.view
         noted = view.in_sync.get(view.me.shard_id)
-        ballot = noted.ballot if noted is not None else (0, "")
-        store.waiting.append(Reply(len(store.log), self.now + host.skew, self.now, ballot, operation))
-        self._release(host)
+        store.unanswered.append(Reply(self.now, noted.ballot if noted is not None else (0, ""), operation))
+        if slow:
+            self.freeze(host.name, slow)
+            self._at(self.now + slow, self._catch_up, host, life)
+        else:
+            self._end_round(host)
+
+    def _catch_up(self, host: Host, life: int) -> None:
+        """After a slow request a node looks at its lease, before the round's replies reach the queue."""
+        if host.lives == life and host.machine is not None:
+            self._handle(host, Tick())
+            self._end_round(host)
+
+    def _end_round(self, host: Host) -> None:
+        store, now = self.stores[host.name], self.now + host.skew
+        replies, store.unanswered = store.unanswered, []
+        if replies and not store.held.may_send(now):
+            store.held.keep([(reply, b"") for reply in replies], now)
+        else:
+            for reply in replies:
+                self._reply(host, reply)
 
     def _release(self, host: Host) -> None:
-        store = self.stores[host.name]
-        while store.waiting and store.quorum_acks.release(store.waiting[0].offset, store.waiting[0].made):
-            reply = store.waiting.popleft()
-            reply.operation.ended = self.now
-            if self.syncs or self.rng.random() < 0.05:
-                self.save(host.name)
-            key, told = reply.operation.key, (reply.moment, reply.ballot)
-            before = self.latest.get(key, told)
-            if told[0] >= before[0] and told[1] < before[1]:
-                self.overlaps.append(f"key {key}: {told} after {before}")
-            self.latest[key] = max(before, told)
+        if not self.is_frozen(host.name):
+            for reply, _ in self.stores[host.name].held.due():
+                self._reply(host, reply)
+
+    def _reply(self, host: Host, reply: Reply) -> None:
+        reply.operation.ended = self.now
+        if self.syncs or self.rng.random() < 0.05:
+            self.save(host.name)
+        key, told = reply.operation.key, (reply.moment, reply.ballot)
+        before = self.latest.get(key, told)
+        if told[0] >= before[0] and told[1] < before[1]:
+            self.overlaps.append(f"key {key}: {told} after {before}")
+        self.latest[key] = max(before, told)
 
     def final(self, key: int) -> list[int]:
         """All writes to a key that its owner has in the end, oldest first."""

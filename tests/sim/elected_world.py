@@ -39,7 +39,7 @@ class Member(Process):
         log = [words for key, writes in store.log if key == _ROUND and leads for words in writes]
         super().__init__(world, -1, log, self.cluster.id(host.name))
         self.failover_pause = FailoverPause(self.engine.context, self.transactions)
-        order, store.quorum_acks = store.quorum_acks.order, self.quorum_acks
+        order, store.held.acks = store.quorum_acks.order, self.quorum_acks
         self.quorum_acks.begin(len(store.log))
         self.engine.readiness.set_replica(not leads)
         self.await_copies(order)
@@ -52,9 +52,6 @@ class Member(Process):
         if self.cluster.syncs:
             self.cluster.save(self.host.name)
 
-    def may_reply(self, offset: int, made: float) -> bool:
-        return bool(self.quorum_acks.order.refusal) or super().may_reply(offset, made)
-
     def route(self, view: ClusterView) -> None:
         self.view = view
         self.engine.sharding.migrating_keys.route(served_bitmap(view))
@@ -62,13 +59,11 @@ class Member(Process):
         self.engine.proxy.view_changed()
 
     def await_copies(self, order: AwaitCopies) -> None:
+        self.abandon_replies(order)
         self.engine.replication.downstream.await_copies(order)
-        if order.abandon or order.refusal:
-            self.abandon_replies()
 
     def follow(self) -> None:
         self.engine.readiness.set_replica(True)
-        self.abandon_replies()
         self.engine.proxy.view_changed()
 
     def pause(self, seconds: float) -> None:
@@ -86,7 +81,7 @@ class Elections(DurableWorld):
         self.members: dict[str, Member] = {}
         self.promotions = 0
         count = world.shards * (1 + replicas)
-        super().__init__(count, world.seed, syncs=world.seed % 2 == 0, node_timeout=NODE_TIMEOUT)
+        super().__init__(count, world.seed, syncs=world.seed % 2 == 0, skews=False, node_timeout=NODE_TIMEOUT)
         self.form_shards(world.shards, replicas)
 
     def start_engine(self, name: str) -> None:
@@ -125,7 +120,7 @@ class Elections(DurableWorld):
 
     def _release(self, host: Host) -> None:
         member = self.members.get(host.name)
-        if member is not None and (member.held or member.transactions.host.awaits_log):
+        if member is not None and (member.held.queue or member.transactions.host.awaits_log):
             self.world.later(0, member.handle, lambda: None)
 
 

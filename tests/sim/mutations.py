@@ -7,11 +7,12 @@ from typing import TypeAlias
 
 import pytest
 
-from shardkv.cluster import administration, handover, machine, succession
+from shardkv.cluster import administration, machine
 from shardkv.cluster import core as core_module
 from shardkv.cluster.core import Core
-from shardkv.cluster.failover import election, stepping_aside
+from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
+from shardkv.cluster.migration import handover, succession
 from shardkv.cluster.quorum import durability, leading
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.state.replication.quorum_acks import QuorumAcks
@@ -44,16 +45,15 @@ def admit_who_lags(patch: pytest.MonkeyPatch) -> None:
     """A copy is in the set before it has every answered write."""
 
     def wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
-        lead = core.leadership
-        return (Copy(core.view.myself, lead.copy_id), *(state.copy for state in lead.replicas))
+        return (Copy(core.view.myself, core.data.copy_id), *(state.copy for state in core.data.copies))
 
     patch.setattr(leading, "_wanted", wanted)
 
 
 def let_anybody_lead(patch: pytest.MonkeyPatch) -> None:
     """A copy leads that is not in the set."""
-    for module in (leading, election):
-        patch.setattr(module, "may_stand", lambda core: True)
+    for module in (durability, comparison):
+        patch.setattr(module, "is_member", lambda core: True)
     patch.setattr(election, "objection", lambda *_: "")
     refusal = durability._refusal
     patch.setattr(durability, "_refusal", lambda *told: "" if "not in sync" in refusal(*told) else refusal(*told))
@@ -62,12 +62,12 @@ def let_anybody_lead(patch: pytest.MonkeyPatch) -> None:
 def trust_the_restarted(patch: pytest.MonkeyPatch) -> None:
     """A node leads with what its disk had, as if it were the copy that was admitted."""
 
-    def may_stand(core: Core) -> bool:
+    def is_member(core: Core) -> bool:
         noted = core.view.in_sync.get(core.view.me.shard_id)
         return noted is None or not noted.copies or noted.names(core.view.myself)
 
-    for module in (leading, election):
-        patch.setattr(module, "may_stand", may_stand)
+    for module in (durability, comparison):
+        patch.setattr(module, "is_member", is_member)
 
 
 def learn_moves_from_the_bus(patch: pytest.MonkeyPatch) -> None:
@@ -79,7 +79,7 @@ def take_at_once(patch: pytest.MonkeyPatch) -> None:
     """A target takes slots before its replicas know of it."""
 
     def begin_taking(core: Core, slots: int, previous: Iterable[str]) -> None:
-        core.taking = dict.fromkeys(previous, slots)
+        core.succession.taking = dict.fromkeys(previous, slots)
         handover.complete_taking(core)
 
     patch.setattr(administration, "begin_taking", begin_taking)
@@ -102,17 +102,17 @@ def believe_the_unsettled(patch: pytest.MonkeyPatch) -> None:
 
 def never_step_aside(patch: pytest.MonkeyPatch) -> None:
     """A restarted primary keeps whatever its disk has."""
-    patch.setattr(stepping_aside, "_has_more", lambda core, peer: False)
+    patch.setattr(comparison, "_has_more", lambda core, peer: False)
 
 
 def wait_for_no_replica(patch: pytest.MonkeyPatch) -> None:
     """A restarted primary compares itself only with the replicas that were quicker to start."""
-    patch.setattr(stepping_aside, "_is_awaited", lambda core, peer: False)
+    patch.setattr(comparison, "_is_awaited", lambda core, peer: False)
 
 
 def compare_offsets_only(patch: pytest.MonkeyPatch) -> None:
     """What a deposed primary went on to write counts like the writes of its successor."""
-    patch.setattr(Position, "rank", property(lambda position: (0, position.offset)))
+    patch.setattr(Position, "is_ahead_of", lambda position, other: position.offset > other.offset)
 
 
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]

@@ -8,6 +8,7 @@ acknowledged write survives, each key's history is linearizable, and no two node
 from __future__ import annotations
 
 import os
+from itertools import count
 from random import Random
 
 import pytest
@@ -17,6 +18,7 @@ from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
 from tests.sim.linearizability import contradiction
+from tests.sim.liveness import expect_service
 from tests.sim.mutations import OBVIOUS, SUBTLE, Mutation
 
 STEPS = 20
@@ -55,22 +57,29 @@ def live_through(seed: int, replicas: int = 1, steps: int = STEPS) -> DurableWor
     world.form_shards(3, replicas)
     dice = Random(f"{seed}/history")
     drift = {name: dice.uniform(-0.01, 0.01) for name in world.hosts}
-    written = 0
-    for _ in range(steps):
-        disturb(world, dice)
-        for _ in range(dice.randrange(5, 60)):
+    values = count(1)
+
+    def load(turns: int, stalls: float) -> None:
+        for _ in range(turns):
             world.wait(0.05)
             for name, host in world.hosts.items():
                 host.skew += 0.05 * drift[name]
             for key in KEYS:
                 for name in world.serving(key):
-                    written += 1
-                    pause = dice.random() * 2 * NODE_TIMEOUT if dice.random() < 0.002 else 0.0
-                    world.ask(name, key, written if dice.random() < 0.5 else None, pause)
+                    pause, slow = (
+                        dice.random() * 2 * NODE_TIMEOUT if dice.random() < stalls else 0.0 for _ in range(2)
+                    )
+                    world.ask(name, key, next(values) if dice.random() < 0.5 else None, pause, slow)
+
+    for _ in range(steps):
+        disturb(world, dice)
+        load(dice.randrange(5, 60), stalls=0.002)
     world.heal()
     world.restart(*(name for name in world.hosts if name not in world.up()))
+    expect_service(world, KEYS)
     world.until(lambda: world.agreed() and all(world.serving(key) for key in KEYS), 120, "peace after the faults")
-    world.wait(2)
+    load(20, stalls=0.0)
+    world.wait(1)
     return world
 
 
@@ -150,7 +159,7 @@ def test_a_replica_outside_the_set_says_why_it_does_not_take_over(seed):
     assert world.order("n3", Failover(force=True)) == OK
     world.wait(3)
     assert not world.machine("n3").is_in_sync
-    assert sum("not in the in-sync set" in line for line in world.hosts["n3"].logs) == 1
+    assert sum("unable to failover: my copy is not in the in-sync set" in line for line in world.hosts["n3"].logs) == 1
 
 
 def test_a_primary_without_slots_does_not_overwrite_a_replica_that_may_have_more(seed: int) -> None:

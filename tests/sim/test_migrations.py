@@ -179,7 +179,7 @@ def the_source_is_replaced_before_it_hears_the_outcome(seed: int) -> list[str]:
     history.migrate_until(ASKED)
     history.world.deaf = {(target, other) for target in TARGETS for other in (*SOURCES, "n2", "n5")}
     history.migrate_until(TAKING)
-    history.world.cut(["n1"], ["n3"])
+    history.world.cut(TARGETS, SOURCES)
     history.world.order("n3", Failover(force=True))
     return history.faults()
 

@@ -141,7 +141,7 @@ def test_a_coordinator_that_has_lost_its_slots_does_not_reply_with_a_write_that_
         slotless, owner = Node(old.id, shard_id="0"), replace(heir.view.me, shard_id="0")
         old.view = heir.view.with_nodes([slotless, owner]).but(myself=old.id)
         old.engine.sharding.migrating_keys.route(served_bitmap(old.view))
-        old.held.clear()
+        old.held.queue.clear()
         old.handle(old.quorum_acks.obey, AwaitCopies((), 2, float("inf")))
         world.run(30_000, lambda: replies)
         assert replies == [b"*2\r\n%b$-1\r\n" % value], f"seed {seed}"

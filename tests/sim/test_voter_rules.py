@@ -25,12 +25,11 @@ from shardkv.cluster.events import Received
 from shardkv.cluster.failover import election
 from shardkv.cluster.nodes import FAIL
 from shardkv.cluster.orders import Failover, SetVoters
+from shardkv.cluster.promises import Promises
 from shardkv.cluster.voters import ballots, changes, leases
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
-from tests.sim.durable_world import DurableWorld
-from tests.sim.test_durability import disturb, faults
-from tests.sim.voter_world import Violation, VoterWorld, give_voters, one_shard
+from tests.sim.voter_world import Violation, VoterWorld, one_shard
 
 EVERYTHING = object
 
@@ -225,16 +224,17 @@ def voters_change_behind_the_primary(seed):
 
 
 def forget_promises_at_restart(patch):
-    patch.setattr(leases, "_promised_until", lambda core, shard: core.leases.promised.get(shard, 0.0))
+    start = Promises.__init__
+    patch.setattr(Promises, "__init__", lambda promises, view, until: start(promises, view, 0.0))
 
 
 def keep_takeover(patch):
     follow = Core.follow
 
     def forgetful(core, primary):
-        kept = core.manual_until, core.takeover_ordered, core.mflags
+        kept = core.manual
         follow(core, primary)
-        core.manual_until, core.takeover_ordered, core.mflags = kept
+        core.manual = kept
 
     patch.setattr(Core, "follow", forgetful)
 
@@ -254,10 +254,10 @@ def disable(module, name, result):
 
 
 RULES = {
-    forced_failover_beside_a_live_primary: disable(leases, "_promised_until", 0.0),
+    forced_failover_beside_a_live_primary: disable(Promises, "objection", ""),
     voters_restart_during_a_lease: forget_promises_at_restart,
     replaced_primary_meets_a_voter_whose_view_is_old: disable(leases, "_is_outdated", False),
-    primary_returns_before_the_vote: disable(election, "opposes_vote", ""),
+    primary_returns_before_the_vote: disable(election, "_backs_another", ""),
     primary_returns_after_the_vote: disable(leases, "_voted_against", False),
     primary_changes_during_a_planned_failover: keep_takeover,
     two_candidates_in_one_epoch: keep_own_vote_in_memory,
@@ -329,25 +329,3 @@ def histories(seed, count):
 def test_two_nodes_never_accept_writes_for_a_slot(seed, count):
     for number in histories(seed, count):
         live_through(number)  # the world checks after every event
-
-
-@pytest.mark.parametrize("count", [4, pytest.param(300, marks=pytest.mark.long)])
-def test_with_quorum_durability_one_shard_loses_nothing(seed, count):
-    for number in histories(seed, count):
-        dice = Random(f"{number}/history")
-        world = DurableWorld(3, number, syncs=number % 2 == 0, node_timeout=NODE_TIMEOUT, validity_factor=10)
-        world.form_shards(1, dice.choice((1, 2)))
-        give_voters(world, *world.hosts)
-        written = 0
-        for _ in range(20):
-            disturb(world, dice)
-            for _ in range(dice.randrange(5, 60)):
-                world.wait(0.05)
-                for name in world.serving(0):
-                    written += 1
-                    world.ask(name, 0, written if dice.random() < 0.5 else None)
-        world.heal()
-        world.restart(*(name for name in world.hosts if name not in world.up()))
-        world.until(lambda world=world: world.agreed() and bool(world.serving(0)), 120, "peace after the faults")
-        world.wait(2)
-        assert not faults(world), f"seed {number}"

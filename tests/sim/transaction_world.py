@@ -20,6 +20,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from shardkv.cluster.nodes import MASTER, SLAVE, Node, bitmap_of_range
+from shardkv.cluster.phases import Phase, Standing
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, judge
 from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
 from shardkv.cluster.routing import served_bitmap
@@ -31,10 +32,12 @@ from shardkv.engine.engine import Engine
 from shardkv.engine.lane import make_lane
 from shardkv.engine.modules.tables import load_config
 from shardkv.engine.replication.aof_replay import Replay
+from shardkv.engine.unanswered import unanswered
 from shardkv.persist.rdb.payload import dump
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.reply_cutter import ReplyCutter
 from shardkv.resp.request_bytes import pack_request
+from shardkv.state.replication.held_replies import HeldReplies
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Claim
 
@@ -54,7 +57,7 @@ class SmallEngine(Engine):
 class Process(NoWorld):
     """One life of a node. It is the ``World``, the ``ClusterPort`` and the ``Peers`` of its engine."""
 
-    machine = SimpleNamespace(settings=Settings(), has_sentinel_clients=False)
+    machine = SimpleNamespace(settings=Settings(), has_sentinel_clients=False, standing=Standing(Phase.SERVING))
 
     def __init__(self, world: TransactionWorld, shard: int, log: Sequence[Words], id: str = "") -> None:
         super().__init__()
@@ -67,7 +70,6 @@ class Process(NoWorld):
         self.acknowledged = len(log)
         self.connections: dict[Session, Connection] = {}
         self.links: dict[object, Connection] = {}
-        self.held: deque[tuple[int, float, Connection, bytes]] = deque()
         self.tick_at = inf
         self.view = ClusterView.alone(Node(self.id))
         config = load_config(cmdline.parse(OPTIONS.split()).lines)
@@ -83,6 +85,7 @@ class Process(NoWorld):
         self.transactions = engine.proxy.transactions
         engine.replication.propagation.sinks.append(lambda database, words: self.stream.append(words))
         self.quorum_acks = engine.replication.quorum_acks
+        self.held: HeldReplies[Connection] = HeldReplies(self.quorum_acks)
         self.quorum_acks.begin(len(log))
         if world.quorum:
             self.quorum_acks.obey(AwaitCopies((REPLICA,), 0, inf))
@@ -148,14 +151,14 @@ class Process(NoWorld):
         self.quorum_acks.written = len(self.stream)
         self.world.later(self.world.lag(), self.handle, self._acknowledge, len(self.stream))
 
-    def may_reply(self, offset: int, made: float) -> bool:
-        return self.quorum_acks.release(offset, made)
+    def abandon_replies(self, order: AwaitCopies) -> None:
+        """Disconnect the clients whose replies will never be safe under this order."""
 
-    def abandon_replies(self) -> None:
-        """Disconnect the clients whose replies are held."""
-        for connection in dict.fromkeys(held[2] for held in self.held):
+        def waiting() -> list[Connection]:
+            return [self.connections[each] for each in unanswered(self.engine.context) if each in self.connections]
+
+        for connection in self.held.abandoned_by(order, self.world.now / 1000, waiting):
             connection.cut()
-        self.held.clear()
 
     def _acknowledge(self, offset: int) -> None:
         if self.world.primaries[self.shard] is self:
@@ -163,14 +166,15 @@ class Process(NoWorld):
             self.quorum_acks.acknowledged(REPLICA, offset, 0.0)
 
     def _reply(self) -> None:
+        now, replies = self.world.now / 1000, list(self.held.due())
         for session, connection in list(self.connections.items()):
             if session.out:
-                self.held.append((self.quorum_acks.written, self.world.now / 1000, connection, b"".join(session.out)))
+                reply = [(connection, b"".join(session.out))]
+                replies.extend(reply) if self.held.may_send(now) else self.held.keep(reply, now)
                 session.out.clear()
             if session.close_after_reply:
                 connection.cut()
-        while self.held and self.may_reply(*self.held[0][:2]):
-            _, _, connection, data = self.held.popleft()
+        for connection, data in replies:
             connection.answer(data)
 
     def learn(self) -> None:
@@ -183,7 +187,7 @@ class Process(NoWorld):
         engine.sharding.migrating_keys.route(served_bitmap(self.view))
         if self.view.me.is_replica and not engine.readiness.is_replica:
             engine.readiness.set_replica(True)
-            self.abandon_replies()
+            self.abandon_replies(AwaitCopies((), 0, inf, abandon=True))
             self.quorum_acks.obey(AwaitCopies((), 0, inf))
         engine.end_shard_channels(lambda slot: True)
         engine.proxy.view_changed()

@@ -8,7 +8,6 @@ from shardkv_testing.simulation.hosts import Host
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.bus.messages import Message
-from shardkv.cluster.effects import Send
 from shardkv.cluster.events import Event
 from shardkv.cluster.orders import SetVoters
 from shardkv.resp.replies import OK
@@ -30,7 +29,6 @@ class VoterWorld(Cluster):
     def __init__(self, count: int, seed: int, **settings: Any) -> None:
         self.newest = 0
         """The greatest epoch in which slot 0 has been served."""
-        self.drops = lambda sender, receiver, message: False
         super().__init__(count, seed, **{"node_timeout": NODE_TIMEOUT, **settings})
 
     def writable(self, name: str) -> int:
@@ -58,24 +56,15 @@ class VoterWorld(Cluster):
                 raise Violation(f"{host.name} serves in epoch {epoch}, after {self.newest} (seed {self.seed})")
             self.newest = epoch
 
-    def _send(self, host: Host, send: Send) -> None:
-        link = host.links.get(send.link)
-        if link is None or not self.drops(host.name, link.other(host.name)[0], send.message):
-            super()._send(host, send)
-
     def drop(self, kind: type[Message] | tuple[type[Message], ...], senders: str = "", receivers: str = "") -> None:
         """Lose the messages of a kind between these nodes (names separated by spaces; none: all)."""
         before = self.drops
 
         def drops(sender, receiver, message):
             concerned = sender in (senders.split() or [sender]) and receiver in (receivers.split() or [receiver])
-            return (concerned and isinstance(message, kind)) or before(sender, receiver, message)
+            return (concerned and isinstance(message, kind)) or bool(before and before(sender, receiver, message))
 
         self.drops = drops
-
-    def heal(self) -> None:
-        self.drops = lambda sender, receiver, message: False
-        super().heal()
 
 
 def one_shard(seed: int, replicas: int = 2, others: int = 0, voters: int = 3, **settings: Any) -> VoterWorld:

@@ -9,6 +9,7 @@ from typing import Any, cast
 
 from shardkv.cluster.nodes import FAIL, MASTER, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.peers import Liveness
+from shardkv.cluster.phases import Phase, Standing
 from shardkv.cluster.view import ClusterView
 from shardkv.engine.engine import Engine
 
@@ -21,6 +22,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         liveness=lambda: seen,
         messages_sent=dict[str, int],
         messages_received=dict[str, int],
+        standing=Standing(Phase.SERVING),
         is_in_sync=True,
         copies_in_sync=1,
     )

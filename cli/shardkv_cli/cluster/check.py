@@ -44,7 +44,7 @@ def examine(seen: Survey) -> list[Finding]:
         *disagreements(seen),
         *open_slots(seen),
         *unlinked(seen),
-        *without_quorum(seen),
+        *not_ready(seen),
         *stuck_transactions(seen),
         *missing_modules(seen),
         *shards_without_replicas(seen),
@@ -129,12 +129,14 @@ def unlinked(seen: Survey) -> Iterator[Finding]:
             yield Finding("copying", text, place)
 
 
-def without_quorum(seen: Survey) -> Iterator[Finding]:
-    """Primaries that refuse key commands because ``durability quorum`` cannot be met."""
+def not_ready(seen: Survey) -> Iterator[Finding]:
+    """Primaries that refuse reads or writes, and nodes that are stopping, for the reason that they give."""
     for node in seen.nodes:
-        if node.durability == "refusing":
-            text = f"{node.address} refuses reads and writes: durability quorum cannot be met now"
-            yield Finding("durability", text, (str(node.address),))
+        place, kind = (str(node.address),), "durability" if node.durability == "refusing" else "not-ready"
+        if node.not_ready and (node.line.slots or node.phase == "stopping"):
+            yield Finding(kind, f"{node.address} is not ready ({node.phase}): {node.not_ready}", place)
+        elif kind == "durability":
+            yield Finding(kind, f"{node.address} refuses reads and writes: durability quorum cannot be met now", place)
 
 
 def stuck_transactions(seen: Survey) -> Iterator[Finding]:

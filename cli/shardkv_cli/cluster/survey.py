@@ -45,6 +45,8 @@ class NodeReport:
     endpoint_port: int = 0
     quorum: bool = False  #: it has ``durability quorum``
     outside_set: bool = False
+    phase: str = ""
+    not_ready: str = ""  #: why it does not answer as its role requires; earlier releases do not say
 
     def is_in_sync_with(self, primary: NodeReport) -> bool:
         """Whether this replica is in its primary's in-sync set. A primary waits for it a moment before it joins."""
@@ -74,7 +76,9 @@ class NodeReport:
             return "unreachable"
         if "fail?" in self.line.flags:
             return "suspected"
-        return "ok" if self.cluster_state == "ok" else f"cluster {self.cluster_state}"
+        if self.cluster_state != "ok":
+            return f"cluster {self.cluster_state}"
+        return "not ready" if self.not_ready and self.line.slots else "ok"
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +136,8 @@ async def survey(address: Address, access: Access) -> Survey:
                     endpoint_port=int(facts.get("endpoint_port", "0")),
                     quorum=facts.get("durability") == "quorum",
                     outside_set=facts.get("durability_in_sync") == "0",
+                    phase=facts.get("shardkv_phase", ""),
+                    not_ready=facts.get("shardkv_not_ready", ""),
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)

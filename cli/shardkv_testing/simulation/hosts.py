@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Any
 
+from shardkv.cluster.effect_order import EffectOrder
 from shardkv.cluster.effects import (
     Deliver,
 )
@@ -44,7 +45,13 @@ class Host:
     settings: Settings
     unwritten: ClusterView | None = None
     """A view that is not on disk yet."""
+    disk_seconds: float = 0.0
+    """How long a write of nodes.conf takes."""
+    disk_waited: float = 0.0
+    """The sum of those times."""
+    disk_is_full: bool = False
     machine: ClusterMachine | None = None
+    effects: EffectOrder | None = None
     links: dict[int, Link] = field(default_factory=dict)
     accepted: int = 0
     lives: int = 0
@@ -69,11 +76,6 @@ class Host:
     byte_at: float = 0.0
     """When the last byte of the primary's stream came."""
     paused_until: float = 0.0
-
-    def finish_write(self, life: int, view: ClusterView) -> None:
-        """Complete a delayed write of nodes.conf, unless the process has ended or has a newer view."""
-        if self.lives == life and self.machine is not None and self.unwritten is view:
-            self.disk, self.unwritten = view, None
 
     def replicate(self, primary: Host, now: float) -> None:
         """One step of replication from a running, reachable primary."""

@@ -13,12 +13,14 @@ from __future__ import annotations
 import zlib
 from collections.abc import Callable, Iterable
 from dataclasses import replace
+from functools import partial
 from heapq import heappop, heappush
 from random import Random
 from typing import Any
 
 from shardkv.cluster import nodesconf
 from shardkv.cluster.bus.messages import AuthAck, Message, OffsetReply, OffsetRequest
+from shardkv.cluster.effect_order import EffectOrder
 from shardkv.cluster.effects import (
     Answer,
     Connect,
@@ -30,7 +32,6 @@ from shardkv.cluster.effects import (
     Follow,
     Log,
     PauseWrites,
-    Persist,
     Resolve,
     Route,
     Send,
@@ -54,12 +55,12 @@ from shardkv.cluster.view import ClusterView
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK
 
+from .disks import NodesFile
 from .hosts import Host, Link
 from .invariants import Invariants, check_view, shared_state
 
 START = 1_700_000_000.0
 PORT, BUS_PORT = 7000, 17000
-_DISK_MAX = 0.2
 _WIRE_MIN, _WIRE_MAX = 0.0005, 0.002
 
 
@@ -74,6 +75,8 @@ class Cluster:
         self.loss = 0.0
         self.delay = 0.0
         self.cuts: dict[tuple[str, str], None] = {}
+        self.drops: Callable[[str, str, Message], bool] | None = None
+        """Whether a message from one node to another is lost."""
         self.trace = 0
         self.events = 0
         self.messages = self.bytes = 0
@@ -112,6 +115,9 @@ class Cluster:
         host.lives += 1
         machine_rng = Random(f"{self.seed}/{host.name}/{host.lives}")
         host.machine = ClusterMachine(host.disk, host.settings, machine_rng, self.now + host.skew)
+        later = partial(self._later, host, host.lives)
+        host.effects = EffectOrder(NodesFile(host, self.rng, later, partial(self._on_written, host)))
+        host.unwritten = None
         host.tick_at = float("inf")
         host.copy_of = None
         host.paused_until = 0.0
@@ -257,6 +263,7 @@ class Cluster:
     def heal(self) -> None:
         """All partitions, losses and delays end."""
         self.cuts.clear()
+        self.drops = None
         self.loss = self.delay = 0.0
 
     def wait(self, seconds: float) -> None:
@@ -331,6 +338,12 @@ class Cluster:
         self._sequence += 1
         heappush(self._heap, (when, self._sequence, action, arguments))
 
+    def _later(self, host: Host, life: int, seconds: float, action: Callable[[], None]) -> None:
+        self._at(self.now + seconds, lambda: action() if host.lives == life and host.machine is not None else None)
+
+    def _on_written(self, host: Host) -> None:
+        self._handle(host, Tick())
+
     def _wire(self) -> float:
         return self.now + _WIRE_MIN + self.rng.random() * (_WIRE_MAX - _WIRE_MIN + self.delay)
 
@@ -350,10 +363,14 @@ class Cluster:
 
     def _handle(self, host: Host, event: Event) -> None:
         assert host.machine is not None
+        assert host.effects is not None
         self.events += 1
         self.trace = zlib.crc32(f"{self.now:.6f} {host.name} {type(event).__name__}".encode(), self.trace)
-        for effect in host.machine.handle(event, self.now + host.skew):
+        for effect in host.effects.due():
             self._perform(host, effect)
+        for effect in host.machine.handle(event, self.now + host.skew):
+            if host.effects.admits(effect):
+                self._perform(host, effect)
         if host.counting is not None:
             slots, host.counting = host.counting, None
             filled = bitmap_of(slot for slot, keys in host.keys.items() if keys and slots >> slot & 1)
@@ -373,12 +390,6 @@ class Cluster:
             self._at(self._wire(), self._dial, host, host.lives, effect)
         elif isinstance(effect, Disconnect):
             self._close(host, effect.link)
-        elif isinstance(effect, Persist):
-            if effect.awaited or self.rng.random() < 0.5:
-                host.disk, host.unwritten = effect.view, None
-            else:  # non-urgent changes are written later, so a crash may lose them
-                host.unwritten = effect.view
-                self._at(self.now + self.rng.random() * _DISK_MAX, host.finish_write, host.lives, effect.view)
         elif isinstance(effect, Route):
             host.routed = effect.view
             if not self.meddled:
@@ -444,6 +455,8 @@ class Cluster:
         there, number = link.other(host.name)
         if (host.name, there) in self.cuts or (self.loss and self.rng.random() < self.loss):
             return
+        if self.drops is not None and self.drops(host.name, there, send.message):
+            return
         # A link keeps the order, as TCP does.
         when = link.latest[there] = max(self._wire(), link.latest.get(there, 0.0))
         self._at(when, self._deliver, link, self.hosts[there], number, host.ip, send.message)
@@ -497,7 +510,7 @@ class Cluster:
 
 def _trace_entry(effect: Effect) -> bytes:
     """An effect for the trace: enough to distinguish two histories."""
-    if isinstance(effect, Persist | Route):
+    if isinstance(effect, Route):
         view = effect.view
         summary = (type(effect).__name__, view.current_epoch, len(view.nodes), view.assigned.bit_count(), view.state)
         return repr(summary).encode()

@@ -91,6 +91,14 @@ class Connection:
                 return
         self.send = len  # discards
 
+    def cut_off(self) -> None:
+        """Let no further byte reach the client, whoever sends it. The poller then reports the connection's end."""
+        self.held = 0
+        self.session.close_after_reply = True
+        self.session.refresh()
+        with suppress(OSError):
+            self.sock.shutdown(socket.SHUT_RDWR)
+
     def keep(self, size: int) -> None:
         """Move the session's replies, ``size`` bytes, to the output buffer."""
         session = self.session

@@ -9,6 +9,7 @@ from shardkv.declaration.flags import Flags
 from shardkv.state.faults import contained
 
 from ..process.clock import stopwatch, unix_ms
+from .handshakes import Handshakes
 from .poller import READ, WRITE
 from .resets import Resets
 
@@ -47,6 +48,7 @@ class Connections:
         self._unswept: list[Connection] = []
         self._sweep_size = SWEEP_MIN
         self._resets = Resets()
+        self.handshakes = Handshakes(poller, self.drop)
 
     def add(self, connection: Connection) -> None:
         """Start serving a new client."""
@@ -54,7 +56,8 @@ class Connections:
         self.by_fd[fd] = connection
         self.by_session[connection.session.id] = connection
         if connection.session.secure:  # level-triggered: one read returns one TLS record
-            self._poller.register(fd, READ)
+            self._poller.register(fd, 0)
+            self.handshakes.add(fd, connection)
             connection.follow = self._poller.modify
         else:
             self._poller.register(fd, self._poller.followed)
@@ -83,6 +86,7 @@ class Connections:
     def _stop_polling(self, fd: int) -> None:
         if self.rounds is not None:
             self.rounds.drop(fd)
+        self.handshakes.discard(fd)
         self._poller.unregister(fd)
 
     def end_input(self, connection: Connection) -> None:

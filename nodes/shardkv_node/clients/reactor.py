@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 import trio
 
@@ -46,6 +46,16 @@ ROUNDS_SECONDS: Final = 0.005
 WAIT_SECONDS: Final = 0.001
 #: The same while no other task has anything to do.
 WAIT_MOST: Final = 0.1
+#: Passes through trio's scheduler after a slow round. A message of the bus takes about half as many from its arrival to
+#: its answer, with TLS.
+CATCH_UP_PASSES: Final = 16
+
+
+class Committer(Protocol):
+    """The node's ``AofWriter``."""
+
+    def commit(self) -> None:
+        """Write what has been recorded."""
 
 
 class Reactor:
@@ -59,7 +69,7 @@ class Reactor:
         self._sender = Sender(engine, connections)
         self._reader = Reader(engine, connections, self._sender, log)
         self.reception = Acceptor(engine, self._poller, log, connections.add, connections.by_fd.__len__)
-        self.hold_until_safe = self._sender.hold_until_safe
+        self.await_copies = self._sender.await_copies
         self._woken, self._postponed = connections.woken, connections.postponed
         self._callbacks: dict[int, Callable[[], None]] = {}  #: for descriptors other than clients and listeners
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
@@ -69,6 +79,7 @@ class Reactor:
         self._nobody = Session(id=0, db=engine.context.db, created=0)  #: is woken to have a round ended
         self._serving = False  #: a client's command may be running, so other clients must not be resumed
         self._wait = WAIT_SECONDS
+        self.round_seconds = 0.0  #: how long the last round took, unless it was compiled
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
@@ -106,11 +117,11 @@ class Reactor:
         """How many clients are connected."""
         return len(self._connections.by_fd)
 
-    def hold_replies(self, commit: Callable[[], None] | None) -> None:
-        """Call ``commit``, which writes the AOF, before each round's replies are sent. None: there is no AOF."""
-        self._sender.commit = commit
+    def commit_to(self, aof: Committer | None) -> None:
+        """Write this AOF before each round's replies are sent. None: there is no AOF."""
+        self._sender.commit = None if aof is None else aof.commit
         if self.rounds is not None:
-            self.rounds.commits = commit is not None
+            self.rounds.commit_to(aof)
 
     def close_all(self) -> None:
         """Send what the sockets accept, and close them. Listeners close first, so that no client reconnects."""
@@ -122,6 +133,7 @@ class Reactor:
             with suppress(OSError):
                 connection.push(UNREAD_MAX)
             self._connections.drop(connection)
+        self._connections.handshakes.close()
         self._poller.close()
 
     # ---- the loop
@@ -154,6 +166,23 @@ class Reactor:
                     self.tick()
                 if not self._stands_in_for_trio():
                     break
+            if (seconds := self._last_round_seconds()) > 2 * ROUNDS_SECONDS:
+                await self._let_others_catch_up(seconds / 4)
+
+    def _last_round_seconds(self) -> float:
+        """How long the last round took, once."""
+        timed = self.rounds or self
+        seconds, timed.round_seconds = timed.round_seconds, 0.0
+        return seconds
+
+    @staticmethod
+    async def _let_others_catch_up(seconds: float) -> None:
+        """With one pass between slow rounds, a ping would wait for many of them, and the node would seem dead."""
+        until = stopwatch() + seconds
+        for _ in range(CATCH_UP_PASSES):
+            await trio.lowlevel.checkpoint()
+            if stopwatch() >= until:
+                return
 
     def _stands_in_for_trio(self) -> bool:
         """If periodic jobs are all that trio would do next, call them. That costs a third of a pass through trio."""
@@ -203,10 +232,12 @@ class Reactor:
         ready = self._poller.poll(wait)
         if not ready:
             return False
+        began = stopwatch()
         self._engine.time.begin(unix_ms())
         for fd, bits in ready:
             self.handle(fd, bits)
         self.end_round()
+        self.round_seconds = stopwatch() - began
         return True
 
     def handle(self, fd: int, bits: int) -> None:
@@ -217,6 +248,8 @@ class Reactor:
                 self._serving = False
                 callback()
                 self._serving = True
+            elif fd in self._connections.handshakes.queues:
+                self._connections.handshakes.step(fd)
             else:
                 self.reception.accept(fd, self.rounds is None or self.rounds.crowded)
             return

@@ -6,10 +6,9 @@ from .connection import Connection
 from .other_tasks import OtherTasks
 
 class Rounds:
-    commits: bool
     crowded: bool
-    holds: bool
     wait: float
+    round_seconds: float
     tasks_have_io: bool
     threaded: int
     def __init__(
@@ -21,6 +20,7 @@ class Rounds:
     def follow(
         self,
         fd: int,
+        secure: object = None,
         link: object = None,
         upstream: object = None,
         disagree: object = None,
@@ -28,7 +28,8 @@ class Rounds:
     ) -> None: ...
     def serve(self, wait: float, until: float) -> bool: ...
     def send_at_once(self, sessions: list[Session]) -> list[Session]: ...
-    def send_held(self, connection: Connection, data: bytes) -> bytes: ...
+    def send_due(self) -> None: ...
+    def commit_to(self, aof: object) -> None: ...
     def start_threads(self, count: int) -> None: ...
     def stop_threads(self) -> None: ...
     def recall_if_sending(self, fd: int) -> None: ...

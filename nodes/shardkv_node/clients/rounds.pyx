@@ -2,7 +2,11 @@
 
 Clients that the lane accepts are served here in batches. For any other descriptor the reactor is called, in the order
 in which descriptors became ready. A batch's replies are sent after its writes have gone to the AOF and the replicas.
+
+This file has the loop. Its other jobs are included from ``rounds_parts``, to compile as one unit.
 """
+
+import os
 
 cimport cython
 from cpython.bytes cimport PyBytes_FromStringAndSize
@@ -19,7 +23,9 @@ from shardkv.engine.lane.borrowed cimport (
     field_add, field_get, field_int, field_offset, field_set,
 )
 from shardkv.engine.lane.core cimport Lane
-from shardkv.engine.lane.requests cimport KEPT_MOST, Turn
+from shardkv.engine.lane.quorum cimport LaneQuorum
+from shardkv.engine.lane.replication cimport encode_words
+from shardkv.engine.lane.requests cimport KEPT_MOST, Turn, digits
 
 from .client_table cimport MAIN, RUNNING, SENDING, THREAD, Client, ClientTable
 from .io_threads cimport INPUT, NOTHING, RECEIVE, Channel
@@ -27,6 +33,7 @@ from .system cimport (
     EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
 )
 
+from shardkv.persist.aof.flushing import ALWAYS
 from shardkv.replication.replica import ReplicaLink
 from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
@@ -35,6 +42,7 @@ from shardkv.resp.parser import RequestParser
 
 from .connection import Connection
 from .poller import ROUND_MAX
+from .tls import RECORD, SecureSocket, clear_openssl_errors
 
 cdef enum:
     ROUND = 32
@@ -62,14 +70,13 @@ cdef Py_ssize_t READS = field_offset(Stats, b"reads")
 cdef Py_ssize_t WRITES = field_offset(Stats, b"writes")
 cdef Py_ssize_t THREADED_READS = field_offset(Stats, b"threaded_reads")
 cdef Py_ssize_t THREADED_WRITES = field_offset(Stats, b"threaded_writes")
-cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in")
-cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out")
-cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply")
-cdef Py_ssize_t QUEUE = field_offset(Session, b"queue"), PRIMARY = field_offset(Upstream, b"session")
-cdef Py_ssize_t HALF = field_offset(Upstream, b"half"), RAW_SIZE = field_offset(Upstream, b"raw_size")
-cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused"), RECEIVED = field_offset(Upstream, b"received")
-cdef Py_ssize_t LAST_IO = field_offset(ReplicaLink, b"last_io"), STREAMED = field_offset(ReplicaLink, b"streamed")
+cdef Py_ssize_t SOCK = field_offset(Connection, b"sock")
 cdef object EMPTY = b""
+
+include "rounds_parts/secure.pxi"
+include "rounds_parts/writes.pxi"
+include "rounds_parts/held.pxi"
+include "rounds_parts/primary_link.pxi"
 
 
 cdef size_t announced_size(const char *start, size_t size) noexcept:
@@ -96,15 +103,17 @@ cdef class Rounds(ClientTable):
     """The rounds of one reactor, over its epoll descriptor."""
 
     cdef Lane lane
-    cdef object engine, reactor, connections, sender, stats, locks
+    cdef LaneQuorum quorum
+    cdef object engine, config, replication, reactor, connections, sender, stats, locks
     cdef list answered, stream
     cdef dict woken, postponed
     cdef public double wait  #: how long a round waits for a request, in seconds
-    cdef public bint commits  #: there is an AOF, which is written before replies are sent
-    cdef public bint holds  #: replies may have to wait for a quorum
+    cdef public double round_seconds  #: how long the last one took
+    cdef object aof  #: the ``AofWriter``, or None
+    cdef list records  #: what its recorder has for it
     # ---- the link to a primary
     cdef int primary_fd
-    cdef object link, upstream, disagree, failed
+    cdef object secure_primary, link, upstream, disagree, failed
     # ---- the batch: clients whose input is read and has not run yet
     cdef Turn[ROUND] turns
     cdef int[ROUND] fds
@@ -129,7 +138,8 @@ cdef class Rounds(ClientTable):
         self.lane = lane
         self.locks = engine.sharding.locks
         self.reactor = reactor
-        self.engine = engine
+        self.engine, self.config, self.replication = engine, engine.config, engine.replication
+        self.quorum = LaneQuorum(engine, sender.held)
         self.stats = engine.statistics.stats
         self.epoll = epoll
         self.tasks_fd = self.primary_fd = -1
@@ -145,11 +155,22 @@ cdef class Rounds(ClientTable):
         """Let ``serve`` go on for as long as these ``OtherTasks`` have nothing to do; None ends that."""
         self.runnable, self.tasks_fd = (None, -1) if tasks is None else (tasks.runnable, tasks.fd)
 
+    def commit_to(self, aof):
+        """Write the records of this ``AofWriter`` before replies are sent; None: there is no AOF."""
+        self.aof, self.records = aof, None if aof is None else aof.recorder.pieces
+
+    def follow(self, int fd, secure=None, link=None, upstream=None, disagree=None, failed=None):
+        """Apply the stream that arrives at this descriptor, through ``secure`` with TLS; -1 ends that.
+        ``failed(error)`` gets exceptions. The descriptor's reader is called after that, and whenever ``upstream.half``
+        has something for Python."""
+        self.primary_fd, self.secure_primary, self.link, self.upstream = fd, secure, link, upstream
+        self.disagree, self.failed = disagree, failed
+
     def serve(self, double wait, double until):
         """Run rounds until the time ``until`` (returns True), or until nothing is ready within ``wait`` seconds."""
         cdef epoll_event[ROUND] events
         cdef int ready, timeout
-        cdef double spare, now = clock_seconds(CLOCK_MONOTONIC)
+        cdef double spare, began, now = clock_seconds(CLOCK_MONOTONIC)
         self.tasks_have_io = False
         self.lane.called_python = True
         self.received = 0
@@ -172,10 +193,12 @@ cdef class Rounds(ClientTable):
                     self.tasks_have_io |= ready == 1
                     return False
                 self.received += 1
+                began = clock_seconds(CLOCK_MONOTONIC)
                 self.round(events, ready)
+                wait, now = self.wait, clock_seconds(CLOCK_MONOTONIC)
+                self.round_seconds = now - began
                 if PyDict_GET_SIZE(<PyObject *>self.postponed):
                     return True
-                wait, now = self.wait, clock_seconds(CLOCK_MONOTONIC)
         finally:
             self.flush_stats()
 
@@ -226,8 +249,10 @@ cdef class Rounds(ClientTable):
                     self.read(fd)
                     continue
                 self.clients[fd].streak = 0
+                if events[i].events == EPOLLIN and read_acks(self, fd):
+                    continue
             self.run_batch()
-            if fd != self.primary_fd or events[i].events != EPOLLIN or not self.read_primary():
+            if fd != self.primary_fd or events[i].events != EPOLLIN or not read_primary(self):
                 self.handle(fd, events[i].events)
         self.run_batch()
         if from_threads:
@@ -235,54 +260,33 @@ cdef class Rounds(ClientTable):
         return self.end_round()
 
     cdef int handle(self, int fd, int bits) except -1:
-        """Leave a descriptor to the reactor. What it runs may have to reach the AOF before any reply is sent."""
-        self.lane.called_python = self.lane.busy = True
+        """Leave a descriptor to the reactor."""
+        self.lane.called_python = True
         self.reactor.handle(fd, bits)
         return 0
 
-    cdef inline int end_round(self) except -1:
-        """Let the reactor write to the AOF and the replicas, and send the replies that wait in sessions."""
-        if PyList_GET_SIZE(<PyObject *>self.stream) and not (self.commits or self.holds):
-            self.send_stream()
-        cdef bint has_writes = PyList_GET_SIZE(<PyObject *>self.stream) or (self.commits and self.lane.busy)
-        if not has_writes and (self.answered or self.woken):
-            self.send_sessions()
-        if has_writes or self.answered or self.woken:
-            self.lane.busy = False
+    cdef int end_round(self) except -1:
+        """Pass the writes on, and send the replies that are due or wait in sessions. The reactor does what is left."""
+        cdef bint passed_on = send_stream(self) and write_aof(self)
+        if passed_on:
+            send_due(self)
+            if self.answered or self.woken:
+                self.send_sessions()
+        if not passed_on or self.answered or self.woken:
+            if self.quorum.holds():
+                self.queue_replies()  # a change of the node's state would not find them in the lane
             self.lane.called_python = True
             self.reactor.end_round()
         return 0
 
-    cdef int send_stream(self) except -1:
-        """Send the round's writes to the replicas, if none of them has earlier output."""
-        cdef PyObject *session
-        cdef Py_ssize_t sent
-        cdef int fd
-        cdef list replicas = self.lane.propagation.streaming_sessions()
-        if replicas is None or self.locks.changed:
-            return 0
-        for replica in replicas:
-            session, fd = <PyObject *>replica, field_int(<PyObject *>replica, FD)
-            if not 0 <= fd < self.capacity or self.clients[fd].session != session or self.clients[fd].place != MAIN:
-                return 0
-            if PyList_GET_SIZE(field_get(session, OUT)) or field_get(session, CLOSES) == Py_True:
-                return 0
-        cdef bytes data = self.lane.propagation.gather()
-        field_add(<PyObject *>self.stats, STREAM_OUT, len(data) * len(replicas))
-        for replica in replicas:
-            session = <PyObject *>replica
-            sent = self.write(field_int(session, FD), data, len(data))
-            field_set(session, LAST_SEEN, self.lane.engine_now)
-            if sent < len(data):
-                (<list>field_get(session, OUT)).append(data[sent:] if sent else data)
-                self.sender.send(<object>self.clients[field_int(session, FD)].connection)
-                self.lane.called_python = True
-        return 0
+    def send_due(self):
+        """Send the held replies that are safe now."""
+        send_due(self)
 
     cdef int send_sessions(self) except -1:
         """Send the output of the answered and woken sessions, if that is all that any of them needs."""
         sharding = self.engine.sharding
-        if self.holds or sharding.locks.changed or self.reactor.has_forwarded:
+        if sharding.locks.changed or self.reactor.has_forwarded:
             return 0
         if sharding.proxying and (sharding.own_ports.forwards or not sharding.whole):
             return 0
@@ -306,7 +310,7 @@ cdef class Rounds(ClientTable):
         """Send the output of these sessions. Returns those that need more than that."""
         cdef list others = []
         for session in sessions:
-            if self.holds or not self.only_has_output(<PyObject *>session):
+            if self.quorum.holds() or not self.only_has_output(<PyObject *>session):
                 others.append(session)
             else:
                 self.send_session(<PyObject *>session)
@@ -330,7 +334,11 @@ cdef class Rounds(ClientTable):
             size += len(piece)
         if size <= PUSHED_MOST and size < self.lane.long_output:
             data = b"".join(out)
-            sent = self.write(fd, <bytes>data, size)
+            if must_hold(self):
+                sent = size
+                hold(self, [(<object>self.clients[fd].connection, data)])
+            else:
+                sent = self.write(fd, <bytes>data, size)
             out.clear()
             field_set(session, LAST_SEEN, self.lane.engine.time.now)
             if sent == size:
@@ -339,51 +347,15 @@ cdef class Rounds(ClientTable):
         self.answered.append(<object>self.clients[fd].connection)
         return 0
 
-    # ---- the link to a primary
-
-    def follow(self, int fd, link=None, upstream=None, disagree=None, failed=None):
-        """Apply the stream that arrives at this descriptor; -1 ends that. ``failed(error)`` gets exceptions. The
-        descriptor's reader is called after that, and whenever ``upstream.half`` has something for Python."""
-        self.primary_fd, self.link, self.upstream, self.disagree, self.failed = fd, link, upstream, disagree, failed
-
-    cdef bint read_primary(self) except -1:
-        """``ReplicaClient._take_in`` on a replica without objections. False if that has to go on."""
-        held = self.upstream  # ``failed`` may end the following
-        cdef PyObject *upstream = <PyObject *>held
-        if self.lane.readable_slots is None or field_int(upstream, RAW_SIZE) or field_get(upstream, PAUSED) == Py_True:
-            return False
-        if field_get(field_get(upstream, PRIMARY), QUEUE) != Py_None:
-            return False
-        cdef ssize_t got = recv(self.primary_fd, self.input, 4 * RECEIVE, MSG_DONTWAIT)
-        if got <= 0:
-            return False
-        self.received += got
-        field_add(<PyObject *>self.stats, STREAM_IN, got)
-        field_add(upstream, RECEIVED, got)
-        now = <object>clock_seconds(CLOCK_MONOTONIC)
-        field_set(<PyObject *>self.link, LAST_IO, now)
-        field_set(<PyObject *>self.link, STREAMED, now)
-        cdef bytes data = self.input[:got]
-        cdef Py_ssize_t done
-        if PyBytes_GET_SIZE(field_get(upstream, HALF)):
-            data = <bytes>field_get(upstream, HALF) + data
-            field_set(upstream, HALF, EMPTY)
-        try:
-            done = self.lane.follow_primary(<object>field_get(upstream, PRIMARY), data, 0, self.disagree)[0]
-        except Exception as error:
-            self.failed(error)
-            return False
-        if done < len(data):
-            field_set(upstream, HALF, data[done:])
-        return done == len(data)
-
     # ---- input
 
     cdef inline bint is_simple(self, Client *client) noexcept:
-        """Whether the lane accepts a client, and Python has none of its input or output buffered."""
+        return self.lane.accepts(<object>client.session) and self.is_drained(client)
+
+    cdef inline bint is_drained(self, Client *client) noexcept:
+        """Whether Python has none of a client's input or output buffered."""
         return (
-            self.lane.accepts(<object>client.session)
-            and field_get(client.parser, SETTLED) == Py_True
+            field_get(client.parser, SETTLED) == Py_True
             and not Py_SIZE(field_get(client.connection, UNSENT))
             and not PyBytes_GET_SIZE(field_get(client.connection, PREFETCHED))
         )
@@ -421,17 +393,23 @@ cdef class Rounds(ClientTable):
             self.connections.end_input(<object>self.clients[fd].connection)
         return 0
 
-    cdef int read_secure(self, int fd, char *room, size_t size) except -1:
-        connection = <object>self.clients[fd].connection
-        cdef bytes data = EMPTY
+    cdef bytes receive_secure(self, connection):
+        """A client's next TLS record; None if there is none yet, empty at the end."""
         try:
-            data = connection.sock.read_record()
+            return read_record(<object>field_get(<PyObject *>connection, SOCK))
         except BlockingIOError:
-            return 0
+            return None
         except OSError:
-            pass
+            return EMPTY
         except Exception as error:
             self.connections.abort(connection, error)
+            return None
+
+    cdef int read_secure(self, int fd, char *room, size_t size) except -1:
+        connection = <object>self.clients[fd].connection
+        cdef bytes data = self.receive_secure(connection)
+        if data is None:
+            return 0
         if not data:
             self.connections.end_input(connection)
             return 0
@@ -553,7 +531,7 @@ cdef class Rounds(ClientTable):
         cdef Turn *turn
         cdef const char *reply
         cdef size_t size, sent
-        cdef list held = [] if self.holds and not self.sender.may_answer() else None
+        cdef list held = [] if must_hold(self) else None
         for i in range(self.count):
             turn = &self.turns[i]
             reply = self.lane.out + turn.first
@@ -571,7 +549,7 @@ cdef class Rounds(ClientTable):
                 (<object>field_get(turn.session, OUT)).append(reply[sent:size])
                 self.sender.send(<object>turn.owner)
         if held:
-            self.sender.hold(held)
+            hold(self, held)
         return 0
 
     cdef inline Py_ssize_t write(self, int fd, const char *reply, size_t size) except -1:
@@ -585,7 +563,7 @@ cdef class Rounds(ClientTable):
             sent = size if self.threads.give_back(client.channel, reply, size) else 0
             self.threaded_writes += 1
         elif client.secure:
-            sent = self.write_secure(<object>client.connection, reply[:size])
+            sent = write_records(<object>field_get(client.connection, SOCK), reply[:size])
         else:
             sent = send(fd, reply, size, MSG_DONTWAIT | MSG_NOSIGNAL)
         if sent <= 0:
@@ -593,12 +571,6 @@ cdef class Rounds(ClientTable):
         self.bytes_out += sent
         self.writes += 1
         return sent
-
-    cdef Py_ssize_t write_secure(self, connection, bytes data) except -1:
-        try:
-            return connection.send(data)
-        except OSError:  # the sender tries again, and closes the connection if that fails too
-            return 0
 
     cdef int return_channels(self) except -1:
         """Let the I/O threads continue with the batch's clients."""
@@ -614,18 +586,3 @@ cdef class Rounds(ClientTable):
                 self.balance(self.fds[i], self.crowded)
         self.threads.submit()
         return 0
-
-    def send_held(self, connection, bytes data):
-        """Send a reply that was held for a quorum. Returns what is left for the sender."""
-        cdef int fd = field_int(field_get(<PyObject *>connection, SESSION), FD)
-        cdef Client *client = &self.clients[fd] if fd < self.capacity else NULL
-        if (
-            client == NULL
-            or client.connection != <PyObject *>connection
-            or client.place == RUNNING  # the channel is needed for the next reply
-            or field_get(client.session, ON_LANE) != Py_True
-            or PyList_GET_SIZE(field_get(client.session, OUT))
-            or len(data) >= self.lane.long_output
-        ):
-            return data
-        return data[self.write(fd, data, len(data)):]

@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
+from shardkv.state.replication.held_replies import HeldReplies
+
+from ..process.clock import stopwatch
 from .connection import JOIN, SEND, SEND_LEAST
 from .connections import UNREAD_MAX
-from .held_replies import HeldReplies
 from .poller import READ
 
 if TYPE_CHECKING:
+    from shardkv.cluster.quorum.in_sync import AwaitCopies
     from shardkv.engine.engine import Engine
-    from shardkv.state.replication.quorum_acks import QuorumAcks
+    from shardkv.state.session import Session
 
     from .connection import Connection
     from .connections import Connections
@@ -28,47 +31,48 @@ class Sender:
         self._connections = connections
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
-        self._held: HeldReplies | None = None
-        self._abandoned: dict[Connection, None] = {}  #: their held replies will never be sent
+        self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
 
     def end_round(self, replicas_first: bool) -> None:
-        """Write the AOF, then send the held replies that are due and the replies of this round."""
+        """Send the stream, write the AOF, then send the held replies that are due and the replies of this round."""
         connections = self._connections
-        if self.commit is not None:
-            self.commit()
-        if self._held is not None:
-            for connection, data in self._held.due():
-                rest = data if connections.rounds is None else connections.rounds.send_held(connection, data)
-                if rest:
-                    self._release(connection, rest)
-        while self._abandoned:
-            connections.drop(self._abandoned.popitem()[0])
-        if not connections.answered:
-            return
         answered = connections.answered.copy()
         connections.answered.clear()
         if replicas_first:
-            answered.sort(key=_is_not_replica)
+            self._send_each(connection for connection in answered if connection.session.is_replica)
+        if self.commit is not None:
+            self.commit()
+        if connections.rounds is not None:
+            connections.rounds.send_due()
+        elif self.held.queue:
+            for connection, data in self.held.due():
+                connection.held -= len(data)
+                self.release(connection, data)
+        self._send_each(answered)
+
+    def _send_each(self, answered: Iterable[Connection]) -> None:
         for connection in answered:
             if connection.session.out and not connection.session.closed:
                 try:
                     self.send(connection)
                 except Exception as error:
-                    connections.abort(connection, error)
+                    self._connections.abort(connection, error)
 
     def send(self, connection: Connection) -> None:
         """Send a session's replies, or hold them until they are safe."""
-        held = self._held
-        if held is None or connection.session.is_replica:
+        held = self.held
+        if not (held.acks.holds or held.queue) or connection.session.is_replica:
             self._send_now(connection)
             return
         if self._stream:
             self._engine.replication.flush()
-        if held.may_send():
+        if held.may_send(now := stopwatch()):
             self._send_now(connection)
             return
-        held.keep([(connection, b"".join(connection.session.out))])
+        data = b"".join(connection.session.out)
         connection.session.out.clear()
+        connection.held += len(data)
+        held.keep([(connection, data)], now)
         if connection.held >= UNREAD_MAX:
             self._connections.watch(connection)
 
@@ -138,31 +142,20 @@ class Sender:
 
     # ---- durability quorum
 
-    def hold_until_safe(self, quorum_acks: QuorumAcks | None, *, abandon: bool) -> None:
-        """Send replies only when ``quorum_acks`` allows it; None: at once. ``abandon``: the replies held now are
-        discarded, and their clients disconnected at the end of the round."""
-        held = self._held
-        if held is not None and (abandon or quorum_acks is None):
-            for connection, data in held.all():
-                if abandon:
-                    self._abandoned[connection] = None
-                else:
-                    self._release(connection, data)
-        if quorum_acks is None or held is None:
-            self._held = None if quorum_acks is None else HeldReplies(quorum_acks)
-        if self._connections.rounds is not None:
-            self._connections.rounds.holds = quorum_acks is not None
+    def await_copies(self, order: AwaitCopies, unanswered: Callable[[], Iterable[Session]]) -> None:
+        """Change what replies wait for, and cut off the clients whose replies will never be safe."""
+        connections, downstream = self._connections, self._engine.replication.downstream
+        downstream.flush()
+        for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._connections_of(unanswered())):
+            if not connection.session.closed:
+                connection.cut_off()
+                connections.woken[connection.session] = None
+        downstream.await_copies(order)
 
-    def may_answer(self) -> bool:
-        """Whether the replies just produced may be sent at once."""
-        return self._held is None or self._held.may_send()
+    def _connections_of(self, sessions: Iterable[Session]) -> Iterable[Connection]:
+        return filter(None, (self._connections.by_session.get(session.id) for session in sessions))
 
-    def hold(self, replies: list[tuple[Connection, bytes]]) -> None:
-        """Hold replies of the compiled rounds, after ``may_answer`` returned False."""
-        assert self._held is not None
-        self._held.keep(replies)
-
-    def _release(self, connection: Connection, data: bytes) -> None:
+    def release(self, connection: Connection, data: bytes) -> None:
         """Send a held reply, but none of the client's later replies."""
         session = connection.session
         if session.closed:
@@ -182,7 +175,3 @@ class Sender:
             session.out += later
             if not connection.interest & READ:
                 self._connections.watch(connection)
-
-
-def _is_not_replica(connection: Connection) -> bool:
-    return not connection.session.is_replica

@@ -102,6 +102,14 @@ class SecureSocket:
         subject = certificate.get("subject", ())
         return [name.encode() for part in subject for kind, name in part if kind == "commonName"][:1]
 
+    def shake_hands(self) -> None:
+        """Take the next step of the handshake. Raises BlockingIOError until it is complete, and OSError."""
+        try:
+            self._records.do_handshake()
+        except OSError as error:
+            self.after_failed_read(error)
+            raise
+
     def recv(self, most: int) -> bytes:
         """Records that have arrived, up to about ``most`` bytes and the first short one; empty at the end."""
         piece = self.read_record()
@@ -115,20 +123,24 @@ class SecureSocket:
         """One whole record, because the poller could not see a rest that is buffered here."""
         try:
             data: bytes = self._records.read(RECORD)
-        except (ssl.SSLWantReadError, ssl.SSLWantWriteError):
-            raise BlockingIOError from None
-        except ssl.SSLEOFError:
-            return b""
-        except ssl.SSLError as error:
-            self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
-            raise
-        except OSError:
-            clear_openssl_errors()
-            raise
+        except OSError as error:
+            return self.after_failed_read(error)
         if self.on_established is not None and data:
             established, self.on_established = self.on_established, None
             established(self)
         return data
+
+    def after_failed_read(self, error: OSError) -> bytes:
+        """Return the end of input, or raise as a plain socket would."""
+        if isinstance(error, ssl.SSLWantReadError | ssl.SSLWantWriteError):
+            raise BlockingIOError from None
+        if isinstance(error, ssl.SSLEOFError):
+            return b""
+        if isinstance(error, ssl.SSLError):
+            self._log("verbose", f"Error accepting a client connection: {error.reason or error}")
+        else:
+            clear_openssl_errors()
+        raise error
 
     def send(self, data: bytes | memoryview) -> int:
         """Send what the socket accepts; returns the number of bytes."""
@@ -387,7 +399,11 @@ class Tls:
     @staticmethod
     def _wrapped(context: ssl.SSLContext, sock: socket.SocketType, server: bool) -> ssl.SSLSocket:
         sock.setblocking(False)
-        return context.wrap_socket(cast("socket.socket", sock), server_side=server, do_handshake_on_connect=False)
+        secure = context.wrap_socket(cast("socket.socket", sock), server_side=server, do_handshake_on_connect=False)
+        if getattr(secure, "_sslobj", secure) is None:  # the peer has reset the connection already
+            secure.close()
+            raise ConnectionResetError(errno.ECONNRESET, os.strerror(errno.ECONNRESET))
+        return secure
 
     def accepted(self, stream: trio.SocketStream) -> trio.SSLStream[trio.SocketStream]:
         """Wrap an incoming stream in TLS."""

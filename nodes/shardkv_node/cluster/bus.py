@@ -25,6 +25,8 @@ from shardkv_node.clients.tls import Stream, Tls, plain
 from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 from shardkv_node.cluster.dialling import dial
 
+from ..process.faults import start_unless_stopping
+
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
 BURST = 0.002  # seconds: messages that follow each other sooner are queued and share a system call
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
@@ -85,7 +87,7 @@ class Bus:
         assert self._nursery is not None, "the bus is not running"
         link = Link(order.link, order.node, self._clock())
         self._links[order.link] = link
-        self._nursery.start_soon(self._dial, link, order.ip, order.port)
+        start_unless_stopping(self._nursery, self._dial, link, order.ip, order.port)
 
     def disconnect(self, number: LinkId) -> None:
         """Close a link or cancel its connect, and drop its queue. Does nothing if it is already closed."""
@@ -209,7 +211,7 @@ class Bus:
         except OSError:
             sock.close()
         else:
-            self._nursery.start_soon(self._serve_inbound, stream)
+            start_unless_stopping(self._nursery, self._serve_inbound, stream)
 
     async def _serve_inbound(self, accepted: trio.SocketStream) -> None:
         link = Link(0, "", self._clock())

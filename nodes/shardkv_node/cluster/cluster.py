@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from itertools import filterfalse
 from pathlib import Path
 from random import Random
@@ -40,6 +41,7 @@ from shardkv.cluster.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
 from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
+from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
@@ -107,6 +109,7 @@ class ClusterNode:
         self._strays = 0  #: slots to empty once loading has finished
         self._inherited = 0  #: the machine's ``inherited_strays`` that are hidden
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
+        self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
@@ -410,19 +413,17 @@ class ClusterNode:
         transferring = bool(self._engine.sharding.migrating_keys) or self._failover_pause.pending
         silence, linked = replication.silence, replication.linked
         position, replicated = self._slot_states.position(loading=loading), self._slot_states.replicated
-        return Progress(
-            offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated
-        )
+        data = (offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated)
+        return Progress(*data, disk_fault=self._engine.readiness.disk_fault is not None)
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
         self._slot_states.write()
         until = order.until - self._clock() + clock.stopwatch()
-        self._engine.replication.downstream.await_copies(replace(order, until=until))
-        answers = self._engine.replication.quorum_acks
-        # While key commands are refused, no reply can expose a write that could be lost.
-        waits = answers.waits and not order.refusal
-        self._reactor.hold_until_safe(answers if waits else None, abandon=order.abandon or bool(order.refusal))
+        # A CLUSTER command that takes the node's slots away has exposed no write, and gets its reply.
+        self._reactor.await_copies(
+            replace(order, until=until), partial(unanswered, self._engine.context, running=not self._ordering)
+        )
 
     def drop_slots(self, slots: tuple[int, ...]) -> None:
         """Delete the keys of these slots in the background. A replica leaves that to its primary."""
@@ -473,7 +474,7 @@ class ClusterNode:
         self._proxy.configure()
         self.endpoint.update_ports()
         if names & {"port", "tls-port", "endpoint-port", "availability-zone", "durability"} or any(
-            name.startswith("cluster-") for name in names
+            name.startswith(("cluster-", "min-replicas-")) for name in names
         ):
             self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)
             self.bus.use_secrets(self._config.cluster_auth_secret, self._config.cluster_auth_secret_accepted)
@@ -489,7 +490,11 @@ class ClusterNode:
         """Execute a CLUSTER command that changes state and return its reply."""
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
-        reply = self.driver.order(order)
+        self._ordering = True
+        try:
+            reply = self.driver.order(order)
+        finally:
+            self._ordering = False
         self._slot_states.write()
         if self.machine.failover_pending:
             self._progress_needed.set()

@@ -19,6 +19,7 @@ from shardkv.cluster.nodes import FAILING, UNKNOWN_YET
 from shardkv.cluster.shared_config import SharedConfig, pack
 
 from ..disk.shared_config_file import write_shared
+from ..process.faults import start_unless_stopping
 from .migrate_connections import Route
 
 if TYPE_CHECKING:
@@ -91,7 +92,7 @@ class ConfigSync:
         """See the port."""
         nodes = [node for node in self._others() if not node.flags & FAILING and self.machine.shares_config(node.id)]
         if nodes:
-            self._nursery.start_soon(self._spread, nodes, done)
+            start_unless_stopping(self._nursery, self._spread, nodes, done)
             self._reactor.yield_soon()
         return bool(nodes)
 
@@ -105,7 +106,7 @@ class ConfigSync:
         node = self.machine.view.nodes.get(node_id)
         if self.config.entries and node is not None and node.ip and node_id not in self._serving:
             self._serving.add(node_id)
-            self._nursery.start_soon(self._catch_up, node)
+            start_unless_stopping(self._nursery, self._catch_up, node)
 
     def _others(self) -> list[Node]:
         view = self.machine.view

@@ -3,9 +3,8 @@
 Everything runs in one trio thread, without locks. An effect may cause an event (a full queue, an internal order); such
 events are queued until the current effects are done.
 
-Disk writes do not block. While a view with a commitment is being written, effects that would reveal it are held in
-order, and events are still processed. Safe effects run at once: routes that add no slots, pauses, deletions and log
-lines.
+Disk writes do not block: ``shardkv.cluster.effect_order`` holds the effects that depend on them. Exceptions of the
+records are not caught here, because a node that cannot persist a vote or an epoch must not continue.
 """
 
 from __future__ import annotations
@@ -15,6 +14,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from shardkv.cluster.bus.messages import Message
+from shardkv.cluster.effect_order import EffectOrder, Records
 from shardkv.cluster.effects import (
     Answer,
     AwaitCopies,
@@ -28,7 +28,6 @@ from shardkv.cluster.effects import (
     Level,
     Log,
     PauseWrites,
-    Persist,
     Resolve,
     Route,
     Send,
@@ -68,21 +67,6 @@ class Links(Protocol):
         """Queues a message."""
 
 
-class Records(Protocol):
-    """Persistent storage for views. Its exceptions are not caught here: a node that cannot persist a vote or an epoch
-    must not continue."""
-
-    @property
-    def written(self) -> int:
-        """The number of the last view on disk. Call ``ClusterDriver.on_written`` after raising it."""
-
-    def write(self, view: ClusterView, *, urgent: bool) -> int:
-        """Schedule a view to be written, without delay if urgent. Returns its number."""
-
-    def write_now(self) -> None:
-        """Write the latest view without delay, if it is not on disk."""
-
-
 class ClusterDriver:
     """Drives one machine. Each callable performs the effect of the same name, without blocking."""
 
@@ -107,7 +91,8 @@ class ClusterDriver:
         jumping."""
         self._machine = machine
         self._bus = bus
-        self._records = records
+        self._order = EffectOrder(records)
+        self.depart = self._order.depart
         self._route = route
         self._follow = follow
         self._pause_writes = pause_writes
@@ -119,12 +104,6 @@ class ClusterDriver:
         self._log = log
         self._clock = clock
         self._events: deque[Event] = deque()
-        self._held: deque[tuple[int, Effect]] = deque()  #: each with the number of the view that it waits for
-        self._awaited = 0
-        self._opened = 0  #: the number of the last view that opens a slot for MIGRATE
-        self._route_due: ClusterView | None = None  #: the latest route's view; earlier ones are obsolete
-        self.routed: ClusterView | None = None  #: of the last route that was performed
-        self._served = 0  #: the slots of this node by the last route that was performed
         self._busy = False
         self._tickets = 0
         self.bus_effects = 0  #: the number of effects passed to the bus
@@ -156,13 +135,12 @@ class ClusterDriver:
     @property
     def persisted(self) -> bool:
         """Whether all of this node's commitments are on disk."""
-        return self._records.written >= self._awaited
+        return self._order.persisted
 
-    def depart(self) -> None:
-        """Keys are about to be migrated, so the slots' migrating state now has to be on disk."""
-        if self._opened > self._awaited:
-            self._awaited = self._opened
-            self._records.write_now()
+    @property
+    def routed(self) -> ClusterView | None:
+        """The view of the last route that was performed."""
+        return self._order.routed
 
     def on_written(self) -> None:
         """A view is on disk: perform the effects held for it. Not for use from within an effect."""
@@ -173,13 +151,14 @@ class ClusterDriver:
         answers: list[Answer] = []
         self._busy = True
         try:
-            self._release()
+            for effect in self._order.due():
+                self._perform(effect)
             while self._events:
                 for effect in self._machine.handle(self._events.popleft(), self._clock()):
                     if isinstance(effect, Answer):
                         answers.append(effect)
-                    else:
-                        self._take(effect)
+                    elif self._order.admits(effect):
+                        self._perform(effect)
         finally:
             self._busy = False
         if self._sleeps_until and self._machine.deadline != self._sleeps_until:
@@ -195,32 +174,6 @@ class ClusterDriver:
                 return answer.reply
         raise AssertionError(f"no answer to {order!r:.200}")
 
-    def _release(self) -> None:
-        while self._held and self._held[0][0] <= self._records.written:
-            self._perform(self._held.popleft()[1])
-
-    def _take(self, effect: Effect) -> None:
-        """Perform an effect, or hold it until what it relies on is on disk."""
-        match effect:
-            case Persist(view, awaited, opens):
-                number = self._records.write(view, urgent=awaited)
-                if awaited:
-                    self._awaited = number
-                if opens:
-                    self._opened = number
-            case PauseWrites() | DropSlots() | Resolve() | Deliver() | Log():
-                self._perform(effect)
-            case Route(view) if not view.me.slots & ~self._served:
-                self._route_due = view
-                self._perform(effect)
-            case _:
-                if isinstance(effect, Route):
-                    self._route_due = effect.view
-                if self._held or not self.persisted:
-                    self._held.append((self._awaited, effect))
-                else:
-                    self._perform(effect)
-
     def _perform(self, effect: Effect) -> None:
         match effect:
             case Send(link, message):
@@ -233,9 +186,7 @@ class ClusterDriver:
                 self.bus_effects += 1
                 self._bus.disconnect(link)
             case Route(view):
-                if view is self._route_due:
-                    self.routed, self._served = view, view.me.slots
-                    self._route(view)
+                self._route(view)
             case Follow(primary):
                 self._follow(primary)
             case PauseWrites(seconds):

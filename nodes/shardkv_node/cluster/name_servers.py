@@ -11,6 +11,8 @@ from typing import Final
 
 import trio
 
+from ..process.faults import start_unless_stopping
+
 THREADS: Final = 16
 """Concurrent lookups. The system resolver times out after a few seconds."""
 
@@ -39,7 +41,7 @@ class NameServers:
         for host in hosts:
             if host not in self._asking and self._nursery is not None:
                 self._asking.add(host)
-                self._nursery.start_soon(self._ask, host)
+                start_unless_stopping(self._nursery, self._ask, host)
 
     async def _ask(self, host: tuple[str, int]) -> None:
         name, port = host

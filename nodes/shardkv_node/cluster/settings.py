@@ -44,5 +44,6 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         has_secret=bool(config.cluster_auth_secret),
         forget_ttl=config.cluster_blacklist_ttl,
         quorum=config.durability == "quorum",
+        min_replicas=config.min_replicas_to_write if config.min_replicas_max_lag else 0,
         manual_failover_timeout=config.cluster_manual_failover_timeout / 1000,
     )

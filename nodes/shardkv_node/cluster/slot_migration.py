@@ -480,7 +480,7 @@ class SlotJobs:
         self._log("notice", f"Slot migration {job.name} to {job.target} succeeded")
 
     async def _learn_outcome(self, job: SlotJob) -> None:
-        """Wait until the bus has told whether the target's shard has taken the slots (``shardkv.cluster.handover``)."""
+        """Wait until the bus has told whether the target's shard has taken the slots (``migration/handover.py``)."""
         machine = self._node.machine
         while machine.view.doubted & job.slots:  # noqa: ASYNC110  # no event reports a new view
             await trio.sleep(_POLL_SECONDS)

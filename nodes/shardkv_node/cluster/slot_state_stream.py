@@ -1,4 +1,4 @@
-"""Carries the slot state between the cluster machine and the data's history (``shardkv.cluster.succession``)."""
+"""Carries the slot state between the cluster machine and the data's history (``migration/succession.py``)."""
 
 from __future__ import annotations
 
@@ -45,4 +45,5 @@ class SlotStateStream:
         written = replication.written()
         if not written or (state is not None and state.shard != self._machine.view.me.shard_id):
             return Position()
-        return Position(0 if state is None else state.epoch, written, live=replication.silence is not None)
+        epoch, term = (0, 0) if state is None else (state.epoch, state.term)
+        return Position(epoch, written, live=replication.silence is not None, term=term)

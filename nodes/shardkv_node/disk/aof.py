@@ -173,9 +173,10 @@ class AppendOnly:
         else:
             self._sink = recorder.take
             engine.replication.propagation.encoded[self._sink] = recorder.take_encoded
+            engine.replication.propagation.recorder = recorder
         engine.replication.propagation.sinks.append(self._sink)
         if self.reactor is not None:
-            self.reactor.hold_replies(self.writer.commit)
+            self.reactor.commit_to(self.writer)
 
     def _take_stamped(self, database: Database | None, words: list[bytes]) -> None:
         self.writer.recorder.stamp(self._engine.time.now // 1000)
@@ -185,9 +186,9 @@ class AppendOnly:
         if self._sink is not None:
             self._engine.replication.propagation.sinks.remove(self._sink)
             self._engine.replication.propagation.encoded.pop(self._sink, None)
-            self._sink = None
+            self._engine.replication.propagation.recorder = self._sink = None
         if self.reactor is not None:
-            self.reactor.hold_replies(None)
+            self.reactor.commit_to(None)
 
     # ---- on and off
 
@@ -319,7 +320,8 @@ class AppendOnly:
         state = self.state
         running = self._children.running
         if running is not None and running.kind == REWRITING_CHILD:
-            if state.awaiting_base and not order.force:
+            # A replica's data is its primary's, and it does not count as a copy before it has an AOF.
+            if state.awaiting_base and not (order.force or self._engine.readiness.is_replica):
                 self._log("warning", "Writing initial AOF, can't exit.")
                 raise OSError(errno.EBUSY, "the initial AOF is being written")
             if state.awaiting_base:

@@ -40,16 +40,16 @@ class AofWriter:
         self.flushing = Flushing()
         self.child_is_working: Callable[[], bool] = lambda: False
         self.written: Callable[[], int] = lambda: 0  #: the offset to note after each write; 0: none
-        self._marked = 0
+        self.marked = 0
         self._config = config
-        self._state = state
+        self.state = state
         self._disk = disk
         self._log = log
         self._changed = changed
         self._on_fatal = on_fatal
         self._held_up = held_up
-        self._descriptor: int | None = None
-        self._unwritten: list[bytes] = []  #: what was recorded in earlier rounds
+        self.descriptor: int | None = None
+        self.unwritten: list[bytes] = []  #: what was recorded in earlier rounds
         self._retired: list[int] = []  #: old files awaiting a final fsync and close
 
     # ---- files
@@ -57,17 +57,17 @@ class AofWriter:
     @property
     def is_open(self) -> bool:
         """Whether there is a file to write to."""
-        return self._descriptor is not None
+        return self.descriptor is not None
 
     def open(self, path: Path) -> None:
         """Switch to this file; earlier records go to the previous one. On OSError nothing is changed."""
         self.commit(force=True)
-        if self._unwritten:
+        if self.unwritten:
             raise OSError(errno.EIO, "the AOF cannot be written")
         descriptor = self._disk.open_to_append(path)
-        if self._descriptor is not None:
-            self._retired.append(self._descriptor)
-        self._descriptor = descriptor
+        if self.descriptor is not None:
+            self._retired.append(self.descriptor)
+        self.descriptor = descriptor
         self.recorder.begin_file()
         with clock.measured(self._held_up, "aof-fstat"):
             size = self._disk.size(descriptor)
@@ -75,24 +75,25 @@ class AofWriter:
 
     def close(self) -> None:
         """Flush, fsync and close the file."""
-        if self._descriptor is None:
+        if self.descriptor is None:
             return
         self.sync_now()
-        self._disk.close(self._descriptor)
-        self._descriptor = None
+        self._disk.close(self.descriptor)
+        self.descriptor = None
         self._forget()
 
     def abandon(self) -> None:
         """Close the file and discard the unwritten records."""
-        if self._descriptor is not None:
-            self._disk.close(self._descriptor)
-            self._descriptor = None
+        if self.descriptor is not None:
+            self._disk.close(self.descriptor)
+            self.descriptor = None
         self._forget()
 
     def _forget(self) -> None:
-        self.recorder = Recorder()
-        self._unwritten = []
-        state = self._state
+        self.recorder.give()
+        self.recorder.begin_file()
+        self.unwritten = []
+        state = self.state
         state.buffered = 0
         if state.write_fault or state.sync_fault:
             state.write_fault = state.sync_fault = ""
@@ -104,61 +105,66 @@ class AofWriter:
         """Write the buffer before the round's replies are sent. ``force``: even if the disk is slow or the last attempt
         has just failed."""
         recorder = self.recorder
-        if not recorder and not self._unwritten:
+        if not recorder and not self.unwritten:
             return
-        descriptor = self._descriptor
-        if descriptor is None:
+        if self.descriptor is None:
             return
         now = clock.stopwatch()
         policy = self._config.appendfsync
         flushing = self.flushing
         if not force:
-            failed_just_now = self._state.write_fault and not flushing.may_retry(now)
-            if failed_just_now or not flushing.may_write(policy, now):
+            failed_just_now = self.state.write_fault and not flushing.may_retry(now)
+            # A copy that is in sync must come back with what it has acknowledged, so its writes wait for no fsync.
+            if failed_just_now or not (self._config.durability == "quorum" or flushing.may_write(policy, now)):
                 self._hold_back()
                 return
-            if flushing.delayed != self._state.delayed:
+            if flushing.delayed != self.state.delayed:
                 self._delayed()
-        data = b"".join((*self._unwritten, recorder.give())) if self._unwritten else recorder.give()
-        data += self._mark()
-        written, error = self._write(descriptor, data)
+        data = b"".join((*self.unwritten, recorder.give())) if self.unwritten else recorder.give()
+        self.append(data + self._mark(), now)
+
+    def append(self, data: bytes, now: float, written: int = 0) -> None:
+        """The rest of a ``commit`` that began at ``now``, and has ``written`` so much. The compiled rounds begin it
+        themselves (``clients/rounds_parts/writes.pxi``)."""
+        descriptor, flushing = self.descriptor, self.flushing
+        assert descriptor is not None
+        written, error = self._write(descriptor, data, written)
         self._wrote(clock.stopwatch() - now)
         flushing.size += written
-        self._state.size += written
-        self._unwritten = [data[written:]] if written < len(data) else []
-        self._state.buffered = len(data) - written
+        self.state.size += written
+        self.unwritten = [data[written:]] if written < len(data) else []
+        self.state.buffered = len(data) - written
         if error is not None:
             self._failed(error, written, len(data), now)
-        elif self._state.write_fault:
-            self._state.write_fault = ""
+        elif self.state.write_fault:
+            self.state.write_fault = ""
             flushing.recovered()
             self._log("warning", "AOF write error looks solved. The server can write again.")
             self._changed()
-        if flushing.sync(policy, now, paused=self._paused) is Sync.NOW:
+        if flushing.sync(self._config.appendfsync, now, paused=self._paused) is Sync.NOW:
             self._sync_before_replies(descriptor, now)
 
     def note_offset(self) -> None:
         """Have the next ``commit`` write the offset, if that has advanced without a record."""
-        if not self.recorder and not self._unwritten and (mark := self._mark()):
-            self._unwritten.append(mark)
+        if not self.recorder and not self.unwritten and (mark := self._mark()):
+            self.unwritten.append(mark)
 
     def _mark(self) -> bytes:
         offset = self.written()
-        if offset == self._marked:
+        if offset == self.marked:
             return b""
-        self._marked = offset
+        self.marked = offset
         return written_mark(offset) if offset else b""
 
     def _hold_back(self) -> None:
         """Keep what was recorded for a later round."""
         data = self.recorder.give()
         if data:
-            self._unwritten.append(data)
-            self._state.buffered += len(data)
+            self.unwritten.append(data)
+            self.state.buffered += len(data)
 
-    def _write(self, descriptor: int, data: bytes) -> tuple[int, OSError | None]:
-        """Write ``data``. Returns the bytes written and the error, if any."""
-        written = 0
+    def _write(self, descriptor: int, data: bytes, written: int) -> tuple[int, OSError | None]:
+        """Write the rest of ``data``. Returns the bytes written and the error, if any."""
         try:
             while written < len(data):
                 written += self._disk.write(descriptor, data[written:] if written else data)
@@ -175,7 +181,7 @@ class AofWriter:
 
     def _wrote(self, seconds: float) -> None:
         """Report a write's latency, both by likely cause and in general."""
-        if self._state.syncing:
+        if self.state.syncing:
             self._held_up("aof-write-pending-fsync", seconds)
         elif self.child_is_working():
             self._held_up("aof-write-active-child", seconds)
@@ -193,12 +199,12 @@ class AofWriter:
                 "Can't recover from AOF write error when the AOF fsync policy is 'always'. Exiting...",
             )
             self._on_fatal()
-        if self._state.write_fault != reason:
-            self._state.write_fault = reason
+        if self.state.write_fault != reason:
+            self.state.write_fault = reason
             self._changed()
 
     def _delayed(self) -> None:
-        self._state.delayed = self.flushing.delayed
+        self.state.delayed = self.flushing.delayed
         self._log(
             "notice",
             "Asynchronous AOF fsync is taking too long (disk is busy?). Writing the AOF buffer without waiting for "
@@ -228,15 +234,15 @@ class AofWriter:
     def sync_now(self) -> bool:
         """Flush and fsync. Logs a failure and returns whether it succeeded."""
         self.commit(force=True)
-        if self._descriptor is None:
+        if self.descriptor is None:
             return True
         try:
-            self._disk.sync(self._descriptor)
+            self._disk.sync(self.descriptor)
         except OSError as error:
             self._log("warning", f"Fail to fsync the AOF file: {error.strerror}.")
             return False
         self.flushing.synced_all(clock.stopwatch())
-        return not self._unwritten
+        return not self.unwritten
 
     async def sync_in_background(self) -> None:
         """Fsync in a thread if that is due, and close retired files."""
@@ -248,17 +254,17 @@ class AofWriter:
         flushing = self.flushing
         now = clock.stopwatch()
         policy = self._config.appendfsync
-        descriptor = self._descriptor
+        descriptor = self.descriptor
         due = policy == EVERYSEC and flushing.sync(policy, now, paused=self._paused) is Sync.ASIDE
         # After an error writes are refused, so there may be no new data. Retry anyway to clear the error.
-        if descriptor is None or not (due or self._state.sync_fault):
+        if descriptor is None or not (due or self.state.sync_fault):
             return
         flushing.began(now)
-        self._state.syncing = True
+        self.state.syncing = True
         try:
             fault = await self._sync_own(descriptor)
         finally:
-            self._state.syncing = False
+            self.state.syncing = False
         if flushing is self.flushing:
             flushing.ended(ok=not fault)
             self._synced(fault)
@@ -282,7 +288,7 @@ class AofWriter:
 
     def _synced(self, fault: str) -> None:
         """Record the result of an fsync."""
-        state = self._state
+        state = self.state
         if fault == state.sync_fault:
             return
         if fault:

@@ -12,6 +12,8 @@ from typing import Final, Protocol
 
 import trio
 
+from ..process.faults import start_unless_stopping
+
 PIECE: Final = 64 * 1024
 
 
@@ -41,7 +43,9 @@ class TaskPipes:
         """See Pipes."""
         pair = trio.CancelScope()
         self._pairs.add(pair)
-        self._nursery.start_soon(self._join, pair, trio.socket.socket(fileno=client), trio.socket.socket(fileno=front))
+        start_unless_stopping(
+            self._nursery, self._join, pair, trio.socket.socket(fileno=client), trio.socket.socket(fileno=front)
+        )
 
     def close_all(self) -> None:
         """See Pipes."""

@@ -27,8 +27,8 @@ from shardkv.commands.server.info.info import SECTIONS
 from shardkv.config.quoting import to_bytes
 from shardkv.engine.engine import Engine
 
+from .gauges import STANDING, readings
 from .names import COUNTERS, GAUGES, INSTANCE, WORDS
-from .standing import STANDING, readings
 
 #: A piece of a family has about this many samples.
 PIECE: Final = 50

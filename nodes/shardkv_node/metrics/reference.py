@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from .gauges import STANDING
 from .names import COUNTERS, GAUGES
-from .standing import STANDING
 
 _TOP: Final = """# Metrics
 

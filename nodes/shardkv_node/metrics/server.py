@@ -19,11 +19,11 @@ import trio
 
 from shardkv.commands import TABLE
 from shardkv.engine.engine import Engine
+from shardkv.state.standing import standing
 
 from ..process import clock
 from ..process.faults import Faults
 from .http import UNAUTHORIZED, Answer, credentials, refusal, serve
-from .standing import why_not_ready
 
 if TYPE_CHECKING:
     from .dashboard import Dashboard
@@ -111,18 +111,22 @@ class MetricsServer:
             case b"/health":
                 return Answer(b"ok\n")
             case b"/ready":
-                reason = why_not_ready(self._engine)
-                return refusal(503, reason) if reason else Answer(b"ok\n")
+                return self._readiness()
             case b"/front":
                 cluster = self._engine.sharding.cluster
                 is_front = cluster is not None and dict(cluster.endpoint_statistics())["endpoint_front"]
-                return Answer(b"ok\n") if is_front else refusal(503, "This node is not the front.")
+                return self._readiness() if is_front else refusal(503, "This node is not the front.")
         shown = await (await self._shown()).answer(request)
         return (
             refusal(404, "Not found. The paths are /, /metrics, /health, /ready and /front.")
             if shown is None
             else shown
         )
+
+    def _readiness(self) -> Answer:
+        """Whether clients should be sent to this node, and a rolling restart may go on."""
+        phase, reason = standing(self._engine.context)
+        return refusal(503, f"This node is not ready ({phase.value}): {reason}.") if reason else Answer(b"ok\n")
 
     async def _shown(self) -> Dashboard:
         """The dashboard. Many nodes never need it, so it is imported when it is first wanted."""

@@ -8,7 +8,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final
 
@@ -22,6 +22,12 @@ from . import clock
 RESTART_SECONDS: Final = 0.1
 #: The same kind of fault in the same place is logged once in this time.
 QUIET_SECONDS: Final = 60.0
+
+
+def start_unless_stopping(nursery: trio.Nursery, task: Callable[..., Awaitable[None]], *arguments: object) -> None:
+    """Start a task in another task's nursery. Those of a stopping node close in any order, before its last round."""
+    with suppress(RuntimeError):
+        nursery.start_soon(task, *arguments)
 
 
 class Faults:

@@ -16,6 +16,7 @@ from shardkv.replication.primary import Replica
 from ..clients.reactor import Reactor
 from ..disk.snapshots import Snapshots, number
 from ..process import clock
+from ..process.faults import start_unless_stopping
 from ..process.periodic import repeat
 from .replica_client import ReplicaClient
 from .snapshot_sending import SnapshotSender
@@ -77,14 +78,17 @@ class ReplicationManager:
         self._reactor = reactor
         self._snapshots = snapshots
         self._replication = engine.replication
-        self.client = ReplicaClient(engine, reactor, log, tls)
+        self.client = ReplicaClient(engine, reactor, log, tls, append_only.writer.commit)
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
         self.client.loaded.append(append_only.restart_after_sync)
         self._logged = LoggedOffset(engine, append_only)
+        self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
         engine.replication.restored = False
         snapshots.replication_remarks = self._aux_fields
+        if engine.config.replicaof is not None and not engine.config.cluster_enabled:
+            engine.replication.replicate_from(*engine.config.replicaof)  # it connects once it has loaded its data
 
     def restore(self) -> None:
         """Restore the replication ids from the loaded snapshot, and replicate the configured primary."""
@@ -116,7 +120,12 @@ class ReplicationManager:
 
     def _tick(self) -> None:
         self._engine.time.begin(clock.unix_ms())
-        self._logged.look()
+        fsynced = self._logged.offset
+        if self._replication.feed_in is not None:
+            self._replication.feed_in.fsynced = fsynced
+        if self._could_not_log and not self.client.cannot_log:
+            self.client.resume_stream()
+        self._could_not_log = self.client.cannot_log
         self._replication.tick()
         self._reactor.flush_woken()
 
@@ -153,7 +162,7 @@ class ReplicationManager:
 
     def request_snapshot(self) -> None:
         """See ``Transport``."""
-        self.sender.nursery.start_soon(self._begin_snapshot)
+        start_unless_stopping(self.sender.nursery, self._begin_snapshot)
         self._reactor.yield_soon()
 
     async def _begin_snapshot(self) -> None:

@@ -12,7 +12,7 @@ from typing import Final
 import trio
 
 from shardkv.engine.engine import Engine
-from shardkv.engine.replication.primary_stream import Diverged, PrimaryFeed, StreamFault
+from shardkv.engine.replication.primary_stream import CannotLog, Diverged, PrimaryFeed, StreamFault
 from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.replication.replica import ReplicaLink
 from shardkv.replication.replica_effects import (
@@ -46,8 +46,12 @@ RECEIVE: Final = 1 << 17
 class ReplicaClient:
     """Serves ``Replication.link`` for as long as there is one."""
 
-    def __init__(self, engine: Engine, reactor: Reactor, log: Callable[[str, str], None], tls: Tls) -> None:
+    def __init__(
+        self, engine: Engine, reactor: Reactor, log: Callable[[str, str], None], tls: Tls, commit: Callable[[], None]
+    ) -> None:
+        """``commit`` writes the AOF."""
         self._engine = engine
+        self._commit = commit
         self._tls = tls
         self._reactor = reactor
         self._log = log
@@ -62,7 +66,6 @@ class ReplicaClient:
         self._same_history = False
         self._read_fault = ""  #: the last read error
         self._todo: deque[Effect] = deque()
-        self._unlogged: list[bytes] = []  #: acknowledgements that wait for the AOF
         self.loaded: list[Callable[[], None]] = []  #: called when all data have been replaced
         self._unreachable: frozenset[tuple[str, int]] = frozenset()  #: set by DEBUG PARTITION
         self.may_dial: Callable[[], bool] = lambda: True  #: whether the primary's address is confirmed
@@ -92,21 +95,23 @@ class ReplicaClient:
         """Whether a simulated partition separates this node from its primary."""
         return self._replication.address in self._unreachable
 
+    @property
+    def cannot_log(self) -> bool:
+        """Whether a restart would lack what is applied now. A replica of a cluster then waits for its disk."""
+        config = self._engine.config
+        strict = config.cluster_enabled and not config.replica_ignore_disk_write_errors
+        return strict and self._engine.readiness.disk_fault is not None
+
     def resume_stream(self) -> None:
         """Process the buffered stream again, even without new data."""
         self._wait.cancel()
 
     def send_to_primary(self, data: bytes) -> None:
         """Send a few bytes to the primary without blocking. A dropped acknowledgement is superseded by the next. With
-        quorum durability and ``appendfsync always``, it is sent only after the AOF write."""
-        config = self._engine.config
-        if config.durability == "quorum" and config.appendfsync == "always" and self._engine.readiness.aof.enabled:
-            self._unlogged.append(data)
-        else:
-            self._send_ack(data)
-
-    def _send_ack(self, data: bytes) -> None:
-        if self._sock is not None and not self._partitioned:
+        quorum durability the AOF is written first."""
+        if self._engine.config.durability == "quorum":
+            self._commit()
+        if self._sock is not None and not self._partitioned and not self.cannot_log:
             try:
                 self._sock.send(data)
             except OSError:
@@ -141,11 +146,13 @@ class ReplicaClient:
                 self._apply(link, b"")
                 if self._todo:
                     continue
-            self._answer()
+            self._reactor.flush_woken()
             data = await self._receive(link)
             now = clock.stopwatch()
             self._engine.time.begin(clock.unix_ms())
-            if data is None:
+            if link.streams and self.cannot_log:
+                self._give_up(link, CannotLog())
+            elif data is None:
                 fsynced = replication.downstream.transport.aof_offset()
                 self._todo += link.tick(now, replication.history.offset, replication.offer(), fsynced)
             elif data:
@@ -154,13 +161,6 @@ class ReplicaClient:
             else:
                 self._disconnect()
                 self._todo += link.lost(now, "Connection with master lost.")
-
-    def _answer(self) -> None:
-        """Send the output caused by the stream: to clients and replicas first, then to the primary."""
-        self._reactor.flush_woken()
-        unlogged, self._unlogged = self._unlogged, []
-        if unlogged:
-            self._send_ack(b"".join(unlogged))
 
     async def _receive(self, link: ReplicaLink) -> bytes | None:
         """The next bytes; empty at EOF; None at the link's deadline or if there is other work. Plain stream data is
@@ -188,9 +188,16 @@ class ReplicaClient:
         fd = sock.fileno()
         self._reactor.add_reader(fd, lambda: self._take_in(link, sock))
         rounds, upstream = self._reactor.rounds, self._replication.feed_in
-        if rounds is not None and upstream is not None and isinstance(sock, socket.socket):
+        if rounds is not None and upstream is not None:
             disagree = PrimaryFeed(self._engine, upstream).handle_failure
-            rounds.follow(fd, link, upstream, disagree, partial(self._give_up, link))
+            rounds.follow(
+                fd,
+                sock if isinstance(sock, SecureSocket) else None,
+                link,
+                upstream,
+                disagree,
+                partial(self._give_up, link),
+            )
         try:
             await trio.sleep_forever()
         finally:
@@ -216,7 +223,7 @@ class ReplicaClient:
         if not (
             self._ended or self._todo or feed is None or feed.paused or sock is not self._sock or self._partitioned
         ):
-            self._answer()
+            self._reactor.flush_woken()
             return
         self._stop_following()
         self._reactor.remove_reader(sock.fileno())
@@ -272,7 +279,7 @@ class ReplicaClient:
     async def _dial(self, link: ReplicaLink, host: str, port: int) -> None:
         reason = "timed out"
         with trio.move_on_after(link.settings.timeout):
-            while self._partitioned or not self.may_dial():
+            while self._partitioned or self.cannot_log or not self.may_dial():
                 with trio.CancelScope() as self._wait:
                     await trio.sleep_forever()
             try:
@@ -345,6 +352,8 @@ class ReplicaClient:
         """Applying the stream has raised."""
         if isinstance(error, Diverged):
             self._fail(link, str(error))
+        elif isinstance(error, CannotLog):
+            self._fail(link, "Not following the primary until the disk takes writes again")
         elif isinstance(error, StreamFault):
             self._fail(link, f"Protocol error from master: {error}")
         else:

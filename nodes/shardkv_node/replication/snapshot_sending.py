@@ -26,6 +26,7 @@ from ..disk.durable_files import close, discard
 from ..disk.saving_child import Outcome, Report
 from ..disk.snapshot_files import temporary_path, write_descriptor, write_file
 from ..disk.snapshots import Snapshots, paced
+from ..process.faults import start_unless_stopping
 
 if TYPE_CHECKING:
     from ..clients.tls import Sharing
@@ -164,7 +165,7 @@ class SnapshotSender:
             except OSError as error:
                 self._drop(replica, f"SYNC failed. Can't open DB after BGSAVE: {error.strerror}")
             else:
-                self.nursery.start_soon(self._send_file, replica, file)
+                start_unless_stopping(self.nursery, self._send_file, replica, file)
         if remove or self._deletes_files():
             try:
                 path.unlink(missing_ok=True)
@@ -216,7 +217,7 @@ class SnapshotSender:
             close(writing)
         self._log("notice", f"Background RDB transfer started by pid {child.pid}")
         self._engine.replication.syncs.snapshot_begins(order)
-        self.nursery.start_soon(self._pump, order.replicas, reading, ended)
+        start_unless_stopping(self.nursery, self._pump, order.replicas, reading, ended)
 
     async def _pump(self, replicas: tuple[Replica, ...], reading: int, ended: _Ending) -> None:
         """From the child to all replicas. The slowest of them sets the pace, as in Redis."""

@@ -23,7 +23,7 @@ FORCEACK: Final = 2
 UNSETTLED: Final = 4
 """Header.mflags: a replica that could replace the sender may know other slots than it claims (``succession.py``)."""
 RESIGNING: Final = 16
-"""Header.mflags: the sender is about to stop, and asks the receiver to take over (``failover/resignation.py``)."""
+"""Header.mflags: the sender stops or cannot write, and asks the receiver to take over (``resignation.py``)."""
 DISCOVERED: Final = 32
 """Header.mflags: a Sentinel client has asked the sender for an address since it started."""
 
@@ -78,7 +78,7 @@ class Header:
 
 @dataclass(slots=True)
 class GossipEntry:
-    """The sender's view of a third node. ``pong_received`` is in seconds since the epoch.
+    """The sender's view of a third node. ``pong_received`` is on the sender's clock; 0: never.
 
     Treat as immutable. It is not frozen because that triples the cost, and a busy node creates thousands a second.
     """
@@ -107,12 +107,13 @@ class Ping:
 @dataclass(frozen=True, slots=True)
 class Pong:
     """The reply to ``Ping`` or ``Meet``, or a broadcast of changes. ``recognised``: the receiver is in the sender's
-    node table."""
+    node table. ``clock``: in a reply, the sender's time, by which the times in its gossip are read."""
 
     header: Header
     gossip: tuple[GossipEntry, ...] = ()
     forgotten: tuple[tuple[str, float], ...] = ()
     recognised: bool = True
+    clock: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,16 +176,18 @@ class Update:
 
 @dataclass(frozen=True, slots=True)
 class AuthRequest:
-    """A replica's request for a failover vote in ``header.current_epoch``."""
+    """A replica's request for a failover vote in ``header.current_epoch``. ``sent`` is its time, echoed in the vote."""
 
     header: Header
+    sent: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
 class AuthAck:
-    """A vote for the receiver in ``header.current_epoch``."""
+    """A vote for the receiver in ``header.current_epoch``. Earlier releases echo no time."""
 
     header: Header
+    sent: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,33 +10,36 @@ included; the election's epoch becomes the winner's config epoch. These are the 
   as their primary is silent (``primary_watch``). A replica only waits ``RANK_STEP`` for each sibling with more data;
   ties go to the smaller id.
 - A replica tracks its staleness (``replica_staleness``) and starts no election beyond a limit, which is small by
-  default.
-- A candidate without a majority retries soon. A voter may vote for the same candidate in a later epoch, and for another
-  once the first one's round is over. (With a longer commitment, siblings that split the votes would retry forever, each
-  keeping its voters.) If several primaries fail, their elections run in the order of the primaries' ids, so that they
-  do not split the votes of one epoch.
+  default. Where the shard has an in-sync set, that alone decides who may stand.
+- A vote counts for ``_VOTE_LIFE`` from when it was requested, and a candidate keeps asking. The voter repeats its vote
+  without another write to its disk, so slow disks delay an election but do not defeat it.
+- A candidate moves to a new epoch only when it has been refused. A refusal has no message: it shows when a later ping
+  is answered, because a link keeps the order. A voter may vote for the same candidate in a later epoch, and for another
+  once its vote no longer counts. (With a longer commitment, siblings that split the votes would retry forever, each
+  keeping its voters.)
+- If several primaries fail, their elections run in the order of the primaries' ids, so that they do not split the votes
+  of one epoch.
 """
 
 from __future__ import annotations
 
-from ..bus.messages import AuthAck, AuthRequest, Fail, Header
+from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..core import Core
 from ..effects import Follow
-from ..nodes import FAIL, NOFAILOVER, Node, NodeId, unpack_bitmap
+from ..gossip import ping_without_gossip
+from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
 from ..peers import Peer
-from ..quorum.durability import evidence, objection
-from ..quorum.leading import may_stand
+from ..quorum.durability import evidence, guarding_set, may_stand, objection
 from ..slot_claims import announce
 from ..voters.ballots import ballot_refusal, cast_vote
-from ..voters.leases import opposes_vote
-from .candidacy import Candidacy
+from .state import Candidacy
 
 RANK_STEP = 0.5
 """Seconds that a candidate waits for every sibling with more data than itself."""
 QUEUE_STEP = 0.02
 """Seconds that it waits for each failed primary ahead in the order. An election takes a few milliseconds."""
 _SHORTEST_ROUND = 0.5
-_LONGEST_ROUND = 1.0
+_VOTE_LIFE = 1.0
 _ASK_AGAIN = 0.2
 _COMPLAIN_EVERY = 10.0
 
@@ -46,38 +49,36 @@ _COMPLAIN_EVERY = 10.0
 
 def campaign(core: Core) -> None:
     """Advance the election, if one is needed. Called after every event."""
-    core.election_due = float("inf")
-    me = core.view.me
+    election, me = core.election, core.view.me
+    election.due = float("inf")
     primary = core.view.nodes.get(me.primary or "")
     if primary is None or not _needs_failover(core, me, primary):
-        core.candidacy = None
+        election.candidacy = None
         return
-    ordered = core.takeover_ordered
-    candidacy = core.candidacy
+    candidacy = election.candidacy
     if candidacy is None or candidacy.primary != primary.id:
-        if not ordered and not _is_fresh(core, primary):
-            core.candidacy = None
+        if not (core.manual.ordered or guarding_set(core) or _is_fresh(core, primary)):
+            election.candidacy = None
             return
-        candidacy = core.candidacy = _enter(core, primary)
+        candidacy = election.candidacy = _enter(core, primary)
     if not candidacy.epoch:
         _reconsider(core, candidacy)
         if core.now >= candidacy.election_at:
-            _ask(core, candidacy)
-    elif core.now >= candidacy.gives_up_at:
+            _become_candidate(core, candidacy)
+    elif core.now >= candidacy.ask_again_at and _is_lost(core, candidacy):
         core.log("warning", f"Failover election for epoch {candidacy.epoch} failed: no majority of votes in time.")
-        candidacy = core.candidacy = _enter(core, primary)
+        candidacy = election.candidacy = _enter(core, primary)
         # Stagger the retries of competing candidates, so that the best-ranked one runs first and alone.
-        candidacy.election_at += candidacy.rank * (_LONGEST_ROUND - RANK_STEP) + core.rng.random() * _SHORTEST_ROUND
+        candidacy.election_at += candidacy.rank * (_VOTE_LIFE - RANK_STEP) + core.rng.random() * _SHORTEST_ROUND
     elif core.now >= candidacy.ask_again_at:
         _request(core, candidacy)
-    if core.candidacy is not None:
-        asked = min(candidacy.gives_up_at, candidacy.ask_again_at)
-        core.election_due = asked if candidacy.epoch else candidacy.election_at
+    if election.candidacy is not None:
+        election.due = candidacy.ask_again_at if candidacy.epoch else candidacy.election_at
 
 
 def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
     """Whether the primary needs replacing and this replica is eligible."""
-    if not primary.slots or not (core.takeover_ordered or (primary.flags & FAIL and not me.flags & NOFAILOVER)):
+    if not primary.slots or not (core.manual.ordered or (primary.flags & FAIL and not me.flags & NOFAILOVER)):
         return False
     if may_stand(core):
         return True
@@ -86,8 +87,8 @@ def _needs_failover(core: Core, me: Node, primary: Node) -> bool:
 
 
 def _complain(core: Core, reason: str) -> None:
-    if core.now >= core.complained_at + _COMPLAIN_EVERY:
-        core.complained_at = core.now
+    if core.now >= core.election.complained_at + _COMPLAIN_EVERY:
+        core.election.complained_at = core.now
         core.log("warning", f"Currently unable to failover: {reason}")
 
 
@@ -108,8 +109,8 @@ def _is_fresh(core: Core, primary: Node) -> bool:
 
 
 def _enter(core: Core, primary: Node) -> Candidacy:
-    rank = 0 if core.takeover_ordered else rank_of(core, primary.id)
-    queue = 0 if core.takeover_ordered else _queue_before(core, primary.id)
+    rank = 0 if core.manual.ordered else rank_of(core, primary.id)
+    queue = 0 if core.manual.ordered else _queue_before(core, primary.id)
     candidacy = Candidacy(primary.id, core.now + rank * RANK_STEP + queue * QUEUE_STEP, rank)
     if rank:
         core.log("notice", f"Start of election delayed for {rank * RANK_STEP:.1f} seconds (rank #{rank}).")
@@ -123,7 +124,7 @@ def _queue_before(core: Core, primary: NodeId) -> int:
 
 def rank_of(core: Core, primary: NodeId) -> int:
     """How many siblings go first: those with more data, or with equal data and a smaller id."""
-    mine = (-core.offset, core.view.myself)
+    mine = (-core.data.offset, core.view.myself)
     rank = 0
     for node in core.view.replicas_of(primary):
         peer = core.peers.get(node.id)
@@ -133,21 +134,21 @@ def rank_of(core: Core, primary: NodeId) -> int:
 
 
 def _reconsider(core: Core, candidacy: Candidacy) -> None:
-    """Delay the election further if the siblings' offsets have worsened this replica's rank."""
-    if core.takeover_ordered:
+    """Delay the election further if the siblings' offsets have worsened this replica's rank, or it backs one."""
+    if core.manual.ordered:
         candidacy.election_at = core.now
         return
     rank = rank_of(core, candidacy.primary)
     if rank > candidacy.rank:
         candidacy.election_at += (rank - candidacy.rank) * RANK_STEP
         candidacy.rank = rank
+    if _voted_for_another(core, candidacy.primary, core.view.myself):
+        candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].voted_at + _VOTE_LIFE)
 
 
-def _ask(core: Core, candidacy: Candidacy) -> None:
+def _become_candidate(core: Core, candidacy: Candidacy) -> None:
     candidacy.epoch = core.view.current_epoch + 1
     candidacy.asked_at = core.now
-    # Keep rounds short: when several primaries fail together, their replicas can split an epoch's votes.
-    candidacy.gives_up_at = core.now + min(max(_SHORTEST_ROUND, core.settings.node_timeout / 2), _LONGEST_ROUND)
     core.view = core.view.but(current_epoch=candidacy.epoch)
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     primary = core.peers[candidacy.primary]
@@ -159,44 +160,64 @@ def _ask(core: Core, candidacy: Candidacy) -> None:
 
 
 def _request(core: Core, candidacy: Candidacy) -> None:
-    """Request the votes that are still missing."""
+    """Request the votes that are missing, or will not count much longer."""
     candidacy.ask_again_at = core.now + _ASK_AGAIN
-    myself, forced = core.view.myself, core.takeover_ordered
-    if myself not in candidacy.votes and not _refusal(core, myself, core.header, forced):
-        _vote(core, myself, forced)
-        candidacy.votes[myself] = None
-    message, proof = AuthRequest(core.header), evidence(core)
-    for node in core.view.nodes.values():
-        if core.view.votes(node) and node.id not in candidacy.votes:
+    view, votes, forced = core.view, candidacy.votes, core.manual.ordered
+    may_renew = view.myself not in votes or view.current_epoch == candidacy.epoch
+    if may_renew and not _refusal(core, view.myself, core.header, forced):
+        _vote(core, view.myself, forced)
+        votes[view.myself] = core.now
+    message, proof = AuthRequest(core.header, core.now), evidence(core)
+    for peer in core.peers.values():
+        if view.votes(view.nodes[peer.id]) and core.now >= votes.get(peer.id, 0.0) + _VOTE_LIFE / 2:
             if proof is not None:
-                core.send_to(node.id, proof)
-            core.send_to(node.id, message)
+                core.send_to(peer.id, proof)
+            core.send_to(peer.id, message)
+            if core.now > candidacy.asked_at and peer.link_up and not peer.ping_sent:
+                ping_without_gossip(core, peer)
     _count(core, candidacy)
 
 
-def receive_vote(core: Core, voter: Peer, header: Header) -> None:
+def _is_lost(core: Core, candidacy: Candidacy) -> bool:
+    """Whether this epoch cannot be won any more. Rounds are short: the replicas of several failed primaries can split
+    an epoch's votes."""
+    view, shortest = core.view, min(max(_SHORTEST_ROUND, core.settings.node_timeout / 2), _VOTE_LIFE)
+    if core.now < candidacy.asked_at + shortest:
+        return False
+    refused = possible = 0
+    for node in filter(view.votes, view.nodes.values()):
+        granted = candidacy.votes.get(node.id)
+        heard = core.now if node.id == view.myself else core.peers[node.id].acked
+        if heard >= (candidacy.asked_at + shortest / 2 if granted is None else granted + _VOTE_LIFE):
+            refused += 1
+        else:
+            possible += not node.flags & FAILING
+    return view.current_epoch > candidacy.epoch or (refused > 0 and possible < view.quorum)
+
+
+def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
     """Count a vote if it is valid."""
-    candidacy = core.candidacy
-    if candidacy is None or not candidacy.epoch or header.current_epoch < candidacy.epoch:
+    candidacy = core.election.candidacy
+    if candidacy is None or not candidacy.epoch or vote.header.current_epoch < candidacy.epoch:
         return
-    if core.now >= candidacy.gives_up_at:
-        return  # this process was stalled, so the vote may be out of date
-    if core.view.votes(core.view.nodes[voter.id]):
-        candidacy.votes[voter.id] = None
-        voter.acked = max(voter.acked, candidacy.asked_at)
+    sent = vote.sent or candidacy.asked_at
+    if core.view.votes(core.view.nodes[voter.id]) and candidacy.asked_at <= sent <= core.now:
+        candidacy.votes[voter.id] = max(sent, candidacy.votes.get(voter.id, 0.0))
+        voter.acked = max(voter.acked, sent)
         _count(core, candidacy)
 
 
 def _count(core: Core, candidacy: Candidacy) -> None:
-    if len(candidacy.votes) >= core.view.quorum:
+    if sum(core.now < sent + _VOTE_LIFE for sent in candidacy.votes.values()) >= core.view.quorum:
         core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
         if core.view.voter_list.ids:  # the promotion grants no lease, except while the primary is known to be paused
-            core.owned_slots, core.granted_until = True, core.handover_until
-        replace_primary(core, candidacy.primary, candidacy.epoch)
+            core.leases.owned_slots, core.leases.granted_until = True, core.manual.paused_until
+        become_primary(core, candidacy.primary, candidacy.epoch)
 
 
-def replace_primary(core: Core, primary: NodeId, epoch: int) -> None:
+def become_primary(core: Core, primary: NodeId, epoch: int) -> None:
     """Take over all slots of ``primary`` under ``epoch`` and broadcast the change."""
+    assert core.view.me.is_replica
     slots = core.view.nodes[primary].slots
     moves = (core.view.migrating, core.view.importing)
     view = core.view.promote(core.view.myself).assign(core.view.myself, slots)
@@ -206,7 +227,7 @@ def replace_primary(core: Core, primary: NodeId, epoch: int) -> None:
         migrating={slot: there for slot, there in moves[0].items() if slots >> slot & 1},
         importing=moves[1],
     )
-    core.candidacy = None
+    core.election.candidacy = None
     core.end_takeover()
     core.out.append(Follow(None))
     announce(core)
@@ -215,36 +236,42 @@ def replace_primary(core: Core, primary: NodeId, epoch: int) -> None:
 # The voter ----------------------------------------------------------------------------------------------------------
 
 
-def receive_vote_request(core: Core, candidate: Peer, header: Header, forced: bool, link: int) -> None:
+def receive_vote_request(core: Core, candidate: Peer, request: AuthRequest, link: int) -> None:
     """Grant a replica's vote request, or log why it is denied."""
+    header, forced = request.header, bool(request.header.mflags & FORCEACK)
     refusal = _refusal(core, candidate.id, header, forced)
     named = f"{candidate.id} ({core.view.nodes[candidate.id].human_nodename})"
     if refusal:
         core.log("warning", f"Failover auth denied to {named} for epoch {header.current_epoch}: {refusal}")
         _break_tie(core, candidate.id, header)
         return
+    if core.election.last_vote != (header.current_epoch, candidate.id):
+        core.log("notice", f"Failover auth granted to {named} for epoch {header.current_epoch}")
     _vote(core, candidate.id, forced)
-    core.send(link, AuthAck(core.header))
-    core.log("notice", f"Failover auth granted to {named} for epoch {header.current_epoch}")
+    core.send(link, AuthAck(core.header, request.sent))
 
 
 def _break_tie(core: Core, rival: NodeId, header: Header) -> None:
     """If two siblings have each voted for themselves in one epoch, the better one asks again at once."""
-    candidacy = core.candidacy
+    candidacy = core.election.candidacy
     if candidacy is None or candidacy.epoch != header.current_epoch or core.view.myself not in candidacy.votes:
         return
-    if candidacy.primary == header.primary and (-core.offset, core.view.myself) < (-header.offset, rival):
-        core.candidacy = Candidacy(candidacy.primary, core.now, rank_of(core, candidacy.primary))
+    if candidacy.primary == header.primary and (-core.data.offset, core.view.myself) < (-header.offset, rival):
+        core.election.candidacy = Candidacy(candidacy.primary, core.now, rank_of(core, candidacy.primary))
 
 
 def _vote(core: Core, candidate: NodeId, forced: bool) -> None:
     primary = core.peers.get(core.view.nodes[candidate].primary or "")
-    if core.candidacy is not None and core.view.myself in core.candidacy.votes and _is_sibling(core, candidate):
-        core.candidacy = None  # it gives up its own election
+    if (
+        core.election.candidacy is not None
+        and core.view.myself in core.election.candidacy.votes
+        and _is_sibling(core, candidate)
+    ):
+        core.election.candidacy = None  # it gives up its own election
     if primary is not None:
         primary.voted_at, primary.voted_for = core.now, candidate
         if not forced:
-            primary.opposed_until = core.now + _LONGEST_ROUND
+            primary.opposed_until = core.now + _VOTE_LIFE
     cast_vote(core, candidate)
 
 
@@ -263,7 +290,7 @@ def _refusal(core: Core, candidate: NodeId, header: Header, forced: bool) -> str
         return "it is a primary, or its primary is not known"
     if not primary.flags & FAIL and not forced:
         return "its primary is up"
-    if not forced and (reason := opposes_vote(core, primary) or _has_more_data(core, primary.id, header)):
+    if not forced and (reason := _backs_another(core, primary, candidate) or _has_more_data(core, primary.id, header)):
         return reason
     if _voted_for_another(core, primary.id, candidate):
         return "I recently voted for another replica of its primary"
@@ -271,12 +298,16 @@ def _refusal(core: Core, candidate: NodeId, header: Header, forced: bool) -> str
     for owner in view.nodes.values():
         if owner.slots & claimed and owner.config_epoch > header.config_epoch:
             return f"it claims slots that {owner.id} has under a greater epoch"
-    return objection(core, node, forced)
+    return objection(core, node)
+
+
+def _backs_another(core: Core, primary: Node, candidate: NodeId) -> str:
+    return core.promises.objection(primary.shard_id, candidate, core.now)
 
 
 def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
-    standing = core.candidacy is not None and core.candidacy.primary == primary
-    return "I stand too, with more data" if standing and core.offset > header.offset else ""
+    standing = core.election.candidacy is not None and core.election.candidacy.primary == primary
+    return "I stand too, with more data" if standing and core.data.offset > header.offset else ""
 
 
 def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
@@ -285,4 +316,4 @@ def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
         return False
     chosen = core.view.nodes.get(peer.voted_for)
     gone = chosen is None or bool(chosen.flags & FAIL)
-    return not gone and core.now < peer.voted_at + _LONGEST_ROUND
+    return not gone and core.now < peer.voted_at + _VOTE_LIFE

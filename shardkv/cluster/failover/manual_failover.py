@@ -1,4 +1,4 @@
-"""Manual failover, which a restarted primary may also ask for (``stepping_aside.py``).
+"""Manual failover, which a restarted primary may also ask for (``comparison.py``).
 
 CLUSTER FAILOVER loses no writes. The replica asks its primary to pause client writes (``MfStart``), and the primary
 reports its final offset in a ping (``PAUSED``). On reaching that offset the replica starts an election, and gets votes
@@ -10,7 +10,7 @@ from __future__ import annotations
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import FORCEACK, PAUSED, Header, MfStart, Ping
+from ..bus.messages import PAUSED, Header, MfStart, Ping
 from ..core import Core
 from ..effects import PauseWrites
 from ..nodes import FAIL, NOFAILOVER, NodeId
@@ -19,7 +19,7 @@ from ..peers import Peer
 from ..quorum.leading import take_over
 from ..slot_claims import bump_without_consensus
 from ..voters.changes import drop_lost_voters
-from .election import replace_primary
+from .election import become_primary
 
 _PAUSE_LIFE = 2
 """The write pause outlasts the failover timeout, so no write slips in at the last moment."""
@@ -42,14 +42,14 @@ def fail_over(core: Core, order: Failover) -> Reply:
     if (primary.flags & FAIL or link is None) and not order.force and not order.takeover:
         raise ReplyError("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
     reset_manual_failover(core)
-    core.manual_until = core.now + core.settings.manual_failover_timeout
+    core.manual.until = core.now + core.settings.manual_failover_timeout
     if order.takeover:
         core.log("notice", "Taking over the master (user request).")
         drop_lost_voters(core)
         bump_without_consensus(core)
         epoch = core.view.me.config_epoch or core.view.current_epoch
         reset_manual_failover(core)
-        replace_primary(core, primary.id, epoch)
+        become_primary(core, primary.id, epoch)
         take_over(core)
     elif order.force:
         core.log("notice", "Forced failover user request accepted.")
@@ -63,7 +63,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
 
 def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
-    core.insist_at = core.now + _INSIST_EVERY
+    core.manual.insist_at = core.now + _INSIST_EVERY
     link = core.peers[primary].link
     if link is not None:
         core.send(link, MfStart(core.header))
@@ -71,16 +71,15 @@ def _request_pause(core: Core, primary: NodeId) -> None:
 
 def reset_manual_failover(core: Core) -> None:
     """Reset the manual failover state, on either side."""
-    core.end_takeover()
-    if core.pausing_for is not None:
-        core.pausing_for = None
+    if core.manual.pausing_for is not None:
         core.out.append(PauseWrites(0.0))
+    core.end_takeover()
 
 
 def time_out(core: Core) -> None:
     """Abort a manual failover that has timed out. Called before every event, so that a stalled process does not act on
     an expired failover."""
-    if core.manual_until is not None and core.now >= core.manual_until:
+    if core.manual.until is not None and core.now >= core.manual.until:
         core.log("warning", "Manual failover timed out.")
         reset_manual_failover(core)
 
@@ -88,12 +87,12 @@ def time_out(core: Core) -> None:
 def tend_manual(core: Core) -> None:
     """Advance a manual failover. Called after every event."""
     me = core.view.me
-    if core.pausing_for is not None and not me.is_primary:
+    if core.manual.pausing_for is not None and not me.is_primary:
         reset_manual_failover(core)  # the failover succeeded: another node is the primary
-    if core.manual_until is None:
+    if core.manual.until is None:
         return
-    if me.is_replica and core.manual_target is not None and core.offset >= core.manual_target:
-        if not core.takeover_ordered:
+    if me.is_replica and core.manual.target is not None and core.data.offset >= core.manual.target:
+        if not core.manual.ordered:
             core.log("notice", "All master replication stream processed, manual failover can start.")
         _start_election(core)
     elif _unanswered(core) and me.primary in core.peers:
@@ -101,12 +100,11 @@ def tend_manual(core: Core) -> None:
 
 
 def _unanswered(core: Core) -> bool:
-    return core.manual_target is None and not core.takeover_ordered and core.now >= core.insist_at
+    return core.manual.target is None and not core.manual.ordered and core.now >= core.manual.insist_at
 
 
 def _start_election(core: Core) -> None:
-    core.takeover_ordered = True
-    core.mflags |= FORCEACK
+    core.manual.ordered = True
 
 
 # The primary's side -------------------------------------------------------------------------------------------------
@@ -116,31 +114,40 @@ def receive_mfstart(core: Core, replica: Peer) -> None:
     """Handle a replica's request to pause writes."""
     if not core.view.me.is_primary or core.view.nodes[replica.id].primary != core.view.myself:
         return
-    if core.pausing_for == replica.id:
+    if core.manual.pausing_for == replica.id:
         send_paused_offset(core)  # the answer was lost
         return
+    if _has_successor(core):
+        return
     reset_manual_failover(core)
-    core.manual_until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
-    core.pausing_for = replica.id
+    core.manual.until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
+    core.manual.pausing_for = replica.id
     core.log("warning", f"Manual failover requested by replica {replica.id}.")
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(_PAUSE_LIFE * core.settings.manual_failover_timeout))
 
 
+def _has_successor(core: Core) -> bool:
+    """Whether this primary has asked its replicas in turn to take over, and an earlier one has begun."""
+    first = core.peers.get(core.manual.pausing_for or "")
+    asking = core.now < core.resignation.asked_at + core.settings.manual_failover_timeout
+    return asking and first is not None and first.link_up
+
+
 def send_paused_offset(core: Core) -> None:
     """Send the final offset to the waiting replica."""
-    peer = core.peers.get(core.pausing_for or "")
-    if core.mflags & PAUSED and peer is not None and peer.link is not None and peer.link_up:
+    peer = core.peers.get(core.manual.pausing_for or "")
+    if core.manual.paused and peer is not None and peer.link is not None and peer.link_up:
         core.send(peer.link, Ping(core.header))
 
 
 def receive_paused(core: Core, header: Header) -> None:
     """Record the primary's final offset, if the header has the PAUSED flag."""
-    if not header.mflags & PAUSED or core.manual_until is None:
+    if not header.mflags & PAUSED or core.manual.until is None:
         return
-    core.handover_until = min(core.manual_until, core.now + _STILL_PAUSED)
-    if core.manual_target is None:
-        core.manual_target = header.offset
+    core.manual.paused_until = min(core.manual.until, core.now + _STILL_PAUSED)
+    if core.manual.target is None:
+        core.manual.target = header.offset
         core.log("warning", f"Received replication offset for paused master manual failover: {header.offset}")
 
 
@@ -148,9 +155,13 @@ def receive_paused(core: Core, header: Header) -> None:
 
 
 def receive_step_aside(core: Core, primary: NodeId) -> None:
-    """Take over from a restarted primary that reports less data than this replica has."""
-    if core.view.me.primary != primary or core.view.me.flags & NOFAILOVER or core.takeover_ordered:
+    """Take over from a primary that has less data than this replica, for as long as it keeps asking."""
+    if core.view.me.primary != primary:
         return
-    core.log("warning", f"Primary {primary} restarted with less data than I have: taking over.")
-    core.manual_until = core.leadership.called_until = core.now + core.settings.manual_failover_timeout
+    core.election.called_until = core.now + core.settings.manual_failover_timeout
+    if core.view.me.flags & NOFAILOVER:
+        return
+    if not core.manual.ordered:
+        core.log("warning", f"Primary {primary} restarted with less data than I have: taking over.")
+    core.manual.until = core.election.called_until
     _start_election(core)

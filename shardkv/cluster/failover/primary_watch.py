@@ -23,32 +23,32 @@ def _pong_timeout(core: Core) -> float:
 
 def primary_answered(core: Core, primary: Peer) -> None:
     """Nothing needs checking until the next ping."""
-    core.watch_due = primary.last_ping + core.settings.watch_interval - _pong_timeout(core)
+    core.watch.due = primary.last_ping + core.settings.watch_interval - _pong_timeout(core)
 
 
 def watch(core: Core) -> None:
     """On a replica, check the primary if that is due."""
-    if core.now < core.watch_due:
+    if core.now < core.watch.due:
         return
     interval = core.settings.watch_interval
-    core.watch_due = core.now + interval
+    core.watch.due = core.now + interval
     view = core.view
     primary = view.nodes.get(view.me.primary or "")
     if primary is None or primary.flags & FAIL:
-        core.alerted = False
-        core.watch_due = core.now + interval if view.me.is_replica else float("inf")
+        core.watch.alerted = False
+        core.watch.due = core.now + interval if view.me.is_replica else float("inf")
         return
     peer = core.peers[primary.id]
     late_at = (max(peer.ping_sent, peer.data_received) if peer.ping_sent else core.now) + _pong_timeout(core)
     if core.now < late_at:
-        core.alerted = False
+        core.watch.alerted = False
         if peer.link_up and not peer.ping_sent:
             ping_without_gossip(core, peer)
         if peer.ping_sent:
-            core.watch_due = late_at
+            core.watch.due = late_at
         return
-    if not core.alerted:
-        core.alerted = True
+    if not core.watch.alerted:
+        core.watch.alerted = True
         _alert(core, primary.id)
 
 

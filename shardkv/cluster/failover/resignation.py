@@ -1,4 +1,4 @@
-"""A primary that is about to stop hands its slots over (SHUTDOWN FAILOVER).
+"""A primary hands its slots over when it is about to stop (SHUTDOWN FAILOVER), or when its disk refuses writes.
 
 It asks one replica to begin an ordinary manual failover, which loses no write, and keeps running meanwhile: it has to
 report its final offset, and perhaps to vote. The request is a flag in a ping, which earlier releases ignore. A replica
@@ -17,7 +17,8 @@ from ..gossip import ping
 from ..nodes import FAIL, FAILING, NOFAILOVER
 from ..orders import Failover, Resign
 from ..peers import Peer
-from ..quorum.leading import may_stand
+from ..phases import Phase
+from ..quorum.durability import is_member
 from .manual_failover import fail_over
 
 _TURN = 0.25
@@ -32,24 +33,44 @@ def resign(core: Core, order: Resign) -> Reply:
     if not view.me.slots:
         replaced = 0 < order.waited < core.settings.manual_failover_timeout
         return int(replaced and (_tell_peers(core) or _is_still_needed(core)))
-    core.resigned_at = None
-    replicas = [
-        core.peers[node.id] for node in view.replicas_of(view.myself) if not node.flags & (FAILING | NOFAILOVER)
-    ]
-    replicas = sorted((peer for peer in replicas if peer.link_up), key=lambda peer: (-peer.offset, peer.id))
-    if any(peer.id == core.pausing_for for peer in replicas):
+    if core.standing.phase in (Phase.LOADING, Phase.COMPARING):
+        return 0  # no replica follows its stream yet
+    core.resignation.replaced_at = None
+    replicas = _candidates(core)
+    if any(peer.id == core.manual.pausing_for for peer in replicas):
         return 1
     if not replicas or order.waited >= max(_PATIENCE, _TURN * len(replicas)):
         return 0
-    chosen = replicas[int(order.waited / _TURN) % len(replicas)]
-    core.send_to(chosen.id, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
+    _ask(core, replicas[int(order.waited / _TURN) % len(replicas)])
     return 1
+
+
+def resign_if_unable(core: Core) -> None:
+    """While this primary cannot write to its disk, ask its replicas in turn. Called after every event."""
+    resignation = core.resignation
+    if not (core.data.disk_fault and core.standing.phase is Phase.SERVING):
+        return
+    if core.now >= resignation.asked_at + _PATIENCE and (replicas := _candidates(core)):
+        _ask(core, replicas[resignation.turns % len(replicas)])
+        resignation.turns += 1
+
+
+def _candidates(core: Core) -> list[Peer]:
+    """The replicas that can be asked, the one with the most data first."""
+    replicas = (node for node in core.view.replicas_of(core.view.myself) if not node.flags & (FAILING | NOFAILOVER))
+    peers = (core.peers[node.id] for node in replicas)
+    return sorted((peer for peer in peers if peer.link_up), key=lambda peer: (-peer.offset, peer.id))
+
+
+def _ask(core: Core, replica: Peer) -> None:
+    core.resignation.asked_at = core.now
+    core.send_to(replica.id, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
 
 
 def _tell_peers(core: Core) -> bool:
     """Ping the nodes that may not know yet that this one has stepped down, and return whether to wait for them. A voter
     that has not heard it backs the successor only after a node timeout."""
-    core.resigned_at = since = core.resigned_at or core.now
+    core.resignation.replaced_at = since = core.resignation.replaced_at or core.now
     unaware = [peer for peer in core.peers.values() if peer.link_up and peer.acked < since]
     for peer in unaware:
         ping(core, peer)
@@ -69,8 +90,8 @@ def _is_still_needed(core: Core) -> bool:
 def receive_resignation(core: Core, primary: Peer) -> None:
     """Begin a manual failover, if this replica follows the primary's stream and may be elected."""
     view = core.view
-    willing = not view.me.flags & NOFAILOVER and core.manual_until is None
+    willing = not view.me.flags & NOFAILOVER and core.manual.until is None and not core.data.disk_fault
     reachable = primary.link is not None and not view.nodes[primary.id].flags & FAIL
-    if willing and reachable and core.replica_staleness.linked and may_stand(core):
-        core.log("notice", f"Primary {primary.id} is shutting down: taking over.")
+    if willing and reachable and core.replica_staleness.linked and is_member(core):
+        core.log("notice", f"Primary {primary.id} is stopping or cannot write: taking over.")
         fail_over(core, Failover())

@@ -11,9 +11,12 @@ each shard in its nodes.conf.
    acknowledged write. To remove a copy, it keeps waiting for it until the change takes effect.
 3. The leader comes from the set. The owner of the slots asks all nodes to accept it as the shard's leader. A node
    refuses a copy that is not in the latest set it knows; once it accepts, it rejects changes from earlier leaders.
-4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again.
-5. The leader holds a lease. A node that records a set accepts no other leader for one node timeout. The leader counts
-   from when it sent the request, minus 5 % for clock drift, and only sends replies that were produced within the lease.
+4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again, and offers
+   itself only once its disk would restore it. If no copy of the set is left, the best of all their disks stands for
+   them (``failover/comparison.py``).
+5. The leader holds a lease. A node that records a set promises to accept no other leader for one node timeout
+   (``promises.py``). The leader counts from when it sent the request, minus 5 % for clock drift, and only sends replies
+   that were produced within the lease.
 
 No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
 leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has
@@ -36,8 +39,8 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
-from ..voters.leases import LEASE_MAX
-from .in_sync import InSync
+from ..promises import LEASE_MAX
+from .in_sync import Copy, InSync
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -45,15 +48,32 @@ if TYPE_CHECKING:
     from ..peers import Peer
 
 
-def objection(core: Core, candidate: Node, forced: bool) -> str:
+def guarding_set(core: Core) -> InSync | None:
+    """The record of this node's shard, if that has an in-sync set and this node has quorum durability."""
+    noted = core.view.in_sync.get(core.view.me.shard_id) if core.settings.quorum else None
+    return noted if noted is not None and noted.copies else None
+
+
+def is_member(core: Core) -> bool:
+    """Whether this node's present copy is in its shard's in-sync set, or the shard has none."""
+    noted = core.view.in_sync.get(core.view.me.shard_id)
+    return noted is None or not noted.copies or Copy(core.view.myself, core.data.copy_id) in noted.copies
+
+
+def may_stand(core: Core) -> bool:
+    """Whether this copy may replace a primary: it is a member, or the best that remains of the set."""
+    if is_member(core):
+        return True
+    return core.now < core.election.called_until and core.view.in_sync[core.view.me.shard_id].names(core.view.myself)
+
+
+def objection(core: Core, candidate: Node) -> str:
     """Why a replica could not lead its shard and so should not be elected; empty if no reason is known."""
     primary = core.view.nodes.get(candidate.primary or "", candidate)
     noted = core.view.in_sync.get(primary.shard_id)
-    if noted is None or not noted.copies:
+    if noted is None or not noted.copies or noted.names(candidate.id):
         return ""
-    if not noted.names(candidate.id):
-        return f"its copy is not in sync as of epoch {noted.since[0]}, change {noted.since[2]}"
-    return "" if forced else _lease_conflict(core, primary.shard_id, noted, candidate.id)
+    return f"its copy is not in sync as of epoch {noted.since[0]}, change {noted.since[2]}"
 
 
 def evidence(core: Core) -> SyncRequest | None:
@@ -65,20 +85,6 @@ def evidence(core: Core) -> SyncRequest | None:
     return SyncRequest(core.header, 0, 0, (), core.now, 0.0, known=noted.as_noted)
 
 
-def _lease_conflict(core: Core, shard: str, noted: InSync, candidate: NodeId) -> str:
-    """The reason to refuse if another leader still holds a lease from this node. Leases granted before a restart are
-    unknown, so one is assumed to run from the start."""
-    leader, until = core.leadership.promises.get(shard) or (
-        noted.leader,
-        core.started + core.settings.node_timeout,
-    )
-    return (
-        f"for another {until - core.now:.1f} s the lease is held by {leader}"
-        if leader != candidate and core.now < until
-        else ""
-    )
-
-
 def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: int) -> None:
     """Handle a primary's request to lead its shard, to record an in-sync set, or to identify this node's copy."""
     shard = request.header.shard_id
@@ -86,7 +92,7 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
         learn(core, shard, request.known)
     agreed = _sound(request) and _note(core, shard, leader.id, request)
     known = None if agreed else core.view.in_sync.get(shard)
-    copy_id = core.leadership.copy_id
+    copy_id = core.data.copy_id
     core.send(link, SyncAck(core.header, request.term, request.number, request.sent, agreed, copy_id, known))
 
 
@@ -106,10 +112,10 @@ def _note(core: Core, shard: str, leader: NodeId, request: SyncRequest) -> bool:
     noted = core.view.in_sync.get(shard) or InSync(*ballot)
     if request.number:
         since = (*ballot, request.number)
-        if ballot < noted.ballot or since < noted.since:
+        if ballot < noted.ballot or since < noted.since or core.promises.objection(shard, leader, core.now):
             return False
         core.view = core.view.noting(shard, InSync(*ballot, request.copies, since))
-        core.leadership.promises[shard] = (leader, core.now + request.lease)
+        core.back(shard, leader, request.header.config_epoch, request.lease)
         return True
     reason = _refusal(core, shard, noted, leader, request)
     if reason:
@@ -127,7 +133,7 @@ def _refusal(core: Core, shard: str, noted: InSync, leader: NodeId, request: Syn
     fit = request.copies == noted.copies or any(copy in noted.copies for copy in request.copies if copy.node == leader)
     if not fit and not request.forced:
         return f"its copy is not in sync as of epoch {noted.since[0]}, change {noted.since[2]}"
-    return _lease_conflict(core, shard, noted, leader)
+    return core.promises.objection(shard, leader, core.now)
 
 
 def learn(core: Core, shard: str, known: InSync) -> None:

@@ -61,8 +61,8 @@ class InSync:
 class AwaitCopies:
     """Release a reply once these copies have all writes that preceded it, provided it was produced before ``until``.
     ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until further
-    notice. ``serial`` counts the changes of ``copies``. ``abandon``: discard the held replies, because another node
-    leads the shard now and may have newer data."""
+    notice. ``serial`` counts the changes of ``copies``. ``abandon``: the replies so far will never be
+    safe, because another node leads the shard now or too few copies are left. A refusal implies that."""
 
     copies: tuple[Copy, ...] | None
     serial: int

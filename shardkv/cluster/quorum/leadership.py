@@ -1,11 +1,10 @@
-"""A node's in-memory state for quorum durability, as an acceptor and as its shard's leader (``leading.py``)."""
+"""A node's in-memory state for quorum durability, as its shard's leader (``leading.py``)."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass, field
 
 from ..effects import AwaitCopies
-from ..events import CopyState
 from ..nodes import NodeId
 from .in_sync import Copy
 
@@ -14,17 +13,8 @@ from .in_sync import Copy
 class Leadership:
     """Times are on the machine's clock."""
 
-    copy_id: str = ""
-    """The id of this node's copy; empty until the engine reports it."""
-    copy_ids: dict[NodeId, str] = field(default_factory=dict)
-    """The ids of other nodes' copies, as reported since the start."""
-    promises: dict[str, tuple[NodeId, float]] = field(default_factory=dict)
-    """The leases granted, by shard: the leader, and until when no other node gets a vote."""
     last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
     """The last ``AwaitCopies`` sent to the engine."""
-    replicas: tuple[CopyState, ...] = ()
-    awaited: int = 0
-    """The serial of the last ``AwaitCopies`` that was performed."""
     since: float = 0.0
     """When it became a primary with slots, or lost the right to lead; 0: not such a primary."""
     trouble_at: float = 0.0
@@ -33,12 +23,8 @@ class Leadership:
     """The epoch since which it leads; 0: it does not."""
     claim: int = 0
     """The epoch in which it is requesting leadership."""
-    claim_until: float = 0.0
     forced: bool = False
     """The operator has promoted it regardless of its data."""
-    called_until: float = 0.0
-    """Until when it may replace its primary despite having restarted: no copy of the in-sync set survives, and the
-    primary has less data."""
     settled: tuple[Copy, ...] | None = None
     """The last set of this term that a majority has recorded."""
     asked: dict[Copy, None] = field(default_factory=dict)
@@ -52,6 +38,6 @@ class Leadership:
         """Stop leading."""
         self.since = now
         self.term = self.claim = 0
-        self.claim_until = self.ask_at = 0.0
+        self.ask_at = 0.0
         self.forced = False
         self.settled, self.asked, self.acks = None, {}, {}

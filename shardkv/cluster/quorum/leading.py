@@ -1,20 +1,19 @@
 """The primary's part of quorum durability (``durability.py``). It requests leadership, has a majority of all nodes
 record the in-sync set, and decides which acknowledgements a reply must wait for.
 
-A restarted primary is a new copy with only the data from its disk, and an elected one may not have been in sync. Either
-first checks whether a copy of the last set has survived, and lets that one take over.
+A primary whose copy is not in the set asks only once it has proved the best that is left (``failover/comparison.py``).
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import StepAside, SyncAck, SyncRequest
+from ..bus.messages import SyncAck, SyncRequest
 from ..effects import AwaitCopies
-from ..events import Progress
 from ..nodes import HANDSHAKE
+from ..phases import Phase
 from ..voters.leases import DRIFT, RENEWAL
-from .durability import evidence, learn
+from .durability import guarding_set, learn
 from .in_sync import Copy, InSync
 
 if TYPE_CHECKING:
@@ -25,24 +24,7 @@ _GRACE = 1.0
 """Seconds for which a new primary lets clients wait for the first agreement, rather than refuse them."""
 _ASK_SOON = 0.05
 _ASK_AGAIN = 0.2
-_ROUND = 1.0
-"""Seconds after which an unsuccessful request to lead is retried in a new epoch."""
 _NEVER = float("inf")
-
-
-def progressed(core: Core, event: Progress) -> None:
-    """Record the engine's report of this copy's id and the replicas' progress."""
-    lead = core.leadership
-    lead.copy_id, lead.replicas, lead.awaited = event.copy_id, event.copies, event.awaited
-
-
-def may_stand(core: Core) -> bool:
-    """Whether this copy may replace a primary: there is no in-sync set, it is a member, or it is the best that remains
-    of the set."""
-    noted, lead = core.view.in_sync.get(core.view.me.shard_id), core.leadership
-    if noted is None or not noted.copies or Copy(core.view.myself, lead.copy_id) in noted.copies:
-        return True
-    return core.now < lead.called_until and noted.names(core.view.myself)
 
 
 def leads(core: Core) -> bool:
@@ -61,29 +43,6 @@ def take_over(core: Core) -> None:
     core.leadership.forced = True
 
 
-def uncertain(core: Core) -> list[Copy]:
-    """The copies that may have acknowledged writes which this primary lacks. Restarted ones have only the data from
-    their disks, which is no better than this node's if it was in the set too."""
-    noted, lead, myself = core.view.in_sync.get(core.view.me.shard_id), core.leadership, core.view.myself
-    if noted is None or lead.forced or lead.term or not core.settings.quorum or may_stand(core):
-        return []
-    others = [copy for copy in noted.copies if copy.node != myself and copy.node in core.view.nodes]
-    if noted.names(myself):
-        return [copy for copy in others if _may_be_intact(core, copy)]
-    return [copy for copy in others if not _restarted_empty(core, copy)]
-
-
-def _may_be_intact(core: Core, copy: Copy) -> bool:
-    """Whether a copy may still be intact, as far as this node knows."""
-    return core.leadership.copy_ids.get(copy.node, copy.copy_id) == copy.copy_id
-
-
-def _restarted_empty(core: Core, copy: Copy) -> bool:
-    """Whether a node restarted without its data, which makes this node's copy the better one."""
-    loaded = bool(core.leadership.copy_ids.get(copy.node))
-    return loaded and not _may_be_intact(core, copy) and not core.peers[copy.node].keys and core.keys > 0
-
-
 def lead_shard(core: Core) -> None:
     """Take the next step as the leader of a shard. Called after every event."""
     lead, view, quorum = core.leadership, core.view, core.settings.quorum
@@ -96,19 +55,28 @@ def lead_shard(core: Core) -> None:
         lead.since, lead.trouble_at = core.now, core.now + _GRACE
     if lead.term and (noted is None or noted.ballot != (lead.term, view.myself)):
         lead.resign(core.now)
-    if lead.copy_id and not lead.term:
+    if core.data.copy_id and not lead.term and (not core.comparison.pending or _sponsored(core)):
         _request_leadership(core)
     if lead.term:
         _maintain_set(core)
-    _update_awaited(core)
+
+
+def _sponsored(core: Core) -> Copy | None:
+    """A copy outside the set that has more than all members have left. This node leads only to admit it, so that it
+    can be elected."""
+    comparison, noted = core.comparison, guarding_set(core)
+    if comparison.best is None or noted is None:
+        return None
+    if admitted := [copy for copy in noted.copies if copy.node == comparison.best]:
+        return admitted[0] if core.leadership.term else None
+    copy_id = comparison.copy_ids.get(comparison.best)
+    return Copy(comparison.best, copy_id) if copy_id else None
 
 
 def _retire(core: Core) -> None:
     """Stop leading, because another node owns the slots or quorum durability is off. In the first case held replies are
     discarded, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
-    waited = lead.last_order.copies != () or lead.last_order.until < _NEVER
-    _answer(core, (), _NEVER, abandon=waited and not core.view.me.owns_slots)
     if lead.term and lead.settled and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
         if noted is not None and noted.ballot == (lead.term, core.view.myself):
@@ -117,17 +85,16 @@ def _retire(core: Core) -> None:
         lead.resign(0.0)
 
 
-def receive_sync_ack(core: Core, witness: Peer, ack: SyncAck) -> None:
+def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
-    lead.copy_ids[witness.id] = ack.copy_id
-    if not core.view.me.owns_slots:
-        return
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
-    elif ack.agreed and ack.term == (lead.term or lead.claim):
-        number, sent = lead.acks.get(witness.id, (0, 0.0))
-        lead.acks[witness.id] = (max(number, ack.number), max(sent, min(ack.sent, core.now)))
+    elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
+        number, sent = lead.acks.get(sender.id, (0, 0.0))
+        lead.acks[sender.id] = (max(number, ack.number), max(sent, min(ack.sent, core.now)))
+    if not ack.term and ack.sent >= core.comparison.asked_since:
+        core.comparison.copy_ids[sender.id] = ack.copy_id
 
 
 def _backed(core: Core, number: int) -> float | None:
@@ -145,33 +112,20 @@ def _backed(core: Core, number: int) -> float | None:
 
 
 def _request_leadership(core: Core) -> None:
-    """Request leadership, unless another copy should lead."""
+    """Request leadership. A claim stands until a greater ballot is known, however long the others take to record it."""
     lead, view = core.leadership, core.view
-    if lead.claim and _backed(core, 0) is not None:
-        lead.term, lead.claim, lead.forced, lead.acks, lead.ask_at = lead.claim, 0, False, {}, 0.0
-        core.log("notice", f"This node leads its shard as of epoch {lead.term}.")
+    noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
+    stands = lead.claim and noted.ballot == (lead.claim, view.myself)
+    if stands and _backed(core, 0) is not None:
+        _become_leader(core)
         return
     if core.now < lead.ask_at:
         lead.due = lead.ask_at
         return
-    lead.ask_at = lead.due = core.now + (_ASK_SOON if core.now < lead.since + _ROUND else _ASK_AGAIN)
-    doubts = uncertain(core)
-    all_restarted = not any(_may_be_intact(core, copy) for copy in doubts)
-    for copy in doubts:
-        if all_restarted or lead.copy_ids.get(copy.node) == copy.copy_id:
-            core.send_to(copy.node, StepAside(core.header))
-        question = evidence(core)  # it may have restarted, too, or not know that it is in sync
-        if question is not None:
-            core.send_to(copy.node, question)
-    if doubts:
-        lead.claim = 0
-        return
-    mine = Copy(view.myself, lead.copy_id)
-    noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
-    if not lead.claim or core.now >= lead.claim_until or noted.ballot != (lead.claim, view.myself):
-        lead.claim = view.current_epoch + 1
-        lead.claim_until = core.now + _ROUND * (1 + core.rng.random())
-        lead.acks = {}
+    lead.ask_at = lead.due = core.now + (_ASK_SOON if core.now < lead.since + _GRACE else _ASK_AGAIN)
+    mine = Copy(view.myself, core.data.copy_id)
+    if not stands:
+        lead.claim, lead.acks = view.current_epoch + 1, {}
         noted = noted.led_by(lead.claim, view.myself)
         core.view = view.in_epoch(lead.claim).noting(view.me.shard_id, noted)
     copies = (mine,) if mine in noted.copies else noted.copies
@@ -182,6 +136,13 @@ def _request_leadership(core: Core) -> None:
             core.send_to(node, request)
     if _backed(core, 0) == _NEVER:
         lead.due = core.now  # this node alone is a majority
+
+
+def _become_leader(core: Core) -> None:
+    lead = core.leadership
+    assert core.view.me.owns_slots
+    lead.term, lead.claim, lead.forced, lead.acks, lead.ask_at = lead.claim, 0, False, {}, 0.0
+    core.log("notice", f"This node leads its shard as of epoch {lead.term}.")
 
 
 # Leading ------------------------------------------------------------------------------------------------------------
@@ -215,18 +176,18 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
     lead = core.leadership
     members = noted.copies if noted.number else ()
     patience = core.settings.node_timeout / 2
-    certain = lead.awaited == lead.last_order.serial
-    if core.aside_for is not None and lead.copy_ids.get(core.aside_for):
-        # This node has not served since its restart, and that copy has more than its disk had.
-        return Copy(core.view.myself, lead.copy_id), Copy(core.aside_for, lead.copy_ids[core.aside_for])
+    certain = core.data.awaited == lead.last_order.serial
+    mine = Copy(core.view.myself, core.data.copy_id)
+    if sponsored := _sponsored(core):
+        return mine, sponsored
     keeping_up = (
         state.copy
-        for state in lead.replicas
+        for state in core.data.copies
         if state.late < patience and (state.copy in members or (state.whole and certain))
     )
     # A replica that takes over closes its link before this node hears of the election, and could not lead if dropped.
-    successor = (copy for copy in members if copy.node == core.pausing_for)
-    return Copy(core.view.myself, lead.copy_id), *dict.fromkeys((*keeping_up, *successor))
+    successor = (copy for copy in members if copy.node == core.manual.pausing_for)
+    return mine, *dict.fromkeys((*keeping_up, *successor))
 
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
@@ -239,31 +200,35 @@ def _spread(core: Core, noted: InSync, lease: float) -> None:
 # Releasing replies --------------------------------------------------------------------------------------------------
 
 
-def _update_awaited(core: Core) -> None:
-    lead, settings = core.leadership, core.settings
-    if not settings.quorum:
-        _answer(core, (), _NEVER)
+def _leased_until(core: Core) -> float:
+    backed = _backed(core, 1) if core.leadership.term else None
+    return backed + core.settings.node_timeout * (1 - DRIFT) if backed is not None else 0.0
+
+
+def has_leadership(core: Core) -> bool:
+    """Whether a majority has recorded a set of this node, and accepts no other leader yet."""
+    return bool(core.leadership.settled) and core.now < _leased_until(core)
+
+
+def await_copies(core: Core) -> None:
+    """Tell the engine what replies must wait for, or why it must refuse. Called after every event."""
+    lead, (phase, reason), last = core.leadership, core.standing, core.leadership.last_order
+    if not (core.settings.quorum and core.view.me.owns_slots):
+        waited = last.copies != () or last.until < _NEVER
+        _answer(core, (), _NEVER, abandon=waited and not core.view.me.owns_slots)
         return
-    backed = _backed(core, 1) if lead.term else None
-    until = backed + settings.node_timeout * (1 - DRIFT) if backed is not None else 0.0
-    others = None
-    if lead.settled is not None:
-        caught_up = (state.copy for state in lead.replicas if state.caught_up)
+    until, others = _leased_until(core), None
+    if lead.settled:
+        caught_up = (state.copy for state in core.data.copies if state.caught_up)
         awaited = dict.fromkeys((*lead.settled, *lead.asked, *caught_up))
         others = tuple(sorted(copy for copy in awaited if copy.node != core.view.myself))
         if until > core.now:
             lead.trouble_at = until
     if core.now < lead.trouble_at < _NEVER:
         lead.due = min(lead.due, lead.trouble_at)
-    _answer(core, others, until, _refusal_reason(core) if core.now >= lead.trouble_at else "")
-
-
-def _refusal_reason(core: Core) -> str:
-    doubts = uncertain(core)
-    if doubts:
-        names = ", ".join(copy.node for copy in doubts)
-        return f"waiting for a copy that may have more data: {names}"
-    return "no majority of nodes agrees which copies are in sync"
+    refuses = core.now >= lead.trouble_at or phase in (Phase.LOADING, Phase.COMPARING)
+    too_few = len(others or ()) < core.settings.min_replicas <= len(last.copies or ())
+    _answer(core, others, until, reason if refuses else "", abandon=too_few)
 
 
 def _answer(

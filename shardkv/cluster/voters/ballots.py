@@ -27,7 +27,7 @@ def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList 
 
 def _has_voted(core: Core, candidate: NodeId) -> bool:
     epoch = core.view.current_epoch
-    return core.view.last_vote_epoch >= epoch and core.last_vote != (epoch, candidate)
+    return core.view.last_vote_epoch >= epoch and core.election.last_vote != (epoch, candidate)
 
 
 def _is_older(theirs: VoterList, mine: VoterList) -> bool:
@@ -37,4 +37,4 @@ def _is_older(theirs: VoterList, mine: VoterList) -> bool:
 def cast_vote(core: Core, candidate: NodeId) -> None:
     """Record this node's vote of the current epoch. It is on disk before any message that follows."""
     core.view = core.view.but(last_vote_epoch=core.view.current_epoch)
-    core.last_vote = (core.view.current_epoch, candidate)
+    core.election.last_vote = (core.view.current_epoch, candidate)

@@ -44,12 +44,12 @@ _PATIENCE = 5.0
 def adopt_list(core: Core, voters: VoterList) -> None:
     """Go by this list from now on. A lease under the former one runs out, unless it is given up sooner."""
     if core.view.me.owns_slots:
-        core.granted_until = min(leased_until(core), core.now + core.settings.node_timeout)
+        core.leases.granted_until = min(leased_until(core), core.now + core.settings.node_timeout)
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
     core.view = core.view.but(voter_list=voters)
-    core.candidacy = None
-    core.leases.due = core.health_due = core.now
+    core.election.candidacy = None
+    core.leases.due = core.health.due = core.now
 
 
 def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
@@ -221,5 +221,5 @@ def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
 def _has_switched(core: Core) -> bool:
     """Whether this node has no lease that rests on an earlier list. It gives one up once the present voters back it."""
     if core.view.me.owns_slots and core.now < backed_until(core):
-        core.granted_until, core.health_due = float("-inf"), core.now
-    return not core.view.me.owns_slots or core.now >= core.granted_until
+        core.leases.granted_until, core.health.due = float("-inf"), core.now
+    return not core.view.me.owns_slots or core.now >= core.leases.granted_until

@@ -4,21 +4,22 @@ A primary asks every quarter of a node timeout. A grant lasts a node timeout: fo
 for the voter, which therefore counts longer, from when it answered. A primary that is a voter asks itself too. A voter
 keeps these rules:
 
-1. It backs one node of a shard at a time. Another gets a grant when the last one has ended, or when the holder has
-   stepped down. So two nodes never accept writes for a slot, whichever way they were promoted.
+1. It backs one node of a shard at a time (``promises.py``). Another gets a grant when the last one has ended, or when
+   the holder has stepped down. So two nodes never accept writes for a slot, whichever way they were promoted.
 2. It persists the holder before it answers. After a restart it assumes that the holder's lease has just been renewed.
 3. It refuses an epoch below the holder's, so a primary that was replaced never serves again.
-4. It casts no unforced vote against a primary that it backs (``opposes_vote``), and does not back one while an
-   election in which it has voted against it may still be won. So a primary stops before its replica stops copying it.
+4. It casts no unforced vote against a primary that it backs (``election.py``), and does not back one while its vote
+   against it still counts. So a primary stops before its replica stops copying it.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ..bus.messages import Header, LeaseGrant, LeaseRequest
-from ..losses import prepare_to_serve
-from ..nodes import FAIL, Node
+from ..bus.messages import LeaseGrant, LeaseRequest
+from ..migration.losses import prepare_to_serve
+from ..nodes import Node
+from ..promises import LEASE_MAX
 from .records import Holder
 
 if TYPE_CHECKING:
@@ -29,8 +30,6 @@ RENEWAL = 0.25
 """The interval between two renewals of a lease, as a fraction of the node timeout."""
 DRIFT = 0.05
 """The allowance for clock drift, as a fraction of a lease."""
-LEASE_MAX = 3600.0
-"""In seconds; an upper bound for any sensible node timeout."""
 _ASK_AGAIN = 0.05
 _NEVER = float("inf")
 
@@ -41,7 +40,7 @@ _NEVER = float("inf")
 def renew_lease(core: Core) -> None:
     """Ask the voters for a lease if that is due. Called after every event."""
     leases, view = core.leases, core.view
-    if not view.voter_list.ids or not view.me.owns_slots or core.checking_replicas:
+    if not view.voter_list.ids or not view.me.owns_slots or core.comparison.pending:
         leases.since = leases.due = _NEVER
         leases.held.clear()
         return
@@ -49,7 +48,7 @@ def renew_lease(core: Core) -> None:
         leases.since = leases.due = core.now
     if core.now < leases.due:
         return
-    if core.split:
+    if core.losses.split:
         prepare_to_serve(core)  # its former shard's lease is another node's
     leases.asked_at = core.now
     _back_myself(core)
@@ -91,7 +90,7 @@ def receive_lease_grant(core: Core, voter: Peer, grant: LeaseGrant) -> None:
 
 def _check_health(core: Core) -> None:
     if core.view.state != "ok":
-        core.health_due = core.now
+        core.health.due = core.now
 
 
 def backed_until(core: Core) -> float:
@@ -110,9 +109,6 @@ def receive_lease_request(core: Core, primary: Peer, request: LeaseRequest, link
     if not 0 < request.seconds <= LEASE_MAX or _voted_against(core, primary):
         return
     if _grant(core, node, request.header.config_epoch, request.seconds):
-        if node.flags & FAIL:  # this voter will not help to replace it
-            core.log("notice", f"Clear FAIL state for node {node.id} ({node.human_nodename}): it has a lease again.")
-            core.view = core.view.flag(node.id, off=FAIL)
         core.send(link, LeaseGrant(core.header, request.sent, request.seconds))
 
 
@@ -124,41 +120,15 @@ def _grant(core: Core, primary: Node, epoch: int, seconds: float) -> bool:
     """Record a lease for this node, unless another one is backed or has replaced it."""
     shard = primary.shard_id
     holder = core.view.holders.get(shard)
-    if not primary.owns_slots:
+    if not primary.owns_slots or core.promises.objection(shard, primary.id, core.now):
         return False
-    if holder is not None and holder.node != primary.id:
-        if _is_outdated(holder, epoch) or core.now < _promised_until(core, shard):
-            return False
-        core.leases.promised[shard] = 0.0
+    if holder is not None and holder.node != primary.id and _is_outdated(holder, epoch):
+        return False
     if holder is None or holder.node != primary.id or holder.epoch < epoch:
         core.view = core.view.but(holders={**core.view.holders, shard: Holder(primary.id, epoch)})
-    core.leases.promised[shard] = max(core.leases.promised.get(shard, 0.0), core.now + seconds)
+    core.back(shard, primary.id, epoch, seconds)
     return True
 
 
 def _is_outdated(holder: Holder, epoch: int) -> bool:
     return epoch <= holder.epoch
-
-
-def _promised_until(core: Core, shard: str) -> float:
-    """When the lease of the shard's holder ends."""
-    view = core.view
-    if view.holders[shard].node == view.myself and not view.me.owns_slots:
-        return 0.0
-    return core.leases.promised.get(shard, core.started + core.settings.node_timeout)
-
-
-def note_replica(core: Core, header: Header) -> None:
-    """End the lease of a holder that has become the replica of a later primary."""
-    holder = core.view.holders.get(header.shard_id)
-    if holder is not None and holder.node == header.sender and header.config_epoch > holder.epoch:
-        core.leases.promised[header.shard_id] = 0.0
-
-
-def opposes_vote(core: Core, primary: Node) -> str:
-    """Why this voter does not help to replace a primary now; empty if it may."""
-    holder = core.view.holders.get(primary.shard_id)
-    if holder is None or holder.node != primary.id:
-        return ""
-    left = _promised_until(core, primary.shard_id) - core.now
-    return f"its primary has my lease for another {left:.1f} s" if left > 0 else ""

@@ -5,15 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from ..nodes import NodeId
+from ..view import ClusterView
 from .records import NO_LIST, VoterList
 
 
 @dataclass(slots=True)
 class Leases:
-    """The leases that this node has granted as a voter, and holds as a primary (``leases.py``)."""
+    """The write lease that this node holds as a primary (``leases.py``, ``write_lease.py``)."""
 
-    promised: dict[str, float] = field(default_factory=dict)
-    """By shard: when the last lease granted since the start ends."""
+    owned_slots: bool = False
+    granted_until: float = float("-inf")
+    """The end of a lease that needs no answers: after a promotion, or under an earlier voter list."""
+    partners: dict[NodeId, None] = field(default_factory=dict)
+    partners_of: ClusterView | None = None
     held: dict[NodeId, float] = field(default_factory=dict)
     """By voter: until when it backs this primary."""
     since: float = float("inf")

@@ -45,6 +45,7 @@ from ...errors import ReplyError
 from ...observation.durations import DIGITS, FINE, FINE_SCALE, LONGEST
 from ...pubsub.channels import Channels
 from ...pubsub.tracking import InvalidationTable, Tracking
+from ...replication.stream import GETACK
 from ...resp.encoder import encode, respond
 from ...resp.replies import NO_REPLY, OK, Encoded
 from ...scripting.failure import ScriptError
@@ -563,6 +564,9 @@ cdef class Lane(Keyspace):
     def give_way(self):
         return give_way(self)
 
+    def unanswered(self):
+        return unanswered(self)
+
     cdef list words_of(self, Request *request):
         return words_of(self, request)
 
@@ -634,7 +638,9 @@ cdef class Lane(Keyspace):
         return self.left - text, 0 if self.partial or self.left == turn.end else -1
 
     cpdef tuple follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
-        """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on."""
+        """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on. The
+        third result is the replication offset before the last GETACK among them, or None."""
+        self.propagation.asked = NULL
         begin_batch(self, batch_now(self), True)
         try:
             reached = self.apply_stream(session, data, begin, disagree)
@@ -642,6 +648,9 @@ cdef class Lane(Keyspace):
             begin_batch(self, batch_now(self), False)
         del (<list>field_get(<PyObject *>session, SESSION.out))[:]
         cdef Py_ssize_t done = reached[0]
+        asked_at = None
+        if self.propagation.asked != NULL:
+            asked_at = self.propagation.offset() + (self.propagation.asked - <char *>data - begin)
         if done > begin:
             self.propagation.pass_on(data if done - begin == len(data) else data[begin:done])
-        return reached
+        return done, reached[1], asked_at

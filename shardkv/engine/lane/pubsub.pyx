@@ -5,7 +5,7 @@ from cpython.object cimport PyObject
 from ...state.session import NAME_BYTES, Session
 from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
 from .core cimport Lane
-from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer
 from .requests cimport Request, Word
 from .sessions cimport add_names_bytes
 
@@ -24,11 +24,16 @@ cdef inline bint may_be_sentinels(Word *channel) noexcept:
 cdef int publish(Lane lane, Request *request) except -1:
     if lane.clustered or (lane.whole and may_be_sentinels(&request.word[1])):
         return FALLBACK
-    if lane.propagation.has_listeners():
-        if not lane.propagation.takes_messages():
-            return FALLBACK
+    cdef bint propagates = lane.propagation.has_listeners()
+    if propagates and not lane.propagation.takes_messages():
+        return FALLBACK
+    add_reply_integer(lane, lane.publish(request.word[1].text[: request.word[1].size], request.word[2]))
+    if propagates:
+        if lane.propagation_size:
+            lane.flush_propagation()
         lane.propagate_words(request.word, 3)
-    return add_reply_integer(lane, lane.publish(request.word[1].text[: request.word[1].size], request.word[2]))
+        lane.propagation.message_size = lane.propagation_size
+    return DONE
 
 
 cdef int subscribe(Lane lane, Request *request) except -1:

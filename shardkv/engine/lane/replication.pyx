@@ -1,4 +1,4 @@
-"""The lane's side of replication: ``Propagation``, ``Stream`` and ``History`` without their Python calls.
+"""The lane's side of replication: ``Propagation``, ``Stream``, ``History`` and the AOF's ``Recorder`` without their Python calls.
 
 An application's requests arrive singly, so the node wakes with cold caches, and each call of a Python function then
 costs as much as a command. The state stays in the Python objects, whose methods define the behaviour.
@@ -13,6 +13,7 @@ from libc.string cimport memcmp, memcpy
 from ...cluster.quorum.in_sync import AwaitCopies
 from ...declaration.spec import Command
 from ...keyspace.database import Database
+from ...persist.aof.records import Recorder
 from ...replication.backlog import Backlog
 from ...replication.history import History
 from ...replication.primary import Phase, Replica
@@ -20,17 +21,19 @@ from ...replication.stream import GETACK, PING, Stream, select
 from ...resp.request_bytes import pack_request
 from ...state.call import Call
 from ...state.replication.downstream import Downstream
-from ...state.replication.propagation import EVERYBODY, Propagation
+from ...state.replication.propagation import AOF, EVERYBODY, REPLICAS, Propagation
 from ...state.replication.quorum_acks import QuorumAcks
 from ...state.session import Session
 from .borrowed cimport (
-    Py_None, Py_SIZE, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, field_add, field_get, field_int,
+    Py_None, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, field_add, field_get, field_int,
     field_offset, field_set,
 )
 from .requests cimport digits
 
 cdef Py_ssize_t PENDING = field_offset(Propagation, b"pending"), AUDIENCE = field_offset(Propagation, b"audience")
 cdef Py_ssize_t STREAM_SINK = field_offset(Propagation, b"stream_sink"), LISTENERS = field_offset(Propagation, b"listeners")
+cdef Py_ssize_t RECORDER = field_offset(Propagation, b"recorder"), RECORDS = field_offset(Recorder, b"pieces")
+cdef Py_ssize_t RECORDED_DB = field_offset(Recorder, b"database")
 cdef Py_ssize_t OFFSET = field_offset(History, b"offset"), WRITTEN = field_offset(History, b"written")
 cdef Py_ssize_t BACKLOG = field_offset(History, b"backlog"), SELECTED = field_offset(Stream, b"database")
 cdef Py_ssize_t CHUNKS = field_offset(Backlog, b"_chunks"), HELD = field_offset(Backlog, b"_held")
@@ -40,14 +43,14 @@ cdef Py_ssize_t DB = field_offset(Call, b"db"), DIRTY = field_offset(Call, b"dir
 cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects"), SESSION = field_offset(Call, b"session")
 cdef Py_ssize_t SESSION_WRITTEN = field_offset(Session, b"written")
 cdef Py_ssize_t COMMAND = field_offset(Call, b"command"), ROAMS = field_offset(Command, b"roams")
-cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"_order"), QUORUM_WRITTEN = field_offset(QuorumAcks, b"written")
+cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order"), QUORUM_WRITTEN = field_offset(QuorumAcks, b"written")
 cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies"), ASKED = field_offset(Downstream, b"_asked")
 cdef Py_ssize_t REPLICA_ID = field_offset(Replica, b"id"), PHASE = field_offset(Replica, b"phase")
 cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack")
 
 cdef bytes MULTI = pack_request((b"MULTI",)), EXEC = pack_request((b"EXEC",)), ASKS = GETACK, PINGS = PING
 cdef list SELECTS = [select(index) for index in range(16)]
-cdef long ALL_SINKS = EVERYBODY
+cdef long ALL_SINKS = EVERYBODY, TO_AOF = AOF, TO_REPLICAS = REPLICAS
 cdef object ONLINE = Phase.ONLINE, append_chunk = deque.append, pop_chunk = deque.popleft
 
 
@@ -79,12 +82,16 @@ cdef bytes encode_words(object words):
     return data
 
 
+cdef inline bytes select_of(object index):
+    return SELECTS[index] if <long>index < len(SELECTS) else select(index)
+
+
 cdef inline bint ends_with(bytes data, Py_ssize_t end, bytes tail) noexcept:
     return end >= len(tail) and memcmp(<char *>data + end - len(tail), <char *>tail, len(tail)) == 0
 
 
 cdef class LaneReplication:
-    """Stands in for the engine's ``Propagation``, which is ``plain``. It calls that for any sink but the stream."""
+    """Stands in for the engine's ``Propagation``, which is ``plain``. It calls that for sinks other than those two."""
 
     def __init__(self, replication):
         self.plain, self.history, self.downstream = replication.propagation, replication.history, replication.downstream
@@ -108,61 +115,80 @@ cdef class LaneReplication:
         return len(<list>field(self.plain, LISTENERS))
 
     cdef bint takes_messages(self) except -1:
-        """Whether a message can be propagated like a write: every sink is a listener."""
-        return field_int(<PyObject *>self.plain, AUDIENCE) == ALL_SINKS and field(self.plain, LISTENERS) == self.sinks
+        """Whether a message can be propagated like a write, if ``message_size`` is set."""
+        return field_int(<PyObject *>self.plain, AUDIENCE) == ALL_SINKS and self.has_plain_sinks()
 
     cdef int add(self, object database, object words) except -1:
-        """``Propagation.add``."""
-        audience = field(self.plain, AUDIENCE)
+        """``Propagation.add``, or ``add_message``."""
+        audience = TO_REPLICAS if self.message_size else field(self.plain, AUDIENCE)
+        self.message_size = 0
         if self.sinks and audience:
             (<list>field(self.plain, PENDING)).append((field(database, INDEX), words, audience))
         return 0
 
     cdef int flush(self) except -1:
         """``Propagation.flush``."""
+        if self.has_plain_sinks():
+            return self.send_pending(field(self.plain, PENDING), True)
         self.plain.flush()
         return 0
 
     cdef int send_encoded(self, object database, bytes data) except -1:
         """``Propagation.send_encoded``."""
-        if not self.has_only_stream():
+        cdef size_t message_size = self.message_size
+        self.message_size = 0
+        if not self.has_plain_sinks():
             self.plain.send_encoded(database, data)
             return 0
-        self.select(field(database, INDEX))
-        return self.feed(data)
+        if message_size:
+            self.emit(field(database, INDEX), data[:message_size], TO_REPLICAS)
+            data = data[message_size:]
+        return self.emit(field(database, INDEX), data, ALL_SINKS) if data else 0
 
     cdef int send_effects(self, object ctx, object words) except -1:
         """``Propagation.send_effects``."""
         cdef list pending = field(self.plain, PENDING)
-        cdef bint usual = self.has_only_stream() and field_int(<PyObject *>self.plain, AUDIENCE) == ALL_SINKS
-        for effect in pending:
-            usual = usual and <long>(<tuple>effect)[2] == ALL_SINKS
-        if not usual:
+        if not self.has_plain_sinks() or field_int(<PyObject *>self.plain, AUDIENCE) != ALL_SINKS:
             self.plain.send_effects(ctx, words)
             return 0
         if field_int(<PyObject *>ctx, DIRTY):
             field_add(field_get(<PyObject *>ctx, DB), DB_DIRTY, field_int(<PyObject *>ctx, DIRTY))
             effects = field(ctx, EFFECTS)
             pending += [(field(field(ctx, DB), INDEX), words)] if effects is None else effects
-        field_set(<PyObject *>self.plain, PENDING, [])
-        cdef bint between = len(pending) > 1 and field_get(field_get(<PyObject *>ctx, COMMAND), ROAMS) != Py_True
-        if between:
-            self.feed(MULTI)
-        for effect in pending:
-            self.select(effect[0])
-            self.feed(encode_words(effect[1]))
-        if between:
-            self.feed(EXEC)
+        self.send_pending(pending, field_get(field_get(<PyObject *>ctx, COMMAND), ROAMS) != Py_True)
         field_set(field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field(self.history, OFFSET))
         return 0
 
-    cdef bint has_only_stream(self) noexcept:
-        return len(self.sinks) == 1 and self.sinks[0] is field(self.plain, STREAM_SINK)
+    cdef int send_pending(self, list pending, bint together) except -1:
+        cdef tuple effect
+        field_set(<PyObject *>self.plain, PENDING, [])
+        cdef bint between = together and len(pending) > 1
+        if between:
+            self.emit(None, MULTI, ALL_SINKS)
+        for effect in pending:
+            self.emit(effect[0], encode_words(effect[1]), effect[2] if len(effect) > 2 else ALL_SINKS)
+        return self.emit(None, EXEC, ALL_SINKS) if between else 0
 
-    cdef int select(self, object index) except -1:
-        if <long>index != field_int(<PyObject *>self.stream, SELECTED):
-            field_set(<PyObject *>self.stream, SELECTED, index)
-            self.feed(SELECTS[index] if <long>index < len(SELECTS) else select(index))
+    cdef bint has_plain_sinks(self) noexcept:
+        """Whether every sink is the stream or the AOF's recorder."""
+        cdef list listeners = field(self.plain, LISTENERS)
+        if len(listeners) > 1 or (listeners and listeners[0] is not field(self.plain, STREAM_SINK)):
+            return False
+        return len(self.sinks) == len(listeners) + (field_get(<PyObject *>self.plain, RECORDER) != Py_None)
+
+    cdef int emit(self, object index, bytes data, long audience) except -1:
+        """Pass commands for a database (None: for none) to the plain sinks."""
+        cdef PyObject *recorder = field_get(<PyObject *>self.plain, RECORDER)
+        if audience & TO_REPLICAS and self.has_listeners():
+            if index is not None and <long>index != field_int(<PyObject *>self.stream, SELECTED):
+                field_set(<PyObject *>self.stream, SELECTED, index)
+                self.feed(select_of(index))
+            self.feed(data)
+        if audience & TO_AOF and recorder != Py_None:
+            if index is not None and <long>index != field_int(recorder, RECORDED_DB):
+                field_set(recorder, RECORDED_DB, index)
+                (<list>field_get(recorder, RECORDS)).append(select_of(index))
+            (<list>field_get(recorder, RECORDS)).append(data)
         return 0
 
     cdef int feed(self, bytes data) except -1:
@@ -172,10 +198,8 @@ cdef class LaneReplication:
     # ---- the end of a round
 
     cdef list streaming_sessions(self):
-        """The sessions of the replicas; None if one is still synchronizing, or if replies wait for a quorum."""
+        """The sessions of the replicas; None if one is still synchronizing."""
         cdef list sessions = []
-        if Py_SIZE(field_get(field_get(<PyObject *>self.quorum_acks, ORDER), COPIES)):
-            return None
         for replica in self.replicas.values():
             if field(replica, PHASE) is not ONLINE or field(replica, START_ON_ACK):
                 return None
@@ -184,10 +208,13 @@ cdef class LaneReplication:
 
     cdef bytes gather(self):
         """``Downstream.flush``, except that the caller sends the returned bytes to ``streaming_sessions``."""
+        cdef bint asks = bool(field(field(self.quorum_acks, ORDER), COPIES))
+        field_set(<PyObject *>self.quorum_acks, QUORUM_WRITTEN, field(self.history, OFFSET))
+        field_set(<PyObject *>self.downstream, ASKED, asks)
+        if asks:
+            self.feed(ASKS)
         cdef bytes data = b"".join(self.pieces)
         del self.pieces[:]
-        field_set(<PyObject *>self.quorum_acks, QUORUM_WRITTEN, field(self.history, OFFSET))
-        field_set(<PyObject *>self.downstream, ASKED, False)
         self.record(data)
         return data
 

@@ -14,7 +14,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from ...errors import ReplyError
-from ...replication.stream import GETACK
 from ...resp.parser import RequestParser
 from ...resp.sizes import request_size
 from ...state.replication.upstream import Upstream
@@ -44,6 +43,10 @@ class StreamFault(Exception):
     """The replication stream is malformed; ``str()`` is the reason."""
 
 
+class CannotLog(Exception):
+    """The disk refuses writes, so this replica of a cluster does not follow its primary for now."""
+
+
 class Diverged(StreamFault):
     """The primary has sent a command that this node does not understand."""
 
@@ -55,10 +58,17 @@ class PrimaryFeed:
         self._engine = engine
         self._upstream = upstream
         self.session = upstream.session
+        self._asked_at: int | None = None  #: the offset before the last GETACK
 
     def feed(self, data: bytes) -> None:
-        """Apply the complete commands and transactions. Raises StreamFault, or Diverged after applying everything
-        before the unknown command."""
+        """Apply the complete commands and transactions, and answer the last GETACK among them. Raises StreamFault,
+        CannotLog, or Diverged after applying everything before the unknown command."""
+        self._feed(data)
+        if self._asked_at is not None:
+            self._engine.replication.acknowledge(self._asked_at)
+            self._asked_at = None
+
+    def _feed(self, data: bytes) -> None:
         self._upstream.received += len(data)
         data = self._upstream.half + data
         self._upstream.half = b""
@@ -74,13 +84,9 @@ class PrimaryFeed:
             if not self._at_boundary:
                 break
             self._check_disk()
-            done, end = self._engine.lane.follow_primary(self.session, data, at, self.handle_failure)
-            if data.startswith(GETACK, done):
-                at = done + len(GETACK)
-                replication = self._engine.replication
-                replication.acknowledge(replication.history.offset)
-                replication.pass_on(GETACK)
-                continue
+            done, end, asked_at = self._engine.lane.follow_primary(self.session, data, at, self.handle_failure)
+            if asked_at is not None:
+                self._asked_at = asked_at
             if end == 0 and len(data) - done <= _HALF_MOST:
                 self._upstream.half = data[done:]
                 return
@@ -140,11 +146,14 @@ class PrimaryFeed:
     def _check_disk(self) -> None:
         engine = self._engine
         if engine.readiness.disk_fault is not None and not engine.config.replica_ignore_disk_write_errors:
+            if engine.sharding.cluster is not None:
+                raise CannotLog
             engine.world.panic("Replica was unable to write command to disk.")
 
     def _run(self, requests: list[list[bytes]], end: int) -> None:
         engine = self._engine
         session = self.session
+        asked = None
         for at, words in enumerate(requests):
             answer = engine.answer(session, words)
             if isinstance(answer, ReplyError):
@@ -155,7 +164,9 @@ class PrimaryFeed:
                         self.handle_failure(words, reply)
             if self._upstream.ack_wanted:
                 self._upstream.ack_wanted = False
-                engine.replication.acknowledge(end - sum(map(request_size, requests[at:])))
+                asked = at
+        if asked is not None:
+            self._asked_at = end - sum(map(request_size, requests[asked:]))
         session.commands += len(requests)
         session.last_seen = engine.time.now
 

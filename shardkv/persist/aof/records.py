@@ -1,8 +1,6 @@
 """AOF records: each command as an array of bulk strings, SELECT when the database changes and, with
 ``aof-timestamp-enabled``, a timestamp line before each second's first command. Where timestamps end, a line
 says so, or the commands that follow would seem to belong to the last second.
-
-Words are kept as they come and encoded together when they are written, which costs half as much as one by one.
 """
 
 from __future__ import annotations
@@ -65,64 +63,47 @@ def written_mark(offset: int) -> bytes:
 
 
 class Recorder:
-    """Buffers propagated commands and encodes them for writing."""
+    """Encodes propagated commands, and buffers them for writing. The lane appends to ``pieces`` itself."""
 
-    __slots__ = ("_commands", "_done", "_selected", "_stamped")
+    __slots__ = ("_stamped", "database", "pieces")
 
     def __init__(self) -> None:
-        self._commands: list[list[bytes]] = []  #: not encoded yet
-        self._done: list[bytes] = []  #: encoded, before those
-        self._selected = -1  #: the database selected in the file; -1: unknown
+        self.pieces: list[bytes] = []
+        self.database = -1  #: the one that is selected in the file; -1: unknown
         self._stamped = 0
 
     def __bool__(self) -> bool:
-        return bool(self._commands or self._done)
+        return bool(self.pieces)
 
     def take(self, database: Database | None, words: list[bytes]) -> None:
-        """One command for this database; None: for none. ``words`` must not be changed afterwards."""
-        if database is not None and database.index != self._selected:
-            self._selected = database.index
-            self._commands.append([b"SELECT", b"%d" % database.index])
-        self._commands.append(words)
+        """One command for this database; None: for none."""
+        self.take_encoded(database, pack_command(tuple(words)))  # type: ignore[arg-type]  # its stub knows one word only
 
-    def take_encoded(self, database: Database, data: bytes) -> None:
+    def take_encoded(self, database: Database | None, data: bytes) -> None:
         """The same for several that are encoded already."""
-        if database.index != self._selected:
-            self._selected = database.index
-            self._commands.append([b"SELECT", b"%d" % database.index])
-        self._close()
-        self._done.append(data)
+        if database is not None and database.index != self.database:
+            self.database = database.index
+            self.pieces.append(encode([[b"SELECT", b"%d" % database.index]]))
+        self.pieces.append(data)
 
     def stamp(self, seconds: int) -> None:
         """Set the Unix time of the following commands."""
         if seconds > self._stamped:
             self._stamped = seconds
-            self._close()
-            self._done.append(timestamp(seconds))
+            self.pieces.append(timestamp(seconds))
 
     def end_stamps(self, seconds: int) -> None:
         """Note that the following commands run at this Unix time or at any later one."""
         self.stamp(seconds)
-        self._close()
-        self._done.append(UNTIMED)
+        self.pieces.append(UNTIMED)
         self._stamped = 0
 
     def give(self) -> bytes:
-        """Return the encoded buffer and clear it."""
-        commands = self._commands
-        if not self._done:
-            self._commands = []
-            return encode(commands)
-        self._close()
-        data = b"".join(self._done)
-        self._done = []
+        """Return the buffer and clear it."""
+        data = b"".join(self.pieces)
+        self.pieces.clear()
         return data
 
     def begin_file(self) -> None:
         """Reset the state for the start of a new file."""
-        self._selected, self._stamped = -1, 0
-
-    def _close(self) -> None:
-        if self._commands:
-            self._done.append(encode(self._commands))
-            self._commands = []
+        self.database, self._stamped = -1, 0

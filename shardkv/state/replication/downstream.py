@@ -79,14 +79,19 @@ class Downstream:
         """Append an encoded command that needs no database."""
         self.history.offset += self.history.stream.add(data)
 
-    def flush(self) -> None:
-        """Pass the appended commands to the backlog and the replicas. Called once a round, before replies are sent."""
+    def flush(self, *, ask: bool = False) -> None:
+        """Pass the appended commands to the backlog and the replicas. Called once a round, before replies are sent.
+        A GETACK follows them if replies wait for the replicas, or with ``ask``."""
         if self.history.stream.pieces:
             self.quorum_acks.written = self.history.offset
-            if self.quorum_acks.may_ask():
-                self.feed_raw(GETACK)
-            self._asked = False
-            self.share(self.history.gather())
+            self._asked = ask = ask or bool(self.quorum_acks.order.copies)
+        elif ask:
+            self._asked = True
+        else:
+            return
+        if ask:
+            self.feed_raw(GETACK)
+        self.share(self.history.gather())
 
     def share(self, data: bytes) -> None:
         """Send bytes of the stream to the replicas, or buffer them for those that await a snapshot."""
@@ -102,7 +107,7 @@ class Downstream:
         wanted = not self._readiness.is_replica and self.history.backlog is not None
         if wanted and self.feed not in self._propagation.sinks:
             self._propagation.sinks.append(self._sink)
-            self._propagation.listeners.append(self.feed)
+            self._propagation.listeners.append(self._sink)
             self._propagation.encoded[self.feed] = self._feed_encoded
         elif not wanted and self.feed in self._propagation.sinks:
             self.flush()
@@ -131,9 +136,15 @@ class Downstream:
     def check_min_replicas(self) -> None:
         """Check ``min-replicas-to-write`` again."""
         config = self._config
-        wanted, lag = config.min_replicas_to_write, config.min_replicas_max_lag
-        enough = not wanted or not lag or self.primary.near(self._time.now, lag) >= wanted
+        wanted = config.min_replicas_to_write if config.min_replicas_max_lag else 0
+        enough = not wanted or self.good_replicas() >= wanted
         self._readiness.object_if(Objection.MIN_REPLICAS, not enough)
+
+    def good_replicas(self) -> int:
+        """With quorum durability, how many replicas have every acknowledged write; otherwise, how many lag little."""
+        if self.quorum_acks.waits:
+            return len(self.quorum_acks.order.copies or ())
+        return self.primary.near(self._time.now, self._config.min_replicas_max_lag)
 
     def await_copies(self, order: AwaitCopies) -> None:
         """Set the replicas whose acknowledgements replies wait for."""
@@ -143,14 +154,11 @@ class Downstream:
         if order.copies and order.copies != before.copies:
             self.ask()
         self._readiness.object_if(Objection.NO_QUORUM, bool(order.refusal))
+        self.check_min_replicas()
 
     def confirmed(self, session: Session, copy: Copy, offset: int) -> None:
         """Record a replica's acknowledgement, which may release replies."""
         self.quorum_acks.acknowledged(copy, offset, self._time.stopwatch())
-        self.flush()
-        if self.quorum_acks.may_ask():
-            self.feed_raw(GETACK)
-            self.share(self.history.gather())
         self._world.wake(session)  # starts a round, which sends them
 
     def copies(self) -> tuple[CopyState, ...]:
@@ -202,14 +210,12 @@ class Downstream:
         if self._asked and not self.history.stream.pieces:
             return
         if self.primary.replicas and not self._readiness.is_replica:
-            self.feed_raw(GETACK)
-            self.flush()
-            self._asked = True
+            self.flush(ask=True)
 
     def quorum_refusal(self) -> ReplyError | None:
         """The error for reads and writes while ``durability quorum`` cannot be guaranteed, or None."""
         refusal = self.quorum_acks.order.refusal
-        if not refusal or self._readiness.is_replica:
+        if not refusal or self._readiness.is_replica or self._readiness.loading:
             return None
         return ReplyError(f"NOREPLICAS durability quorum cannot be met now: {refusal}.")
 

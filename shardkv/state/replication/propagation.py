@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 from hiredis import Reader
 
 from ...keyspace.database import Database
+from ...persist.aof.records import Recorder
 from ...replication.history import History
 from ...resp.request_bytes import pack_request
 from ..call import Call
@@ -42,6 +43,7 @@ class Propagation:
         "encoded",
         "listeners",
         "pending",
+        "recorder",
         "sinks",
         "stream_sink",
     )
@@ -52,6 +54,7 @@ class Propagation:
         self.sinks: list[Sink] = []
         self.listeners: list[Sink] = []  #: the sinks that also get PUBLISH
         self.stream_sink: Sink | None = None  #: the one that feeds the replication stream
+        self.recorder: Recorder | None = None  #: the AOF's, if its ``take`` is among the sinks
         #: optional functions of sinks, for many encoded commands in one database
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
         self.audience = EVERYBODY  #: the current targets; see redis.set_repl

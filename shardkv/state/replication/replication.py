@@ -90,7 +90,7 @@ class Replication:
         self.link: ReplicaLink | None = None
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
-        self._loaded: int | None = None  #: ``written`` of a restarted primary
+        self.loaded: int | None = None  #: ``written`` of a primary that has yet to serve
         self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
         self.failover = Failover(
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
@@ -171,8 +171,8 @@ class Replication:
             if self.restored:
                 self.history.known = True
                 self.history.keep(self._config.repl_backlog_size)
-        if self._loaded is not None:
-            self.history.written, self._loaded = self._loaded, None
+        if self.loaded is not None:
+            self.history.written, self.loaded = self.loaded, None
         self.address = (host, port)
         self._readiness.set_replica(True)
         self._remember(self.address)
@@ -200,6 +200,8 @@ class Replication:
             self._clients.disconnect(self.feed_in.session)
             self.feed_in = None
         self.downstream.disconnect_replicas()
+        if self._sharding.cluster is not None:
+            self.loaded = self.history.written
         self.history.resume(self._config.repl_backlog_size)
         self.history.branch(self.downstream.new_id())
         self.quorum_acks.begin(self.history.offset)
@@ -266,20 +268,20 @@ class Replication:
         """A cluster node has loaded data whose last write had this offset."""
         self.history.written = written
         if not self.is_replica:
-            self._loaded = written
+            self.loaded = written
             self.history.resume(self._config.repl_backlog_size)
             self.primary.empty_since = self._time.now
             self.downstream.listen()
 
     def written(self) -> int:
-        """``History.written``. Keys that expire while a restarted primary compares it with its replicas' do not make
+        """``History.written``. Keys that expire while a primary compares it with that of other copies do not make
         its data any newer."""
         self.flush()
-        if self._loaded is not None:
+        if self.loaded is not None:
             cluster = self._sharding.cluster
             if cluster is not None and cluster.checks_replicas:
-                return self._loaded
-            self._loaded = None
+                return self.loaded
+            self.loaded = None
         return self.history.written
 
     def replacing(self) -> None:
@@ -323,9 +325,13 @@ class Replication:
         self.downstream.transport.send_to_primary(acknowledgement(offset, self.downstream.transport.aof_offset()))
 
     def announce_copy(self) -> None:
-        """Identify this copy to the primary, under ``durability quorum``."""
-        cluster = self._sharding.cluster
-        if cluster is not None and self._config.durability == "quorum" and self.linked:
+        """Identify this copy to the primary, under ``durability quorum``, once a restart would find it. After a full
+        sync the AOF has the former data until it is rewritten."""
+        cluster, upstream = self._sharding.cluster, self.feed_in
+        if cluster is None or upstream is None or upstream.announced or self._readiness.aof.awaiting_base:
+            return
+        if self._config.durability == "quorum" and self.linked:
+            upstream.announced = True
             copy = f"{cluster.view.myself}/{self.copy_id}".encode()
             self.downstream.transport.send_to_primary(
                 pack_request((b"REPLCONF", b"ACK", b"%d" % self.history.offset, b"COPY", copy))
@@ -367,6 +373,7 @@ class Replication:
                     self._log("notice", "Replication backlog freed: no replica has been connected for repl-backlog-ttl")
                     self.history.end(self.downstream.new_id())
                     self.downstream.listen()
+        self.announce_copy()
         self.downstream.check_min_replicas()
         self.acks.serve_waits()
         self.downstream.enforce_output_limit()
@@ -380,8 +387,7 @@ class Replication:
         if self.link is not None:
             self.link.settings = self.settings()
         self.downstream.check_min_replicas()
-        if "durability" in names:
-            self.announce_copy()
+        self.announce_copy()
 
     def reset_stats(self) -> None:
         """CONFIG RESETSTAT."""

@@ -9,7 +9,20 @@ from ..session import Session
 class Upstream:
     """``session`` represents the primary as a client. Its selected database outlives the link."""
 
-    __slots__ = ("ack_wanted", "half", "held", "parser", "paused", "probe", "raw", "raw_size", "received", "session")
+    __slots__ = (
+        "ack_wanted",
+        "announced",
+        "fsynced",
+        "half",
+        "held",
+        "parser",
+        "paused",
+        "probe",
+        "raw",
+        "raw_size",
+        "received",
+        "session",
+    )
 
     def __init__(self, session: Session, probe: bytes) -> None:
         self.session = session
@@ -17,6 +30,7 @@ class Upstream:
         session.refresh()
         self.probe = probe  #: see ``RequestParser``
         self.ack_wanted = False
+        self.fsynced: int | None = None  #: a recent ``Transport.aof_offset``, for the compiled rounds
         self.restart()
 
     def restart(self) -> None:
@@ -27,6 +41,7 @@ class Upstream:
         self.raw_size = 0
         self.held: list[list[bytes]] = []  #: an unfinished transaction, or requests received during a pause
         self.paused = False  #: ``held`` waits for the end of a pause
+        self.announced = False  #: the primary has been told which copy this is
         self.received = 0  #: bytes since the link came up
 
     @property

@@ -12,6 +12,7 @@ from ....pubsub.channels import Way
 from ....resp.info_text import field_lines, one_word
 from ....state.context import Context
 from ....state.mode import Mode
+from ....state.standing import standing
 from ....state.versions import REDIS_VERSION, SHARDKV_VERSION
 from ....state.world import Facts
 from ...hashes.expired_fields import hashes_that_expire
@@ -30,6 +31,7 @@ _LRU_MASK: Final = 2**24 - 1
 def _server(ctx: Context, facts: Facts) -> Fields:
     uptime = max(0, ctx.now - facts["started"]) // 1000
     config, stopping = ctx.config, ctx.replication.stopping
+    phase, reason = standing(ctx)
     return [
         ("redis_version", REDIS_VERSION),
         ("redis_git_sha1", "00000000"),
@@ -38,6 +40,8 @@ def _server(ctx: Context, facts: Facts) -> Fields:
         ("redis_mode", _mode(ctx, facts)),
         ("shardkv_version", SHARDKV_VERSION),
         ("shardkv_data_plane", "pure" if ctx.readiness.lane is None else "compiled"),
+        ("shardkv_phase", phase.value),
+        ("shardkv_not_ready", " ".join(reason.split())),
         ("python_version", facts["python"]),
         ("os", facts["os"]),
         ("arch_bits", 64),

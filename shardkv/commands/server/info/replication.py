@@ -27,7 +27,7 @@ def replication(ctx: Context, facts: Facts) -> Fields:
     yield "connected_slaves", len(state.primary)
     config = ctx.config
     if config.min_replicas_to_write and config.min_replicas_max_lag:
-        yield "min_slaves_good_slaves", state.primary.near(ctx.now, config.min_replicas_max_lag)
+        yield "min_slaves_good_slaves", state.downstream.good_replicas()
     for number, replica in enumerate(state.primary.replicas.values()):
         if replica.phase is not None:
             lag = replica.lag(ctx.now) if replica.phase is Phase.ONLINE else 0

@@ -92,7 +92,7 @@ class Host:
         self._serial = 0
         self._prefix = ctx.rng.randbytes(10)
         self._outbox: dict[tuple[NodeId, str], _Batch] = {}
-        self._unlogged: list[tuple[list[int], Task]] = []
+        self.unlogged: list[tuple[list[int], Task]] = []
         self.pack = packer()
 
     def look(self) -> None:
@@ -182,7 +182,7 @@ class Host:
         if not (replication.propagation.sinks or replication.quorum_acks.waits):
             return
         offset = [-1]  # known at the end of the round; removed once it is safe
-        self._unlogged.append((offset, self.task))
+        self.unlogged.append((offset, self.task))
         self.peers.end_round_soon()
         while offset:
             yield
@@ -193,12 +193,12 @@ class Host:
     @property
     def awaits_log(self) -> bool:
         """Whether a task is in ``logged``."""
-        return bool(self._unlogged)
+        return bool(self.unlogged)
 
     def check_log(self) -> None:
         """A round has ended, so the AOF is written and the stream is sent: wake the tasks that this satisfies."""
         answers, now = self.ctx.replication.quorum_acks, self.ctx.time.stopwatch()
-        waiting, self._unlogged = self._unlogged, []
+        waiting, self.unlogged = self.unlogged, []
         for offset, task in waiting:
             if offset:
                 if offset[0] < 0:
@@ -207,7 +207,7 @@ class Host:
                     offset.clear()
                     self.wake(task)
                 else:
-                    self._unlogged.append((offset, task))
+                    self.unlogged.append((offset, task))
 
     # ---- messages
 

@@ -6,7 +6,7 @@ cdef enum:
 cdef enum Shape:
     WHOLE, INCOMPLETE, UNUSUAL
 
-cdef bytes ALL_SERVED = b"\x01" * SLOT_COUNT
+cdef bytes ALL_SERVED = b"\x01" * SLOT_COUNT, ASKS = GETACK
 cdef object MULTI = TABLE["multi"], EXEC = TABLE["exec"], SELECT = TABLE["select"], PUBLISH = TABLE["publish"]
 
 
@@ -49,6 +49,9 @@ cdef int follow(Lane lane, Turn *turn, Request *request) except -1:
             (<list>lane.ended).append((known.command, words_of(lane, request)))
             return 0
     elif not can_follow(lane, request):
+        if not lane.replaying and request.end - request.start == len(ASKS) and not memcmp(request.start, <char *>ASKS, len(ASKS)):
+            lane.propagation.asked = request.start
+            return 0
         if known.command is MULTI and request.count == 1 and not lane.replaying:
             shape = transaction_at(lane, request.end, turn.end)
         if shape == WHOLE:

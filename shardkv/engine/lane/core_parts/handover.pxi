@@ -82,6 +82,18 @@ cdef object give_way(Lane lane):
             lane.host.fall_back(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
 
 
+cdef list unanswered(Lane lane):
+    """The sessions whose replies are in the lane's buffer, while it runs a round."""
+    cdef Turn *turn
+    cdef list sessions = []
+    cdef int i
+    for i in range(0 if lane.turns == NULL else lane.current + 1):
+        turn = &lane.turns[i]
+        if (lane.size if i == lane.current else turn.last) > turn.first:
+            sessions.append(<object>turn.session)
+    return sessions
+
+
 cdef int finish_turn(Lane lane, Turn *turn) except -1:
     """A client's turn has ended."""
     sync_session(lane, turn)

@@ -17,14 +17,15 @@ that identifies its shard reliably. An ``Update`` from a third node just reassig
 
 from __future__ import annotations
 
-from .core import Core
-from .effects import CountKeys, DropSlots
-from .nodes import Node, NodeId, bitmap_of, slots_of
+from ..core import Core
+from ..effects import CountKeys, DropSlots
+from ..nodes import Node, NodeId, bitmap_of, slots_of
+from ..quorum.durability import guarding_set
 
 
 def settle_losses(core: Core, owner: Node) -> None:
     """On a message from a primary, handle the slots that it has taken from this node's shard."""
-    lost = core.lost.pop(owner.id, 0) & owner.slots if core.lost else 0
+    lost = core.losses.unclaimed.pop(owner.id, 0) & owner.slots if core.losses.unclaimed else 0
     me, mine = core.view.me, core.view.my_shard_primary
     related = owner.shard_id == me.shard_id and owner.id != mine.id
     if not lost and not (related and owner.slots and not mine.slots):
@@ -39,10 +40,10 @@ def settle_losses(core: Core, owner: Node) -> None:
         if received:
             hand_over(core, owner.id, received)
         # Two primaries of one shard that both serve hold different keys from now on.
-        core.split = core.split or related
+        core.losses.split = core.losses.split or related
         core.out.append(CountKeys(lost & ~received))
     if deposed:
-        core.successor = owner.id
+        core.losses.successor = owner.id
 
 
 def _offers(core: Core, owner: NodeId) -> dict[NodeId, int]:
@@ -80,15 +81,28 @@ def keep(core: Core, filled: int) -> None:
 def follow_successor(core: Core) -> None:
     """Become a replica of the node that took the last slot, unless keys remain here that it may lack."""
     view = core.view
-    successor = view.nodes.get(core.successor or "")
+    successor = view.nodes.get(core.losses.successor or "")
     if successor is None or view.my_shard_primary.slots or successor.id == view.me.primary:
-        core.successor = None
+        core.losses.successor = None
     elif successor.is_replica:
-        core.successor = successor.primary  # it has been replaced by a failover
-    elif not core.keys and not core.loading and not view.importing and not _led(core):
+        core.losses.successor = successor.primary  # it has been replaced by a failover
+    elif not core.data.keys and not core.data.loading and not view.importing and not _led(core):
         core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {successor.id}")
-        core.successor = None
+        core.losses.successor = None
         core.follow(successor.id)
+
+
+def follow_failed_heir(core: Core) -> None:
+    """Follow a node of this shard that has taken its slots and failed before it could say so itself. This copy may be
+    the last one in sync, and only a replica can stand for election."""
+    me = core.view.me
+    if core.view.my_shard_primary.slots or guarding_set(core) is None:
+        return
+    for heir in core.view.nodes.values():
+        if heir.slots and heir.failing and heir.shard_id == me.shard_id:
+            core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {heir.id}")
+            core.follow(heir.id)
+            return
 
 
 def _led(core: Core) -> bool:
@@ -101,4 +115,4 @@ def prepare_to_serve(core: Core) -> None:
     """Leave a shard that has a second primary, before accepting writes that it will lack."""
     if core.view.me.slots:
         core.view = core.view.amend(core.view.myself, shard_id=core.new_id())
-    core.split = False
+    core.losses.split = False

@@ -1,4 +1,4 @@
-"""What a node contributes to its cluster's safety, as metrics for alerts, and whether it is ready for clients."""
+"""What a node contributes to its cluster's safety, as metrics for alerts."""
 
 from __future__ import annotations
 
@@ -45,24 +45,3 @@ def readings(engine: Engine) -> Iterator[Reading]:
     if quorum and me.owns_slots:
         yield Reading("durability_refusing", int(bool(engine.replication.quorum_acks.order.refusal)))
         yield Reading("durability_copies_in_sync", machine.copies_in_sync)
-
-
-def why_not_ready(engine: Engine) -> str:
-    """Why clients should not be sent to this node, and a rolling restart should not go on; empty if it is ready."""
-    replication = engine.replication
-    if engine.readiness.loading:
-        return "This node is loading its data."
-    if replication.address is not None and not replication.linked:
-        return "This replica is not in step with its primary."
-    if engine.sharding.cluster is None:
-        return ""
-    machine = engine.sharding.cluster.machine
-    if not machine.view.assigned:
-        return "This node has not joined a cluster with slots."
-    if machine.view.state != "ok":
-        return "The cluster is down, as this node sees it."
-    if machine.view.me.is_replica:
-        return "" if machine.is_in_sync else "This replica is not in the in-sync set."
-    if engine.config.durability == "quorum" and machine.view.me.owns_slots and replication.quorum_acks.order.refusal:
-        return "Durability quorum cannot be met now."
-    return ""

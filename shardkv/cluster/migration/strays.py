@@ -10,13 +10,13 @@ Until then they may be the only copy: the former primary may have taken the slot
 
 from __future__ import annotations
 
-from .bus.messages import Header, Pong
-from .core import Core
-from .effects import DropSlots
-from .gossip import ping_without_gossip
+from ..bus.messages import Header, Pong
+from ..core import Core
+from ..effects import DropSlots
+from ..gossip import ping_without_gossip
+from ..nodes import Node, bitmap_of, slots_of, unpack_bitmap
+from ..view import ClusterView
 from .losses import keep
-from .nodes import Node, bitmap_of, slots_of, unpack_bitmap
-from .view import ClusterView
 
 
 def tend_strays(core: Core, before: ClusterView) -> None:
@@ -24,16 +24,16 @@ def tend_strays(core: Core, before: ClusterView) -> None:
     view = core.view
     if view is not before:
         if view.me.is_replica and before.me.is_primary:
-            core.inherited |= before.strays
+            core.strays.inherited |= before.strays
         elif view.me.is_primary and before.me.is_replica:
-            core.primary_strays = 0
+            core.strays.named = 0
             _ask_owners(core)
         elif view.me.is_primary and _moves_changed(view, before):
             _tell_replicas(core)
-    if marked := core.inherited | core.primary_strays:
-        core.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
-        if core.inherited & ~view.strays:
-            core.view = view.but(strays=view.strays | core.inherited)
+    if marked := core.strays.inherited | core.strays.named:
+        core.strays.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
+        if core.strays.inherited & ~view.strays:
+            core.view = view.but(strays=view.strays | core.strays.inherited)
 
 
 def _moves_changed(view: ClusterView, before: ClusterView) -> bool:
@@ -57,9 +57,9 @@ def _tell_replicas(core: Core) -> None:
 
 
 def _ask_owners(core: Core) -> None:
-    for node in core.view.nodes.values() if core.inherited else ():
+    for node in core.view.nodes.values() if core.strays.inherited else ():
         peer = core.peers.get(node.id)
-        if node.slots & core.inherited and peer is not None and peer.link_up:
+        if node.slots & core.strays.inherited and peer is not None and peer.link_up:
             ping_without_gossip(core, peer)
 
 
@@ -67,10 +67,10 @@ def receive_strays(core: Core, sender: Node, header: Header) -> None:
     """Copy the marks of this node's primary, or delete the inherited keys of slots that the sender claims."""
     me = core.view.me
     if sender.id == me.primary:
-        core.primary_strays = unpack_bitmap(header.strays)
-    elif core.inherited and me.is_primary and sender.shard_id != me.shard_id:
-        claimed = core.inherited & sender.slots & unpack_bitmap(header.slots)
-        core.inherited &= ~claimed
+        core.strays.named = unpack_bitmap(header.strays)
+    elif core.strays.inherited and me.is_primary and sender.shard_id != me.shard_id:
+        claimed = core.strays.inherited & sender.slots & unpack_bitmap(header.slots)
+        core.strays.inherited &= ~claimed
         shard = {node.id for node in core.view.nodes.values() if node.shard_id == me.shard_id}
         arriving = claimed & bitmap_of(slot for slot, target in header.migrating if target in shard)
         keep(core, arriving)  # MIGRATE has begun to move these here, so the sender lacks their keys

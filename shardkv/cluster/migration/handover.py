@@ -13,12 +13,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from .bus.messages import UNSETTLED, Header
-from .core import Core
-from .gossip import ping_without_gossip
-from .nodes import NodeId, unpack_bitmap
-from .peers import Peer
-from .slot_claims import announce, announce_soon, bump_without_consensus
+from ..bus.messages import UNSETTLED, Header
+from ..core import Core
+from ..gossip import ping_without_gossip
+from ..nodes import NodeId, unpack_bitmap
+from ..peers import Peer
+from ..slot_claims import announce, announce_soon, bump_without_consensus
 
 _ASK_EVERY = 0.05
 
@@ -28,14 +28,17 @@ _ASK_EVERY = 0.05
 
 def begin_taking(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
     """Take slots from their ``previous`` owners, as soon as the replicas know of it."""
-    core.taking = {**core.taking, **{node: core.taking.get(node, 0) | slots for node in previous}}
-    if not core.settings.quorum or (core.leadership.last_order.copies == () and not core.unsettled):
+    core.succession.taking = {
+        **core.succession.taking,
+        **{node: core.succession.taking.get(node, 0) | slots for node in previous},
+    }
+    if not core.settings.quorum or (core.leadership.last_order.copies == () and not core.succession.unsettled):
         complete_taking(core)
 
 
 def complete_taking(core: Core) -> None:
     """Take the slots. The new owner's claim must beat the old one's on every node, so the epoch is bumped."""
-    taking, core.taking = core.taking, {}
+    taking, core.succession.taking = core.succession.taking, {}
     view, opened = core.view, core.view.importing
     for node, slots in taking.items():
         view = view.take(slots, [node] if node in view.nodes else [])
@@ -52,13 +55,13 @@ def complete_taking(core: Core) -> None:
 def doubt(core: Core, target: NodeId, slots: int, patience: float = 0.0) -> None:
     """Stop serving slots that ``target`` may have taken. It is asked after ``patience`` seconds."""
     core.view = core.view.but(doubted=core.view.doubted | slots)
-    core.doubts[target] = core.doubt_due = core.now + patience
+    core.doubts.since[target] = core.doubts.due = core.now + patience
 
 
 def tend_doubts(core: Core) -> None:
     """Ask the targets, and end the doubts that are over. Called after every event while there are any."""
-    doubted, is_due = 0, core.now >= core.doubt_due
-    for target, since in list(core.doubts.items()):
+    doubted, is_due = 0, core.now >= core.doubts.due
+    for target, since in list(core.doubts.since.items()):
         slots = core.view.offered.get(target, 0) & core.view.doubted & core.view.me.slots
         if slots and not core.settings.quorum and core.now >= since + core.settings.node_timeout:
             _resume(core, target, slots, "does not answer")
@@ -68,11 +71,11 @@ def tend_doubts(core: Core) -> None:
             if is_due and core.now >= since and peer is not None and peer.link_up and not peer.ping_sent:
                 ping_without_gossip(core, peer)
         else:
-            del core.doubts[target]
+            del core.doubts.since[target]
     if doubted != core.view.doubted:
         core.view = core.view.but(doubted=doubted)
-    if is_due or not core.doubts:
-        core.doubt_due = core.now + _ASK_EVERY if core.doubts else float("inf")
+    if is_due or not core.doubts.since:
+        core.doubts.due = core.now + _ASK_EVERY if core.doubts.since else float("inf")
 
 
 def hear_target(core: Core, peer: Peer, header: Header) -> None:
@@ -81,7 +84,7 @@ def hear_target(core: Core, peer: Peer, header: Header) -> None:
     sender = view.nodes[peer.id]
     if header.mflags & UNSETTLED or not sender.is_primary or (sender.slots and not claimed):
         return
-    for target, since in core.doubts.items():
+    for target, since in core.doubts.since.items():
         slots = view.offered.get(target, 0) & view.doubted & ~(claimed | unpack_bitmap(header.strays))
         if slots and peer.acked >= since and view.successor_of(view.nodes[target]).id == sender.id:
             _resume(core, target, slots, "has not taken them")

@@ -15,35 +15,35 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from .bus.messages import Header
-from .core import Core
+from ..bus.messages import Header
+from ..core import Core
+from ..nodes import Node, NodeId
+from ..quorum.leading import leads
+from ..slot_claims import announce, take_slots
+from ..slot_state import SlotState
+from ..view import ClusterView
 from .handover import complete_taking, doubt
-from .nodes import Node, NodeId
-from .quorum.leading import leads
-from .slot_claims import announce, take_slots
-from .slot_state import SlotState
-from .view import ClusterView
 
 
 def tend_succession(core: Core, before: ClusterView) -> None:
     """Keep a primary's state current, and a replica's view in line with it. Called after every event, with the view
     before it."""
-    me, state = core.view.me, core.slot_state
+    me, state = core.view.me, core.succession.state
     if me.is_replica:
-        core.taking, core.unsettled = {}, False
+        core.succession.taking, core.succession.unsettled = {}, False
         if before.me.is_primary:
-            core.slot_state = None  # ``Inherited`` tells which one its data has
+            core.succession.state = None  # ``Inherited`` tells which one its data has
         elif state is not None and core.view is not before and _applies(core, state):
             _adopt(core, state, core.view.my_shard_primary.id)
         return
     if before.me.is_replica:
         if state is not None and state.shard == me.shard_id and me.slots:
             _succeed(core, state)
-        core.slot_state = None
+        core.succession.state = None
     elif core.view is not before:
         _note_left(core, before)
     _renew(core)
-    if core.taking and not core.unsettled:
+    if core.succession.taking and not core.succession.unsettled:
         complete_taking(core)
         _renew(core)
 
@@ -55,27 +55,31 @@ def _note_left(core: Core, before: ClusterView) -> None:
     me = core.view.me
     if me.slots == before.me.slots:
         return
-    lost, left = before.me.slots & ~me.slots, dict(core.left)
+    lost, left = before.me.slots & ~me.slots, dict(core.succession.left)
     for node in core.view.nodes.values() if lost else ():
         if node.slots & lost and node.shard_id != me.shard_id:
             left[node.id] = left.get(node.id, 0) | node.slots & lost
-    core.left = left
+    core.succession.left = left
 
 
 def _renew(core: Core) -> None:
     """A primary that may have less data than a replica, or is being replaced, must not add to its history."""
     view, awaited = core.view, core.leadership.last_order.copies
     may_lead = leads(core) or not (view.me.slots or view.successor_of(view.me).slots)
-    silent = core.checking_replicas or core.pausing_for is not None or not may_lead
-    if not silent and (view is not core.stated_view or core.taking):
-        core.stated_view, me = view, view.me
-        core.left = {node: slots & ~me.slots for node, slots in core.left.items() if slots & ~me.slots}
-        moves = (view.migrating, view.importing, core.left, view.offered, core.taking, view.taken)
-        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves)
-        needed = me.slots or view.importing or core.slot_state is not None
-        if needed and state != core.slot_state and view.successor_of(me).id == me.id:
-            core.slot_state = state
-    core.unsettled = silent or awaited is None or (bool(awaited) and core.replicated is not core.slot_state)
+    silent = core.comparison.pending or core.manual.pausing_for is not None or not may_lead
+    if not silent and (view is not core.succession.stated_view or core.succession.taking):
+        core.succession.stated_view, me = view, view.me
+        core.succession.left = {
+            node: slots & ~me.slots for node, slots in core.succession.left.items() if slots & ~me.slots
+        }
+        moves = (view.migrating, view.importing, core.succession.left, view.offered, core.succession.taking, view.taken)
+        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, core.leadership.term)
+        needed = me.slots or view.importing or core.succession.state is not None
+        if needed and state != core.succession.state and view.successor_of(me).id == me.id:
+            core.succession.state = state
+    core.succession.unsettled = (
+        silent or awaited is None or (bool(awaited) and core.data.replicated is not core.succession.state)
+    )
 
 
 # The replica --------------------------------------------------------------------------------------------------------
@@ -85,7 +89,7 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
     """The replicated data now has this state."""
     me = core.view.me
     if me.is_replica:
-        core.slot_state = state
+        core.succession.state = state
     if state is None:
         return
     if me.is_replica and _applies(core, state):
@@ -113,7 +117,7 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
             heir = view.successor_of(view.nodes[node])
             if heir.is_primary and heir.id != owner:
                 view = view.assign(heir.id, gone)
-                core.lost[heir.id] = core.lost.get(heir.id, 0) | gone
+                core.losses.unclaimed[heir.id] = core.losses.unclaimed.get(heir.id, 0) | gone
     mine = view.nodes[owner].slots
     migrating = {slot: there for slot, there in state.migrating.items() if there in view.nodes and mine >> slot & 1}
     importing = {slot: there for slot, there in state.importing.items() if there in view.nodes and not mine >> slot & 1}
@@ -137,7 +141,7 @@ def _succeed(core: Core, state: SlotState) -> None:
         importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1},
         offered={node: slots & mine for node, slots in state.offered.items() if node in core.peers and slots & mine},
     )
-    core.left = state.left
+    core.succession.left = state.left
     for node, slots in core.view.offered.items():
         doubt(core, node, slots)
     if grown:
@@ -150,7 +154,7 @@ def _succeed(core: Core, state: SlotState) -> None:
 def learn_moves(core: Core, sender: Node, header: Header) -> None:
     """Continue migrations with the new primary of the other shard, or copy the open slots of a primary that writes no
     state."""
-    view, state = core.view, core.slot_state
+    view, state = core.view, core.succession.state
     if view.me.is_primary and (view.migrating or view.importing):
         heirs = {
             there: view.successor_of(view.nodes[there]).id
@@ -160,7 +164,7 @@ def learn_moves(core: Core, sender: Node, header: Header) -> None:
         migrating = {slot: heirs.get(there, there) for slot, there in view.migrating.items()}
         importing = {slot: heirs.get(there, there) for slot, there in view.importing.items()}
     elif sender.id == view.me.primary and (state is None or header.position is None or not _applies(core, state)):
-        core.slot_state = state if header.position is not None else None  # an earlier release will not replace it
+        core.succession.state = state if header.position is not None else None  # an earlier release will not replace it
         # A slot that it has given away stays migrating here until the new owner claims it.
         unclaimed = core.peers[sender.id].unclaimed
         migrating = {slot: there for slot, there in view.migrating.items() if unclaimed >> slot & 1}

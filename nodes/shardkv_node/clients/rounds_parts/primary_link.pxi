@@ -1,0 +1,74 @@
+# A replica's link to its primary: apply the stream, write the AOF, acknowledge. Part of rounds.pyx.
+
+cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue"), PRIMARY = field_offset(Upstream, b"session")
+cdef Py_ssize_t HALF = field_offset(Upstream, b"half"), RAW_SIZE = field_offset(Upstream, b"raw_size")
+cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused"), RECEIVED = field_offset(Upstream, b"received")
+cdef Py_ssize_t FSYNCED = field_offset(Upstream, b"fsynced")
+cdef Py_ssize_t LAST_IO = field_offset(ReplicaLink, b"last_io"), STREAMED = field_offset(ReplicaLink, b"streamed")
+cdef object REPLCONF = b"REPLCONF", ACK = b"ACK", FACK = b"FACK"
+
+
+cdef bint read_primary(Rounds rounds) except -1:
+    """``ReplicaClient._take_in`` on a replica without objections. False if that has to go on."""
+    held = rounds.upstream  # ``failed`` may end the following
+    cdef PyObject *upstream = <PyObject *>held
+    if rounds.lane.readable_slots is None or field_int(upstream, RAW_SIZE) or field_get(upstream, PAUSED) == Py_True:
+        return False
+    if field_get(field_get(upstream, PRIMARY), QUEUE) != Py_None:
+        return False
+    cdef bytes data = receive_stream(rounds)
+    if not data:
+        return False
+    rounds.received += len(data)
+    field_add(<PyObject *>rounds.stats, STREAM_IN, len(data))
+    field_add(upstream, RECEIVED, len(data))
+    now = <object>clock_seconds(CLOCK_MONOTONIC)
+    field_set(<PyObject *>rounds.link, LAST_IO, now)
+    field_set(<PyObject *>rounds.link, STREAMED, now)
+    if PyBytes_GET_SIZE(field_get(upstream, HALF)):
+        data = <bytes>field_get(upstream, HALF) + data
+        field_set(upstream, HALF, EMPTY)
+    cdef Py_ssize_t done
+    try:
+        done, _, asked_at = rounds.lane.follow_primary(<object>field_get(upstream, PRIMARY), data, 0, rounds.disagree)
+    except Exception as error:
+        rounds.failed(error)
+        return False
+    if done < len(data):
+        field_set(upstream, HALF, data[done:])
+    if asked_at is not None:
+        acknowledge(rounds, asked_at, <object>field_get(upstream, FSYNCED))
+    return done == len(data)
+
+
+cdef bytes receive_stream(Rounds rounds):
+    """Empty if nothing can be read now, for whichever reason."""
+    if rounds.secure_primary is None:
+        return rounds.input[: max(recv(rounds.primary_fd, rounds.input, 4 * RECEIVE, MSG_DONTWAIT), 0)]
+    try:
+        return read_record(rounds.secure_primary)
+    except OSError:
+        return EMPTY
+
+
+cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
+    """``Replication.acknowledge``. One that cannot be sent is superseded by the next."""
+    if not write_aof(rounds) or rounds.lane.readable_slots is None:  # a fault of the disk is an objection
+        rounds.lane.called_python = True
+        rounds.replication.acknowledge(offset)
+        return 0
+    words = [REPLCONF, ACK, number_text(offset)]
+    if fsynced is not None:
+        words += [FACK, number_text(fsynced)]
+    cdef bytes data = encode_words(words)
+    if rounds.secure_primary is None:
+        send(rounds.primary_fd, <char *>data, len(data), MSG_DONTWAIT | MSG_NOSIGNAL)
+    else:
+        write_records(rounds.secure_primary, data)
+    return 0
+
+
+cdef inline bytes number_text(long long number):
+    cdef char[24] text
+    return text[: digits(text, number) - text]

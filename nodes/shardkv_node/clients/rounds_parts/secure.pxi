@@ -1,0 +1,26 @@
+# ``SecureSocket.read_record`` and ``send`` without their Python calls, in the usual case. Part of rounds.pyx.
+
+cdef Py_ssize_t RECORDS = field_offset(SecureSocket, b"_records")
+cdef Py_ssize_t ON_ESTABLISHED = field_offset(SecureSocket, b"on_established")
+cdef object RECORD_SIZE = RECORD
+
+
+cdef bytes read_record(object sock):
+    """Raises OSError, and BlockingIOError while no record is complete."""
+    if field_get(<PyObject *>sock, ON_ESTABLISHED) != Py_None:
+        return sock.read_record()
+    try:
+        return (<object>field_get(<PyObject *>sock, RECORDS)).read(RECORD_SIZE)
+    except OSError as error:
+        return sock.after_failed_read(error)
+
+
+cdef Py_ssize_t write_records(object sock, bytes data) except -1:
+    """Returns the bytes sent. After an error the sender tries again, and closes the connection if that fails too."""
+    try:
+        if len(data) > <Py_ssize_t>RECORD_SIZE:
+            return sock.send(data)
+        return (<object>field_get(<PyObject *>sock, RECORDS)).write(data)
+    except OSError:
+        clear_openssl_errors()
+        return 0

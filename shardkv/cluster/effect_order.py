@@ -1,0 +1,83 @@
+"""Keeps the machine's effects behind the disk, without blocking.
+
+While a view with a commitment is being written, effects that would reveal it are held in order, and events are still
+processed. Safe effects go on at once: routes that add no slots, pauses, deletions, answers and log lines.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator
+from typing import Protocol
+
+from .effects import Answer, Deliver, DropSlots, Effect, Log, PauseWrites, Persist, Resolve, Route
+from .view import ClusterView
+
+_SAFE = (PauseWrites, DropSlots, Resolve, Deliver, Answer, Log)
+
+
+class Records(Protocol):
+    """Persistent storage for views."""
+
+    @property
+    def written(self) -> int:
+        """The number of the last view on disk. Perform ``EffectOrder.due`` after raising it."""
+
+    def write(self, view: ClusterView, *, urgent: bool) -> int:
+        """Schedule a view to be written, without delay if urgent. Returns its number."""
+
+    def write_now(self) -> None:
+        """Write the latest view without delay, if it is not on disk."""
+
+
+class EffectOrder:
+    """Performs ``Persist``, and says when each other effect may be performed."""
+
+    def __init__(self, records: Records) -> None:
+        self._records = records
+        self._held: deque[tuple[int, Effect]] = deque()  #: each with the number of the view that it waits for
+        self._awaited = 0
+        self._opened = 0  #: the number of the last view that opens a slot for MIGRATE
+        self._route_due: ClusterView | None = None  #: the latest route's view; earlier ones are obsolete
+        self.routed: ClusterView | None = None  #: of the last route that was let through
+
+    @property
+    def persisted(self) -> bool:
+        """Whether all of this node's commitments are on disk."""
+        return self._records.written >= self._awaited
+
+    def depart(self) -> None:
+        """Keys are about to be migrated, so the slots' migrating state now has to be on disk."""
+        if self._opened > self._awaited:
+            self._awaited = self._opened
+            self._records.write_now()
+
+    def admits(self, effect: Effect) -> bool:
+        """Take the machine's next effect, and return whether to perform it now."""
+        if isinstance(effect, Persist):
+            number = self._records.write(effect.view, urgent=effect.awaited)
+            if effect.awaited:
+                self._awaited = number
+            if effect.opens:
+                self._opened = number
+            return False
+        waits = bool(self._held) or not self.persisted
+        if isinstance(effect, Route):
+            self._route_due = view = effect.view
+            waits = waits and bool(view.me.slots & ~(0 if self.routed is None else self.routed.me.slots))
+            if not waits:
+                self.routed = view
+        if waits and not isinstance(effect, _SAFE):
+            self._held.append((self._awaited, effect))
+            return False
+        return True
+
+    def due(self) -> Iterator[Effect]:
+        """Remove and yield the held effects whose views are on disk."""
+        while self._held and self._held[0][0] <= self._records.written:
+            effect = self._held.popleft()[1]
+            if isinstance(effect, Route):
+                if effect.view is not self._route_due:
+                    continue
+                self.routed = effect.view
+            yield effect

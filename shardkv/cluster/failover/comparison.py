@@ -1,0 +1,207 @@
+"""A primary whose data may be older than another copy's lets that copy take over.
+
+A restarted primary has only what its disk had, and an elected one may turn out not to have been in sync. A full sync
+would overwrite the better copy, so such a node serves neither clients nor replicas until it has compared itself with
+the others. It asks the best one to take over (``StepAside``), which works like CLUSTER FAILOVER FORCE.
+
+With an in-sync set (``quorum/durability.py``) no timeout decides. A member that has kept running is the best. If there
+is none, every member must have told the ``Position`` of its disk, however long that takes. Other replicas, and all of
+them without a set, are compared if they answer within a node timeout.
+"""
+
+from __future__ import annotations
+
+from math import inf
+
+from ..bus.messages import StepAside
+from ..core import Core
+from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
+from ..peers import Peer
+from ..quorum.durability import evidence, guarding_set, is_member
+from ..quorum.in_sync import InSync
+from .position import Position
+from .state import Comparison
+
+_PATIENCE = 5
+"""Without an in-sync set: node timeouts for which it waits for a better replica, while an election is possible."""
+_ASK_EVERY = 0.2
+_INSIST_EVERY = 0.5
+
+
+def compare(core: Core) -> None:
+    """Begin, advance or end the comparison. Called after every event."""
+    core.comparison.due = inf
+    if not core.view.me.owns_slots:
+        if core.comparison.pending:
+            _end(core)
+        if core.view.my_shard_primary.flags & FAIL and _is_unproven(core):
+            _compare_without_primary(core)
+        return
+    if not core.comparison.pending and _is_unproven(core):
+        core.comparison = Comparison(core.now, pending=True, electable_since=core.now)
+    if core.comparison.pending:
+        _compare_as_primary(core)
+
+
+def _binding_set(core: Core) -> InSync | None:
+    """A primary that keeps some slots beside its successor forms a new shard (``migration/losses.py``), and the set of
+    the old one says nothing about that."""
+    return None if core.losses.split else guarding_set(core)
+
+
+def _is_unproven(core: Core) -> bool:
+    """Whether the shard has an in-sync set, and nothing shows yet that this copy has all of its writes."""
+    noted, lead = _binding_set(core), core.leadership
+    return noted is not None and not (lead.term or lead.forced or is_member(core) or core.comparison.won == noted.since)
+
+
+def _compare_as_primary(core: Core) -> None:
+    comparison = core.comparison
+    core.losses.split |= any(node.slots for node in core.view.shard_mates)
+    _ask_for_copies(core)
+    awaited, best = _survey(core)
+    comparison.best = None if best is None else best.id
+    if awaited or core.data.loading or not _may_elect(core):
+        comparison.electable_since = core.now
+    if best is not None and not _has_waited_in_vain(core):
+        comparison.reason = f"the copy on {best.id} has more data, and is asked to take over"
+        _step_aside(core, best)
+    elif awaited:
+        comparison.reason = f"waiting for a copy that may have more data: {', '.join(awaited)}"
+    elif core.data.loading or core.now < core.started + core.settings.writable_delay:
+        comparison.reason = "it has just started"
+    else:
+        if best is not None:
+            core.log("warning", f"Replica {best.id} has more data than I have but did not take over. Serving clients.")
+        _end(core)
+
+
+def _end(core: Core) -> None:
+    noted = _binding_set(core) if core.view.me.owns_slots else None
+    core.comparison = Comparison(core.now, won=None if noted is None else noted.since)
+    core.health.due = core.now
+
+
+def _has_waited_in_vain(core: Core) -> bool:
+    patience = _PATIENCE * core.settings.node_timeout
+    return _binding_set(core) is None and core.now >= core.comparison.electable_since + patience
+
+
+def _may_elect(core: Core) -> bool:
+    return len(core.view.reachable_voters()) >= core.view.quorum
+
+
+def _compare_without_primary(core: Core) -> None:
+    """A replica outside the set asks around: it may have missed its admission, or have the best disk of a set that its
+    failed primary was not in."""
+    _ask_for_copies(core)
+    if _survey(core) == ([], None) and not core.data.loading:
+        core.election.called_until = core.now + _ASK_EVERY
+
+
+def _ask_for_copies(core: Core) -> None:
+    """Ask all nodes for their copies' ids, and for a newer set. Answers from before this set say nothing about it."""
+    comparison, noted, question = core.comparison, _binding_set(core), evidence(core)
+    if noted is None or question is None:
+        return
+    if comparison.version != noted.since:
+        comparison.version, comparison.copy_ids = noted.since, {}
+        comparison.asked_since = comparison.ask_at = core.now
+    if core.now >= comparison.ask_at:
+        comparison.ask_at = core.now + _ASK_EVERY
+        core.broadcast(question)
+    comparison.due = comparison.ask_at
+
+
+# Who has the most ---------------------------------------------------------------------------------------------------
+
+
+def _survey(core: Core) -> tuple[list[NodeId], Peer | None]:
+    """The nodes that have yet to be heard, and the one that should take over, if that is known."""
+    view, heard, members = core.view, core.comparison.copy_ids, _other_members(core)
+    able = [core.peers[node.id] for node in view.shard_mates if not node.flags & (FAILING | NOFAILOVER)]
+    if intact := [peer for peer in able if peer.id in members and heard.get(peer.id) == members[peer.id]]:
+        return [], _best(intact)
+    if core.data.loading:  # that may take long, and a replica that has kept running needs no comparison
+        started = core.now >= core.started + core.settings.writable_delay
+        return [], _best([peer for peer in able if started and _is_live(core, peer) and _has_more(core, peer)])
+    awaited = [node for node, copy_id in members.items() if not _has_reloaded(core, core.peers[node], copy_id)]
+    awaited += [peer.id for peer in _expected(core, able) if peer.id not in members and _is_awaited(core, peer)]
+    rivals = [core.peers[node.id] for node in view.shard_mates if node.id in members]
+    rivals += [peer for peer in able if view.nodes[peer.id].primary == view.myself]
+    return awaited, None if awaited else _best([peer for peer in rivals if _has_more(core, peer)])
+
+
+def _other_members(core: Core) -> dict[NodeId, str]:
+    """The copies that may have acknowledged writes which this one lacks."""
+    noted = _binding_set(core)
+    copies = () if noted is None or is_member(core) else noted.copies
+    return {copy.node: copy.copy_id for copy in copies if copy.node in core.peers}
+
+
+def _has_reloaded(core: Core, peer: Peer, copy_id: str) -> bool:
+    """Whether a member has said that its copy is gone, and has loaded what is left of it."""
+    return core.comparison.copy_ids.get(peer.id, "") not in ("", copy_id) and not _is_loading(peer)
+
+
+def _has_nothing(core: Core) -> bool:
+    """Whether this node has come back without any of the data that an in-sync set vouches for."""
+    return _binding_set(core) is not None and not core.data.keys and not core.position.offset
+
+
+def _expected(core: Core, able: list[Peer]) -> list[Peer]:
+    return [core.peers[node.id] for node in core.view.shard_mates] if _has_nothing(core) else able
+
+
+def _is_awaited(core: Core, peer: Peer) -> bool:
+    """Whether a replica has yet to tell its position. It may be starting, too."""
+    if not peer.data_received:
+        return _has_nothing(core) or core.now < core.started + core.settings.node_timeout
+    return _is_loading(peer) or bool(peer.keys and core.view.nodes[peer.id].flags & FAILING)
+
+
+def _is_loading(peer: Peer) -> bool:
+    return peer.position is not None and peer.position.loading
+
+
+def _is_live(core: Core, peer: Peer) -> bool:
+    follows = core.view.nodes[peer.id].primary == core.view.myself
+    return follows and _binding_set(core) is None and (peer.position is None or peer.position.live)
+
+
+def _position(peer: Peer) -> Position:
+    return peer.position or Position(0, peer.offset)
+
+
+def _best(peers: list[Peer]) -> Peer | None:
+    best = None
+    for peer in peers:
+        if best is None or _position(peer).is_ahead_of(_position(best)):
+            best = peer
+    return best
+
+
+def _has_more(core: Core, peer: Peer) -> bool:
+    mine, noted = core.position, _binding_set(core)
+    unknown = not (mine.offset and peer.position is not None and peer.position.offset)
+    if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
+        return bool(peer.keys)  # there is nothing to compare, and only that copy was in sync
+    if not core.data.loading and core.data.keys and not mine.offset:
+        return False  # a backup, or the AOF of an earlier release
+    if peer.position is None:  # an earlier release, whose offset also counts pings
+        return bool(peer.keys) and peer.offset > max(core.data.offset, mine.offset)
+    return bool(peer.keys or core.data.keys) and peer.position.is_ahead_of(mine)
+
+
+def _step_aside(core: Core, peer: Peer) -> None:
+    comparison = core.comparison
+    if core.now >= comparison.insist_at and peer.link is not None and peer.link_up:
+        comparison.insist_at = core.now + _INSIST_EVERY
+        core.log(
+            "warning",
+            f"Replica {peer.id} has more data than I could restore (offset {_position(peer).offset}, {peer.keys} keys; "
+            f"mine {core.position.offset}, {core.data.keys}). Failing over to it.",
+        )
+        if (proof := evidence(core)) is not None:  # it may not know that it is in the set
+            core.send(peer.link, proof)
+        core.send(peer.link, StepAside(core.header))

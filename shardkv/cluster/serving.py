@@ -1,0 +1,85 @@
+"""Who may serve: the steps from a primary's silence to its successor's first reply, and a node's standing after them.
+
+A primary answers for its slots only in ``Phase.SERVING``, which it reaches through the other phases in this order:
+
+====================  =====================================================  ==========================
+phase                 ends when                                              rules
+====================  =====================================================  ==========================
+FOLLOWING             most voters find its primary failed                    ``failover/primary_watch``
+CAMPAIGNING           most voters have voted for it                          ``failover/election``
+COMPARING             no other copy can have more; an in-sync copy skips it  ``failover/comparison``
+AWAITING_LEASE        most voters back it, and so no other primary           ``voters/leases``
+AWAITING_LEADERSHIP   most nodes have recorded its in-sync set               ``quorum/leading``
+====================  =====================================================  ==========================
+
+A restarted primary begins with LOADING and COMPARING. It asks for the lease and for leadership at once, and falls back
+to these phases when one of them runs out. Without ``durability quorum`` it needs no leadership.
+"""
+
+from __future__ import annotations
+
+from .core import Core
+from .failover.comparison import compare
+from .failover.election import campaign
+from .failover.manual_failover import tend_manual
+from .failover.primary_watch import watch
+from .failover.resignation import resign_if_unable
+from .failure_detection import assess_if_due
+from .migration.losses import follow_failed_heir
+from .phases import Phase, Standing
+from .quorum.durability import is_member
+from .quorum.leading import await_copies, has_leadership, lead_shard
+from .voters.leases import renew_lease
+
+
+def advance(core: Core) -> None:
+    """Take every step that is possible now. Called after every event."""
+    follow_failed_heir(core)
+    tend_manual(core)
+    if core.view.me.is_replica:
+        watch(core)
+        campaign(core)
+    compare(core)
+    renew_lease(core)
+    assess_if_due(core)
+    lead_shard(core)
+    _enter(core, _standing(core))
+    await_copies(core)
+    resign_if_unable(core)
+
+
+def _standing(core: Core) -> Standing:
+    """Whether this node may answer, or why not."""
+    view = core.view
+    down = "" if view.state == "ok" else "the cluster is down, as this node sees it"
+    if core.data.loading:
+        return Standing(Phase.LOADING, "it is loading its data")
+    if view.me.is_replica:
+        candidacy = core.election.candidacy
+        phase = Phase.CAMPAIGNING if candidacy is not None and candidacy.epoch else Phase.FOLLOWING
+        return Standing(phase, down or ("" if is_member(core) else "its copy is not in the in-sync set"))
+    if not view.me.slots:
+        return Standing(Phase.IDLE, down if view.assigned else "it has not joined a cluster with slots")
+    if core.comparison.pending:
+        return Standing(Phase.COMPARING, core.comparison.reason)
+    if down and not core.health.backed:
+        return Standing(Phase.AWAITING_LEASE, "most voters have not confirmed that it is the primary")
+    if core.settings.quorum and not has_leadership(core):
+        return Standing(Phase.AWAITING_LEADERSHIP, "no majority of nodes agrees which copies are in sync")
+    return Standing(Phase.SERVING if core.manual.pausing_for is None else Phase.RESIGNING, down)
+
+
+def _enter(core: Core, standing: Standing) -> None:
+    """The only change of ``core.standing``."""
+    before, core.standing = core.standing, standing
+    if standing.phase is before.phase:
+        return
+    lead, owns = core.leadership, core.view.me.owns_slots
+    if not owns:
+        core.promises.take_back_all(core.view.myself)
+    # Only the owner of slots compares, leads or holds leases.
+    assert owns or not (core.comparison.pending or lead.term or core.leases.held)
+    # With quorum durability, the copy that serves is in the set that a majority has recorded.
+    if standing.phase is Phase.SERVING and core.settings.quorum:
+        assert any(copy.node == core.view.myself for copy in lead.settled or ())
+    core.log("verbose", f"Phase: {standing.phase.value}" + (f" ({standing.reason})" if standing.reason else ""))

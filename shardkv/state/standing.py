@@ -1,0 +1,24 @@
+"""Whether a node answers clients as its role requires, or why not. INFO, errors and the probes all give this."""
+
+from __future__ import annotations
+
+from ..cluster.phases import Phase, Standing
+from .context import Context
+
+
+def standing(ctx: Context) -> Standing:
+    """The cluster machine's standing (``cluster/serving.py``), with what only the engine knows."""
+    readiness, replication, cluster = ctx.readiness, ctx.replication, ctx.sharding.cluster
+    if replication.stopping.waiting:
+        return Standing(Phase.STOPPING, "it is shutting down")
+    if readiness.loading or not replication.restored:
+        return Standing(Phase.LOADING, "it is loading its data")
+    alone = Standing(Phase.FOLLOWING if replication.is_replica else Phase.SERVING)
+    phase, reason = alone if cluster is None else cluster.machine.standing
+    if readiness.disk_fault is not None:
+        reason = f"it cannot write to its disk: {readiness.disk_fault.removeprefix('MISCONF ')}"
+    elif replication.stale:
+        reason = "it is not in step with its primary"
+    elif not reason and readiness.lacks_replicas and replication.quorum_acks.waits:
+        reason = "it has fewer in-sync replicas than min-replicas-to-write"
+    return Standing(phase, reason)
