@@ -14,7 +14,7 @@ import pytest
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.nodes import Node
 from shardkv.cluster.routing import served_bitmap
-from shardkv.pubsub.channels import Way
+from shardkv.pubsub.channels import ChannelKind
 from tests.sim.transaction_histories import History
 from tests.sim.transaction_mutations import (
     MUTATIONS,
@@ -208,7 +208,7 @@ def test_other_shards_are_told_of_each_subscription_once_and_of_its_end(seed: in
             world.ask(client, f"SSUBSCRIBE room{number}")
             world.ask(client, f"SUNSUBSCRIBE room{number - 1}")
             world.run(20)
-        assert 0 < channels.total(Way.SHARD) < 150
+        assert 0 < channels.total(ChannelKind.SHARD) < 150
         assert sum(word.count(b"room") for words in told for word in words) <= 2 * 300
 
 

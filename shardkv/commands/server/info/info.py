@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 
 from ....acl.selector import Reason
 from ....cluster.proxy.reports import MERGED_SECTIONS, lacking
-from ....pubsub.channels import Way
+from ....pubsub.channels import ChannelKind
 from ....resp.info_text import field_lines, one_word
 from ....state.context import Context
 from ....state.mode import Mode
@@ -133,8 +133,8 @@ def _stats(ctx: Context, facts: Facts) -> Fields:
         ("keyspace_hits", stats.hits),
         ("keyspace_misses", stats.misses),
         ("pubsub_channels", channels.total()),
-        ("pubsub_patterns", channels.total(Way.PATTERN)),
-        ("pubsubshard_channels", channels.total(Way.SHARD)),
+        ("pubsub_patterns", channels.total(ChannelKind.PATTERN)),
+        ("pubsubshard_channels", channels.total(ChannelKind.SHARD)),
         ("latest_fork_usec", round(facts["fork_seconds"] * 1e6)),
         ("total_forks", facts["forks"]),
         ("migrate_cached_sockets", facts["migrate_connections"]),
