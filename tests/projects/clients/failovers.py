@@ -6,7 +6,7 @@ import signal
 import subprocess
 import time
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -87,15 +87,20 @@ def _successor(trio: Trio, former: int) -> Server:
     """The server that the other hosts name as the primary, once that is a new one."""
     others = [host for host in range(len(HOSTS)) if host != former]
 
-    def named() -> Server | None:
-        places = set()
-        for host in others:
-            with trio.sentinels[host].client() as client:
-                places.add(client.must("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)[0].decode())
-        return next((trio.servers[host] for host in others if places == {trio.servers[host].host}), None)
+    def named_by(host: int) -> bytes | None:
+        with suppress(OSError), trio.sentinels[host].client() as client:
+            place = client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
+            return place[0] if isinstance(place, list) else None
+        return None
 
-    wait_for(named, 90, "another primary")
-    return named()
+    def agreed() -> bool:
+        places = set(map(named_by, others))
+        found[:] = [trio.servers[host] for host in others if places == {trio.servers[host].host.encode()}]
+        return bool(found)
+
+    found: list[Server] = []
+    wait_for(agreed, 90, "another primary")
+    return found[0]
 
 
 def play(kind: str, fault: str, programs: dict[str, Program], folder: Path) -> dict[tuple[str, str], Run]:
