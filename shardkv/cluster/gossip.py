@@ -125,7 +125,9 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
             receive_fail_report(core, sender, peer, entry.flags)
         if failing:
             continue
-        if not peer.ping_sent and not peer.reports and peer.pong_received < answered <= now:
+        # Only its own answer clears a failure, so this must not put off the ping.
+        is_trusted = not (peer.ping_sent or peer.reports or core.view.nodes[entry.id].flags & FAILING)
+        if is_trusted and peer.pong_received < answered <= now:
             peer.pong_received = answered
         if not peer.link_up:
             node = core.view.nodes[entry.id]

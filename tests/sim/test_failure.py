@@ -7,6 +7,7 @@ import os
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
+from shardkv.cluster.failure_detection import mark_failed
 from shardkv.cluster.nodes import FAIL, PFAIL
 from tests.sim.conftest import NODE_TIMEOUT
 
@@ -134,3 +135,15 @@ def test_a_hundred_nodes_with_a_tenth_of_all_messages_lost(seed: int) -> None:
     )
     assert {view.nodes[seven].slots for view in map(world.view, world.up())} == {world.view("n7").me.slots}
     world.check()
+
+
+def test_gossip_about_a_live_primary_does_not_keep_a_node_from_clearing_its_failure(seed: int) -> None:
+    """Only an answer clears FAIL, so the node has to ask, however recently others have had one."""
+    world = Cluster(18, seed, node_timeout=NODE_TIMEOUT)
+    world.form_shards(6, 2)
+    core = world.machine("n0")._core
+    others = [name for name in world.up() if name != "n0" and world.view(name).me.owns_slots]
+    for name in others:
+        mark_failed(core, core.peers[world.id(name)])
+    world.wait(2.5 * NODE_TIMEOUT + 0.5)
+    assert not any(world.failed(name, "n0") for name in others)
