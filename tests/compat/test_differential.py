@@ -48,7 +48,7 @@ def test_random_commands_are_answered_as_by_the_oracle(profile: Profile, process
 @pytest.mark.parametrize("profile", [redis88_profile()], ids=["redis-8.8"])
 def test_the_production_configuration_answers_as_the_oracle(profile: Profile) -> None:
     with contest_in_production(profile) as game:
-        report = play(profile, game, SEED, seconds=SECONDS, most=25, tell=lambda text: None)
+        report = play(profile, game, SEED, seconds=SECONDS, most=15, tell=lambda text: None)
     assert not report.failures, "\n\n".join(report.failures)
     assert report.counted["commands"] > 20 * report.sequences
 

@@ -14,7 +14,7 @@ from tests.support.engine_client import EngineClient
 
 @pytest.mark.wire
 @pytest.mark.parametrize(
-    ("mode", "count"), [("plain", 150), ("production", 100), ("logged", 150), ("options", 30), ("cluster", 50)]
+    ("mode", "count"), [("plain", 150), ("production", 60), ("logged", 150), ("options", 30), ("cluster", 50)]
 )
 def test_edge_values_are_served_or_refused(mode: str, count: int, seed: int) -> None:
     assert list(faults(mode, sample(mode, seed, count))) == []

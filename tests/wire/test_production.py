@@ -60,8 +60,6 @@ def writing(cluster, connect=None):
         yield application
         application.goes_on()
         running = cluster.running()
-        # As in Redis, a node ignores SIGTERM while it writes its first AOF.
-        wait_for(lambda: all(b"aof_rewrite_in_progress:0" in host.ask("INFO", "persistence") for host in running), 60)
         for host in running:
             host.signal(signal.SIGTERM)
         for host in running:
