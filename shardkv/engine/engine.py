@@ -85,7 +85,7 @@ class Engine:
         if session.waiting:
             self.hold_back(session, requests)
         else:
-            self._run_from(session, requests, 0)
+            self._run_for(session, requests)
 
     def hold_back(self, session: Session, requests: list[list[bytes]]) -> None:
         """Queue requests behind a waiting one, subject to the query buffer limit."""
@@ -97,13 +97,21 @@ class Engine:
         """Run at most ``most`` of a session's waiting requests."""
         waiting = session.waiting
         if waiting and not session.held and not session.closed:
-            self._run_from(session, [waiting.popleft() for _ in range(min(most, len(waiting)))], 0)
+            self._run_for(session, [waiting.popleft() for _ in range(min(most, len(waiting)))])
             if not waiting:
                 session.waiting_bytes = 0
 
-    def _run_from(self, session: Session, requests: list[list[bytes]], at: int) -> None:
-        """Run requests from index ``at``, with or without the gates."""
-        end = len(requests)
+    def _run_for(self, session: Session, requests: list[list[bytes]]) -> None:
+        ctx = self.context
+        outer, ctx.requester = ctx.requester, session
+        try:
+            self._run_each(session, requests)
+        finally:
+            ctx.requester = outer
+
+    def _run_each(self, session: Session, requests: list[list[bytes]]) -> None:
+        """Run requests, with or without the gates."""
+        at, end = 0, len(requests)
         while True:
             if not session.plain:
                 if session.close_after_reply or session.closed:

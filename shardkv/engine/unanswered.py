@@ -16,5 +16,5 @@ def unanswered(ctx: Context, *, running: bool = True) -> Iterator[Session]:
         yield from ctx.readiness.lane.unanswered()
     if ctx.scripts.running is not None:
         yield ctx.scripts.running.session
-    if ctx.client is not None and (running or ctx.inside) and not ctx.client.is_replica:
-        yield ctx.client
+    if ctx.requester is not None and (running or ctx.inside) and not ctx.requester.is_replica:
+        yield ctx.requester

@@ -26,6 +26,7 @@ class Call:
         "inside",
         "now",
         "opened",
+        "requester",
         "script_resp3",
         "session",
         "words",
@@ -39,6 +40,8 @@ class Call:
     def __init__(self) -> None:
         self.now = 0  #: Unix milliseconds
         self.client: Session | None = None  #: the client that gets the reply; None in timers and bus events
+        #: whose requests are running. Unlike ``client``, it stays set through whatever they cause
+        self.requester: Session | None = None
         self.dirty = 0  #: the number of changes
         self.effects: Effects | None = None  #: propagated instead of the request
         self.inside = 0  #: nesting depth: positive in EXEC or a script, where nothing may block

@@ -10,6 +10,7 @@ from contextlib import suppress
 
 import pytest
 
+from shardkv.resp.encoder import encode
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.production import APP, Production
@@ -58,21 +59,29 @@ def answer(cluster, *words):
     return first(cluster.client, *words)
 
 
-@pytest.mark.parametrize("wrapped", [False, True], ids=["pipeline", "transaction"])
-def test_a_request_that_outlasts_the_lease_releases_no_reply(cluster, wrapped):
-    primary, key = cluster.primary(), f"order{wrapped}"
-    requests = [("SET", key, "paid"), ("DEBUG", "SLEEP", 1.25 * NODE_TIMEOUT)]
-    replies = []
-    with primary.connect(primary.endpoint, cluster.password) as client, suppress(OSError):
-        client.send_bytes(b"".join(map(packed, [("MULTI",), *requests, ("EXEC",)] if wrapped else requests)))
-        replies = [client.read() for _ in range(2 + 2 * wrapped)]
-    acknowledged = "OK" in (replies[-1] if wrapped and replies else replies)
-    cluster.wait_until_healthy()
-    assert not acknowledged or answer(cluster, "GET", key) == b"paid"
+LEASE_AND_MORE = 1.1 * NODE_TIMEOUT
+SET, SLEEP = ("SET", "order", "paid"), ("DEBUG", "SLEEP", LEASE_AND_MORE)
+# It ends before busy-reply-threshold, so nothing else runs until its reply is made.
+SLOW_SET = """
+local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
+local began, reply = now(), redis.call('SET', KEYS[1], 'paid')
+while now() < began + ARGV[1] do end
+return reply
+"""
 
 
-def packed(words):
-    return " ".join(map(str, words)).encode() + b"\r\n"
+@pytest.mark.parametrize(
+    "requests",
+    [[SET, SLEEP], [("MULTI",), SET, SLEEP, ("EXEC",)], [("EVAL", SLOW_SET, 1, "order", LEASE_AND_MORE)]],
+    ids=["pipeline", "transaction", "script"],
+)
+def test_a_request_that_outlasts_the_lease_releases_no_reply(cluster, requests):
+    answer(cluster, "SET", "order", "open")
+    primary = cluster.primary()
+    with primary.connect(primary.endpoint, cluster.password) as client:
+        client.send_bytes(b"".join(encode([str(word).encode() for word in words], False) for words in requests))
+        with pytest.raises(OSError, match=r"hung up|reset"):
+            client.read()
 
 
 def test_a_primary_that_cannot_write_hands_over_and_returns_with_its_disk(cluster):

@@ -5,7 +5,7 @@ cdef struct SessionSlots:
     Py_ssize_t queues_on_lane, queue, queue_broken, watch_broken, queue_bytes
     Py_ssize_t id, readonly, restricted, user, tracking, channels, patterns, shard_channels, mode
 cdef struct ContextSlots:
-    Py_ssize_t session, db, dirty, effects, inside, command, words, client
+    Py_ssize_t session, db, dirty, effects, inside, command, words, client, requester
 cdef struct MessagesSlots:
     Py_ssize_t held, channels, tracking, wanted
 cdef struct StatsSlots:
@@ -52,6 +52,7 @@ CONTEXT.inside = field_offset(Context, b"inside")
 CONTEXT.command = field_offset(Context, b"command")
 CONTEXT.words = field_offset(Context, b"words")
 CONTEXT.client = field_offset(Context, b"client")
+CONTEXT.requester = field_offset(Context, b"requester")
 MESSAGES.held = field_offset(Messages, b"held")
 MESSAGES.channels = field_offset(Messages, b"channels")
 MESSAGES.tracking = field_offset(Messages, b"tracking")

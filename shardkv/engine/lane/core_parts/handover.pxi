@@ -98,6 +98,8 @@ cdef int finish_turn(Lane lane, Turn *turn) except -1:
     """A client's turn has ended."""
     sync_session(lane, turn)
     field_set(turn.session, SESSION.last_seen, lane.engine_now)
+    if field_get(<PyObject *>lane.context, CONTEXT.requester) != Py_None:
+        field_set(<PyObject *>lane.context, CONTEXT.requester, None)
     if turn.spilled or field_get(turn.session, SESSION.ends) == Py_True:
         spill(lane, turn)
         if not turn.over and turn.owner != Py_None:

@@ -84,6 +84,7 @@ cdef int invoke(Lane lane, Turn *turn, CommandEntry known, list words) except -1
     field_set(context, CONTEXT.command, known.command)
     field_set(context, CONTEXT.words, words)
     field_set(context, CONTEXT.client, <object>session)
+    field_set(context, CONTEXT.requester, <object>session)  # until the end of the turn
     field_set(session, SESSION.last_command, known.name)
     field_add(session, SESSION.commands, 1)
     if known.scripted:
