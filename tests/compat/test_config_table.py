@@ -96,7 +96,6 @@ LATER = {
 DIFFERENT_DEFAULT = {
     "activedefrag": "memory goes back to the system without being asked",
     "active-defrag-ignore-bytes": "a pass costs little on a small node",
-    "active-defrag-threshold-lower": "a full cache stays close to its limit",
     "dir": "the node puts the folder it runs in here, for this package knows of none",
     "cluster-replica-validity-factor": "a replica that lacks more than a node timeout of writes is not to take over",
     "cluster-slave-validity-factor": "an alias of it",

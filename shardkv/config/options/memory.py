@@ -83,7 +83,7 @@ class MemoryLimit(Table, title="memory"):
         Memory(1, LONG_MAX), 2 * 2**20, "Bytes that defragmentation must be able to free before it starts."
     )
     active_defrag_threshold_lower = Option(
-        Integer(0, 1000), 5, "The same as a percentage of the memory that keys and elements take."
+        Integer(0, 1000), 10, "The same as a percentage of the memory that keys and elements take."
     )
     active_defrag_threshold_upper = Option(
         Integer(0, 1000),

@@ -8,10 +8,20 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...extensions import is_compiled
-from .compact_pure import LARGE_SLOT, KeyTable, Value, key_weight, seed_hash, slots_with_objects
+from .compact_pure import LARGE_SLOT, KeyTable, Value, compact_slots, key_weight, seed_hash, slots_with_objects
 from .tally_pure import Accounting, Tally
 
 if not TYPE_CHECKING and is_compiled(".compact", __package__):
-    from .compact import Accounting, KeyTable, Tally, key_weight, seed_hash, slots_with_objects
+    from .compact import Accounting, KeyTable, Tally, compact_slots, key_weight, seed_hash, slots_with_objects
 
-__all__ = ["LARGE_SLOT", "Accounting", "KeyTable", "Tally", "Value", "key_weight", "seed_hash", "slots_with_objects"]
+__all__ = [
+    "LARGE_SLOT",
+    "Accounting",
+    "KeyTable",
+    "Tally",
+    "Value",
+    "compact_slots",
+    "key_weight",
+    "seed_hash",
+    "slots_with_objects",
+]

@@ -51,13 +51,13 @@ cdef object QUICKLIST = Quicklist
 
 cdef enum:
     OUTLINE_MAX = 1024  #: bytes that ``outline`` copies
-    MOVED_AT_ONCE = 1 << 17  #: bytes, or a 256th as many cells
     EXAMINED_MAX = 8192  #: buckets and entries that one call of ``due`` looks at
     DRAWS_MAX = 64
 
 include "buckets.pxi"
 include "entries.pxi"
 include "tally.pxi"
+include "moving.pxi"
 
 
 def key_weight(bytes key not None, value, bint expires, samples, /):
@@ -143,13 +143,6 @@ cdef uint32_t draw_place(KeyTable table, object rng, bint volatile, uint32_t *in
         if rank < eligible:
             break
     return rank
-
-
-cdef void prefetch_leaving(Bucket *bucket) noexcept:
-    cdef uint32_t place
-    for place in range(bucket.capacity):
-        if must_move(entry_of(bucket.cells[place])):
-            prefetch_line(entry_of(bucket.cells[place]))
 
 
 cdef int drop_bucket(KeyTable table, list objects) except -1:
@@ -251,37 +244,6 @@ cdef class KeyTable:
 
     def disown(self):
         self.tally = DISOWNED
-
-    def compact(self, uint64_t cursor, list collections not None, /):
-        cdef uint32_t index = cursor >> 32, place = <uint32_t>cursor
-        cdef Py_ssize_t left = MOVED_AT_ONCE, examined = 0, moved = 0
-        cdef Bucket *bucket
-        cdef Entry *entry
-        if not cursor and self.buckets != &self.only:
-            self.buckets = <Bucket *>move_block(self.buckets)
-        while index < self.bucket_count:
-            bucket = &self.buckets[index]
-            if not place and bucket.cells != &NO_CELL:
-                bucket.cells = <Cell *>move_block(bucket.cells)
-                prefetch_leaving(bucket)
-            while place < bucket.capacity:
-                if left <= 0:
-                    return <uint64_t>index << 32 | place, examined, moved
-                entry = entry_of(bucket.cells[place])
-                if entry != NULL:
-                    examined += 1
-                    left -= 256
-                    if must_move(entry):
-                        moved += 1
-                        left -= room_of(entry)
-                    entry = <Entry *>move_block(entry)
-                    if entry != entry_of(bucket.cells[place]):
-                        bucket.cells[place] = cell_for(bucket.cells[place] >> TAG_SHIFT, entry)
-                    if bucket.cells[place] & CELL_OBJECT and PyObject_TypeCheck(<object>object_of(entry), <PyTypeObject *>COLLECTION):
-                        collections.append(<object>object_of(entry))
-                place += 1
-            index, place = index + 1, 0
-        return 0, examined, moved
 
     # ---- expiry
 

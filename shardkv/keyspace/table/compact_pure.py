@@ -40,6 +40,16 @@ def slots_with_objects(tables: list[KeyTable], slots: list[int]) -> list[int]:
     return [slot for slot in slots if tables[slot].objects]
 
 
+def compact_slots(
+    tables: list[KeyTable], slots: list[int], cursor: int, collections: list[Value]
+) -> tuple[int, int, int]:
+    """Let some blocks of these slots move, from a cursor (at first 0) in the last one on. Finished slots are removed,
+    and the collections that own further blocks are appended. Returns the next cursor, and the numbers of keys that were
+    examined and moved."""
+    slots.clear()
+    return 0, 0, 0
+
+
 def seed_hash(seed: int) -> None:
     """Seed the hash function of tables created from now on, against hash flooding. Dicts are seeded by Python."""
 
@@ -146,11 +156,6 @@ class KeyTable:
     def disown(self) -> None:
         """Stop counting, before the table is freed. See ``Tally.reset``."""
         self._tally = _DISOWNED
-
-    def compact(self, cursor: int, collections: list[Value]) -> tuple[int, int, int]:
-        """Like ``heap.Movable.compact``; appends the collections among the keys that own further blocks. Returns the
-        next cursor, and the numbers of keys that were examined and moved."""
-        return 0, 0, 0
 
     # ---- expiry
 

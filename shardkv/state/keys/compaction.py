@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from ...config import Config
+from ...keyspace.table import compact_slots
 from ...values import heap
 from ..batch_time import BatchTime
 from ..readiness import Readiness
@@ -81,24 +82,21 @@ class Compaction:
         """One pass, a portion per iteration."""
         yield from heap.begin_compaction()
         for database in list(self._databases.opened):
-            for slot in list(database.live):
-                yield from self._compact_slot(database, slot)
+            yield from self._compact_keys(database)
             for schedule in (database.hash_times, database.extended):
                 yield from _compact(schedule.parts)
         self._left = heap.end_compaction()
 
-    def _compact_slot(self, database: Database, slot: int) -> Iterator[None]:
-        cursor, stats = 0, self._statistics.stats
-        while True:
+    def _compact_keys(self, database: Database) -> Iterator[None]:
+        slots, cursor, stats = database.live.copy(), 0, self._statistics.stats
+        while slots:
             collections: list[Collection] = []
-            cursor, examined, moved = database.values[slot].compact(cursor, collections)
+            cursor, examined, moved = compact_slots(database.values, slots, cursor, collections)
             stats.defrag_key_hits += moved
             stats.defrag_key_misses += examined - moved
             yield
             while collections:
                 yield from _compact(collections.pop().parts)
-            if not cursor:
-                return
 
 
 def _compact(parts: tuple[heap.Movable, ...]) -> Iterator[None]:

@@ -1,0 +1,62 @@
+# Lets the blocks of tables move, for compaction. An entry that stays is not read.
+
+cdef enum:  # the effort of one call, in bytes that are copied
+    EFFORT_MAX = 1 << 17
+    KEY_EFFORT = 128
+    TABLE_EFFORT = 512
+
+
+cdef struct Walk:
+    uint32_t index, place  #: of the next cell
+    Py_ssize_t effort, examined, moved
+
+
+cdef void prefetch_leaving(Bucket *bucket) noexcept:
+    cdef uint32_t place
+    for place in range(bucket.capacity):
+        if must_move(entry_of(bucket.cells[place])):
+            prefetch_line(entry_of(bucket.cells[place]))
+
+
+cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
+    cdef Entry *entry = <Entry *>move_block(entry_of(cell[0]))
+    walk.examined += 1
+    walk.effort += KEY_EFFORT
+    if entry != entry_of(cell[0]):
+        walk.moved += 1
+        walk.effort += room_of(entry)
+        cell[0] = cell_for(cell[0] >> TAG_SHIFT, entry)
+    if cell[0] & CELL_OBJECT and PyObject_TypeCheck(<object>object_of(entry), <PyTypeObject *>COLLECTION):
+        collections.append(<object>object_of(entry))
+    return 0
+
+
+cdef bint compact_table(KeyTable table, Walk *walk, list collections) except -1:
+    """Returns whether the walk has reached the end of the table."""
+    cdef Bucket *bucket
+    if not (walk.index or walk.place) and table.buckets != &table.only:
+        table.buckets = <Bucket *>move_block(table.buckets)
+    while walk.index < table.bucket_count:
+        bucket = &table.buckets[walk.index]
+        if not walk.place and bucket.cells != &NO_CELL:
+            bucket.cells = <Cell *>move_block(bucket.cells)
+            prefetch_leaving(bucket)
+        while walk.place < bucket.capacity:
+            if walk.effort >= EFFORT_MAX:
+                return False
+            if bucket.cells[walk.place]:
+                move_entry(&bucket.cells[walk.place], walk, collections)
+            walk.place += 1
+        walk.index, walk.place = walk.index + 1, 0
+    return True
+
+
+def compact_slots(tables, list slots not None, uint64_t cursor, list collections not None, /):
+    cdef Walk walk = Walk(cursor >> 32, <uint32_t>cursor, 0, 0, 0)
+    while slots and walk.effort < EFFORT_MAX:
+        if len(slots) > 2:
+            prefetch_line((<KeyTable?>tables[slots[len(slots) - 2]]).only.cells)
+        if compact_table(<KeyTable?>tables[slots[len(slots) - 1]], &walk, collections):
+            slots.pop()
+            walk.index, walk.place, walk.effort = 0, 0, walk.effort + TABLE_EFFORT
+    return <uint64_t>walk.index << 32 | walk.place, walk.examined, walk.moved
