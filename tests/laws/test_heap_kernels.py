@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import gc
+import subprocess
+import sys
+from pathlib import Path
 from random import Random
-
-import pytest
 
 from shardkv.values import heap
 from tests.support.accounting import assert_counted
@@ -53,12 +53,17 @@ def test_requests_between_the_steps_of_a_pass_find_the_same_data(seed: int) -> N
 
 
 def test_a_pass_frees_the_pages_that_the_keys_can_do_without() -> None:
-    gc.collect()
-    before, kv = heap.figures(), LaneClient()
+    """In a process of its own, where no blocks of other tests hold on to pages."""
+    program = f"from {__name__} import compact_alone; compact_alone()"
+    subprocess.run([sys.executable, "-c", program], cwd=Path(__file__).parents[2], check=True)
+
+
+def compact_alone() -> None:
+    kv = LaneClient()
     thin_out(kv, 6000)
     compaction, thin = kv.engine.keys.compaction, heap.figures()
     if thin.allocated == thin.resident:
-        pytest.skip("the sanitized build has no pages")
+        return  # the sanitized build has no pages
     assert thin.reclaimable > 4 * MB
     kv("CONFIG", "SET", "activedefrag", "no", "active-defrag-threshold-lower", 0)
     assert not compaction.step(lambda: True)
@@ -69,9 +74,10 @@ def test_a_pass_frees_the_pages_that_the_keys_can_do_without() -> None:
         pass
     after = heap.figures()
     assert after.allocated == thin.allocated
-    assert after.reclaimable < before.active + MB // 4  # blocks of other tests cannot move
+    assert after.reclaimable < MB // 4
+    assert after.resident < thin.resident - 2 * MB
     assert kv.engine.statistics.stats.defrag_hits == after.hits - thin.hits
     assert not compaction.step(lambda: True)
     kv("FLUSHALL")
     kv.engine.keys.databases.free(lambda: False)
-    assert heap.figures().resident < before.resident + 4 * MB
+    assert heap.figures().resident < 3 * MB

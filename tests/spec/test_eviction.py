@@ -471,7 +471,9 @@ def test_what_is_buffered_for_a_replica_never_counts_against_the_limit(counted: 
     assert memory.accounting.limit == room
 
 
-@pytest.mark.parametrize("question", ["EXISTS h h", "TYPE h", "TTL h", "OBJECT ENCODING h", "TOUCH h h", "PERSIST h"])
+@pytest.mark.parametrize(
+    "question", ["EXISTS h h", "TYPE h", "TTL h", "MEMORY USAGE h", "OBJECT ENCODING h", "TOUCH h h", "PERSIST h"]
+)
 def test_a_question_about_a_key_leaves_its_value_embedded(kv: EngineClient, question: str) -> None:
     kv("HSET", "h", *(word for number in range(100) for word in (number, "v" * 50)))
     kv.db.check_in(len(kv.db.checked_out))

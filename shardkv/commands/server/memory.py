@@ -10,6 +10,7 @@ from ...declaration.reach import Reach
 from ...declaration.spec import command, container
 from ...errors import SyntaxFault
 from ...keyspace.size_estimate import weight
+from ...keyspace.slots import key_slot
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple, Verbatim
 from ...state.context import Context
@@ -48,10 +49,11 @@ def memory_usage(ctx: Context, words: list[bytes]) -> int | None:
         if samples < 0:
             raise SyntaxFault
     name = words[2]
-    held = ctx.peek(name)
+    held = ctx.glance(name)
     if held is None:
         return None
-    return weight(name, held, expires=ctx.db.expiry(name) is not None, samples=samples or None)
+    embedded = ctx.db.values[key_slot(name)].embedded_weight(name)
+    return embedded or weight(name, held, expires=ctx.db.expiry(name) is not None, samples=samples or None)
 
 
 @command("MEMORY STATS", group="server", since=_SINCE, tips=_ALL_SHARDS)

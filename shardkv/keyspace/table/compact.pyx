@@ -231,6 +231,10 @@ cdef class KeyTable:
 
     # ---- memory
 
+    def embedded_weight(self, key, /):
+        cdef Entry *entry = find_entry(self, as_key(key))
+        return 0 if entry == NULL or entry.kind == AS_OBJECT else room_of(entry)
+
     def reweigh(self, key, /):
         cdef Key name = as_key(key)
         cdef Entry *entry = find_entry(self, name)

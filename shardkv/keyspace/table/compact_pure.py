@@ -132,6 +132,10 @@ class KeyTable:
 
     # ---- memory
 
+    def embedded_weight(self, key: bytes) -> int:
+        """``key_weight`` if the value is embedded, without copying that; otherwise 0."""
+        return 0
+
     def reweigh(self, key: bytes) -> None:
         """Record the weight of a key's value, if that is an object that can change."""
         value = self._values.get(key)
