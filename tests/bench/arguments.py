@@ -1,6 +1,7 @@
 """How the cost of a request grows with its arguments: every command that repeats some, with 1,000 and 10,000.
 
-It runs in process, with ``maxmemory``, a client that caches all keys, keyspace events and a replica's stream.
+It runs in process, with ``maxmemory``, a client that caches all keys, keyspace events and a replica's stream. The lane
+is off: it leaves long requests to Python, and that step would look like growth.
 """
 
 from __future__ import annotations
@@ -14,9 +15,8 @@ from typing import Final
 
 from shardkv.declaration.grammar import Arg, Kind
 from shardkv.declaration.spec import Command
-from shardkv.extensions import PURE
 from tests.support.command_tables import ALL_COMMANDS
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient
 
 COUNTS: Final = (1_000, 10_000)
 #: Allowed growth of the time for one argument. A quadratic request would approach 10.
@@ -102,7 +102,7 @@ def _observe(kv: EngineClient) -> None:
 
 def _time(command: Command, count: int) -> tuple[float, bool]:
     """Microseconds for each argument, and whether the reply is an error."""
-    kv, keys = EngineClient() if PURE else LaneClient(), list[str]()
+    kv, keys = EngineClient(), list[str]()
     words = [*command.name.split("|"), *chain.from_iterable(_words(arg, count, keys) for arg in command.grammar)]
     making = MAKING.get(command.name.partition(".")[0]) or MAKING.get(command.group, "PING")
     elements = 1 if len(keys) >= count or command.group == "generic" else count

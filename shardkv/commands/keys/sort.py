@@ -50,6 +50,7 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
     """Parse the options after the key. Raises ReplyError."""
     options = _Options()
     at, end = 2, len(words)
+    permitted = False  # the check reads all words, so it is made once
     while at < end:
         word = words[at].upper()
         left = end - at - 1
@@ -70,13 +71,13 @@ def _options(ctx: Context, words: list[bytes], *, may_store: bool) -> _Options:
                 options.unsorted = True  # a later BY does not undo this
             else:
                 _refuse_other_slots(ctx, "BY", words[at])
-                _refuse_other_keys(ctx, "BY")
+                permitted = permitted or _require_all_keys(ctx, "BY")
         elif word == b"GET" and left:
             at += 1
             options.gets.append(words[at])
             if words[at] != b"#":
                 _refuse_other_slots(ctx, "GET", words[at])
-            _refuse_other_keys(ctx, "GET")
+            permitted = permitted or _require_all_keys(ctx, "GET")
         else:
             raise SyntaxFault
         at += 1
@@ -94,10 +95,11 @@ def _refuse_other_slots(ctx: Context, option: str, template: bytes) -> None:
         )
 
 
-def _refuse_other_keys(ctx: Context, option: str) -> None:
-    """A pattern can refer to any key, so it requires read access to all keys."""
+def _require_all_keys(ctx: Context, option: str) -> bool:
+    """A pattern can refer to any key, so it requires read access to all keys. Raises ReplyError, or is True."""
     if not ctx.clients.access.reads_every_key(ctx.session, ctx.command, ctx.words):
         raise ReplyError(f"ERR {option} option of SORT denied due to insufficient ACL permissions.")
+    return True
 
 
 def pattern_slot(template: bytes) -> int | None:
