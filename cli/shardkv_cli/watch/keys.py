@@ -104,7 +104,7 @@ class KeyStatistics:
     default=5,
     show_default=True,
     metavar="N",
-    help="Elements sampled per collection; 0: all.",
+    help="Elements sampled where a size is not counted; 0: all.",
 )
 @access_options
 @json_option
