@@ -46,6 +46,10 @@ def _fits(fields: int, length: int, limits: HashLimits) -> bool:
     return fits(fields, length, limits.hash_max_listpack_entries, limits.hash_max_listpack_value)
 
 
+def _fits_record(fields: int, total: int) -> bool:
+    return fields <= RECORD_FIELDS_MAX and EMPTY + total <= RECORD_BYTES_MAX
+
+
 def _paired(pairs: Sequence[bytes]) -> Iterator[tuple[bytes, bytes]]:
     words = iter(pairs)
     return zip(words, words, strict=True)
@@ -68,7 +72,7 @@ class HashValue(Collection):
         fields = dict(_paired(pairs))
         if _fits(len(pairs) // 2, max(map(len, pairs), default=0), limits):
             kind = HASH
-        elif len(pairs) <= 2 * RECORD_FIELDS_MAX and EMPTY + sum(map(len, pairs)) <= RECORD_BYTES_MAX:
+        elif _fits_record(len(pairs) // 2, sum(map(len, pairs))):
             kind = RECORD
         else:
             return cls(Elements(fields))
@@ -83,6 +87,11 @@ class HashValue(Collection):
         if 2 * len(made) != len(pairs):
             raise Malformed("a duplicate field")
         return made
+
+    @staticmethod
+    def is_large(fields: int, longest: int, total: int, limits: HashLimits) -> bool:
+        """Whether ``of`` gives the large form to so many fields, with names and values of these sizes."""
+        return not _fits(fields, longest, limits) and not _fits_record(fields, total)
 
     # ---- reading
 

@@ -99,6 +99,11 @@ class SetValue(Collection):
             raise Malformed("a duplicate element")
         return made
 
+    @staticmethod
+    def is_large(count: int, longest: int, _total: int, limits: SetLimits) -> bool:
+        """Whether ``of`` gives the large form to so many members of these sizes, unless it begins with an intset."""
+        return not _fits(count, longest, limits)
+
     # ---- reading
 
     @property

@@ -73,6 +73,18 @@ class ZSetValue(Collection):
         made._fill(Elements(scores), order)
         return made
 
+    @classmethod
+    def of_parts(cls, scores: Elements[float], order: Order) -> Self:
+        """A large sorted set that takes ownership of its scores and of the order over them."""
+        made = cls()
+        made._data, made._order = scores, order
+        return made
+
+    @staticmethod
+    def is_large(count: int, longest: int, _total: int, config: Config) -> bool:
+        """Whether ``of`` gives the large form to so many members of these sizes."""
+        return not _fits(count, longest, config)
+
     def _fill(self, scores: Elements[float], order: list[Entry]) -> None:
         self._data, self._order = scores, Order.over(scores, order)
 

@@ -2,9 +2,15 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+from math import inf, nan
+from random import Random
+from struct import pack
 from typing import Any
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -13,9 +19,14 @@ from shardkv.engine.modules.tables import load_config
 from shardkv.keyspace.database import Database
 from shardkv.keyspace.slots import SLOT_COUNT
 from shardkv.persist.rdb import loader as loading
+from shardkv.persist.rdb import opcodes, payload, rows
+from shardkv.persist.rdb import proof as proving
 from shardkv.persist.rdb import writer as writing
+from shardkv.persist.rdb.codecs import DECODERS
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
+from shardkv.persist.rdb.primitives import length_bytes, short_string
+from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.slot_writer_pure import write_slot
 from shardkv.persist.rdb.writer import Snapshot
 from shardkv.values.buckets import Elements
@@ -25,7 +36,7 @@ from shardkv.values.packs import Collection, IntSet, Pack
 from shardkv.values.sets import SetValue
 from shardkv.values.zsets import ZSetValue
 
-from .test_rdb_round_trip import DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS
+from .test_rdb_round_trip import CONFIG, DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS
 
 ROOMY = load_config()
 PLAIN = (bytes, int, float, bytearray, type(None))
@@ -41,6 +52,9 @@ SMALL = st.one_of(
 )
 KEY = st.binary(max_size=8) | WORD | st.sampled_from([b"{tag}:%d" % number for number in range(9)])
 KEYS = st.dictionaries(KEY, VALUE | SMALL | WORD, max_size=12)
+ROW_TYPES = (opcodes.SET, opcodes.HASH, opcodes.ZSET_2)
+#: Numbers of members around the limits of small forms, and of an order's blocks.
+FILLING = st.sampled_from([0, 0, 55, 62, 120, 124, 250, 510])
 POLICY = st.sampled_from([b"noeviction", b"allkeys-lru", b"allkeys-lfu"])
 
 
@@ -93,6 +107,50 @@ def loaded(data: bytes, config: Config, step: int) -> Any:
     return fault, told, accounting, held, sorted(database.hash_times.items())
 
 
+def proven(data: bytes, config: Config, step: int) -> Any:
+    """The result of checking a file."""
+    proof = RdbProof(config, 1, len(data), checked=config.rdbchecksum)
+    try:
+        for start in range(0, len(data), step):
+            proof.feed(data[start : start + step])
+        proof.feed(b"")
+    except RdbFault as found:
+        return str(found)
+    return proof.offset
+
+
+def restored(body: bytes, config: Config) -> Any:
+    """The complete result of loading a payload."""
+    try:
+        value = payload.load(body, opcodes.VERSION_WRITTEN, config)
+    except RdbFault as found:
+        return str(found)
+    value.check()
+    return anatomy(value), value.memory()
+
+
+@contextmanager
+def python_only() -> Iterator[None]:
+    """Turn off the compiled loaders."""
+    with (
+        patch.object(loading, "load_keys", None),
+        patch.object(proving, "check_keys", None),
+        patch.object(rows, "large_loader", None),
+    ):
+        yield
+
+
+def body_of(kind: int, members: list[bytes], rng: Random, *, descending: bool) -> bytearray:
+    """The type and the rows of a set, hash or sorted set. Many scores are equal."""
+    entries = [(rng.choice([-inf, -0.0, 0.0, 1.5, inf, rng.random()]), member) for member in members]
+    body = bytearray((kind, *length_bytes(len(members))))
+    for score, member in sorted(entries, reverse=True) if descending else entries:
+        body += short_string(member)
+        if kind != opcodes.SET:
+            body += short_string(rng.choice(members)) if kind == opcodes.HASH else pack("<d", score)
+    return body
+
+
 @given(KEYS, st.booleans(), st.booleans(), POLICY)
 def test_a_slot_is_written_the_same(values: dict[bytes, Any], embedded: bool, compressed: bool, policy: bytes) -> None:
     config = load_config()
@@ -117,9 +175,48 @@ def test_a_file_is_loaded_the_same(
         config = load_config()
         config.set([(name.encode(), b"6") for name in LIMITS])
     config.rdbchecksum = checked
-    found = loaded(bytes(file), config, step)
-    with patch.object(loading, "load_keys", None):
-        assert loaded(bytes(file), config, step) == found
+    found = loaded(bytes(file), config, step), proven(bytes(file), config, step)
+    with python_only():
+        assert (loaded(bytes(file), config, step), proven(bytes(file), config, step)) == found
+
+
+@given(st.sampled_from(ROW_TYPES), WORDS, FILLING, st.booleans(), st.booleans(), st.data())
+def test_a_large_collection_is_loaded_the_same(
+    kind: int, words: list[bytes], more: int, descending: bool, roomy: bool, data: st.DataObject
+) -> None:
+    rng = Random(data.draw(st.integers()))
+    members = words if data.draw(st.booleans()) else list(dict.fromkeys(words))
+    members += [rng.choice([b"%d", b"member:%d", b"long" * 70 + b"%d"]) % (1000 + number) for number in range(more)]
+    body = body_of(kind, members, rng, descending=descending)
+    match data.draw(st.sampled_from(["whole", "whole", "cut", "byte", "nan", "count"])):
+        case "cut":
+            del body[rng.randrange(1, len(body)) :]
+        case "byte":
+            body[rng.randrange(1, len(body))] = rng.choice([0x80, 0x81, 0xC3, rng.randrange(256)])
+        case "nan":
+            body[max(1, len(body) - 8) :] = pack("<d", nan)
+        case "count":
+            count = rng.choice([0, len(members) - 1, len(members) + 1, 2**32, 2**63 - 1, 2**64 - 1])
+            body[1 : 1 + len(length_bytes(len(members)))] = length_bytes(count)
+    config = ROOMY if roomy else CONFIG
+    file, step = b"REDIS0010\xfe\0" + body[:1] + b"\1k" + body[1:] + b"\xff" + bytes(8), rng.randrange(50, 3000)
+    found = restored(bytes(body), config), loaded(file, config, step)
+    with python_only():
+        assert (restored(bytes(body), config), loaded(file, config, step)) == found
+
+
+@pytest.mark.skipif(rows.large_loader is None, reason="not compiled")
+@pytest.mark.parametrize("kind", ROW_TYPES)
+def test_a_collection_of_many_chunks_is_built_once_and_in_compiled_code(kind: int) -> None:
+    body = bytes(body_of(kind, [b"member:%d" % number for number in range(17_000)], Random(1), descending=True))
+    file = b"REDIS0010" + body[:1] + b"\1k" + body[1:] + b"\xff" + bytes(8)
+    assert rows.read_large(kind, body, 1, lambda *_: True, ROOMY) is not None
+    decode = Mock(wraps=DECODERS[kind])
+    with patch.dict(DECODERS, {kind: decode}):
+        found = loaded(file, ROOMY, 16_384)
+    assert (found[0], decode.call_count) == (None, 1)
+    with python_only():
+        assert loaded(file, ROOMY, len(file)) == found
 
 
 LIMITS = (

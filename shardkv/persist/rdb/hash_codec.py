@@ -12,7 +12,7 @@ from ...values.packs import HASH, RECORD
 from . import opcodes
 from .packing import Packing
 from .primitives import length_bytes, read_length, read_time
-from .rows import Decode, Unpack, read_adopted, read_count, read_packed, read_strings
+from .rows import Decode, Unpack, read_adopted, read_count, read_large, read_packed, read_strings
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -69,6 +69,9 @@ def _timed_hash_of(pairs: list[bytes], times: dict[bytes, int], config: Config) 
 
 def decode_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
     """Type 4: a sequence of strings."""
+    if large := read_large(opcodes.HASH, data, at, HashValue.is_large, config):
+        fields, _, end = large
+        return HashValue(fields), end
     count, at = read_count(data, at)
     pairs, at = read_strings(data, at, 2 * count)
     return HashValue.loaded(pairs, config), at

@@ -6,9 +6,9 @@ a pure Python build, handles that one and makes all decisions about errors. No l
 
 import sys
 
-from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.object cimport PyObject, PyTypeObject
-from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
 from ...keyspace.hash_slots cimport slot_of
@@ -30,7 +30,6 @@ cdef extern from "Python.h":
     ctypedef struct PyBytesObject:
         Py_hash_t ob_shash
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
-    char *PyBytes_AS_STRING(object) noexcept
 
 cdef PyTypeObject *STREAM = <PyTypeObject *>StreamValue
 cdef PyTypeObject *NODE = <PyTypeObject *>Node
@@ -57,169 +56,15 @@ cdef Py_ssize_t NODE_SIZE = offset_of(Node, "size")
 
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
+include "primitives.pxi"
+
 cdef enum:
-    # types and opcodes, as in opcodes.py
-    TYPE_STRING = 0
-    TYPE_SET = 2
-    TYPE_HASH = 4
-    TYPE_INTSET = 11
-    TYPE_HASH_LISTPACK = 16
-    TYPE_ZSET_LISTPACK = 17
-    TYPE_QUICKLIST_2 = 18
-    TYPE_STREAM_2 = 19
-    TYPE_SET_LISTPACK = 20
-    TYPE_STREAM_3 = 21
-    IDLE = 248
-    FREQ = 249
-    EXPIRE_MS = 252
-    NODE_PACKED = 2
-    #: The maximum output for three compressed bytes.
-    EXPANSION_MAX = 264
     #: A listpack of this many elements or more does not store its count.
     UNCOUNTED = 0xFFFF
     #: Only smaller nodes of streams are kept undecoded.
     KEPT_BYTES = 16386
     #: Bytes of a small form that is decompressed or assembled here; Python reads larger ones.
     DRAFT_MAX = 72 * 1024
-
-# ---- strings
-
-cdef struct Source:
-    const uint8_t *at
-    const uint8_t *end
-
-
-cdef struct Text:
-    const uint8_t *at  #: NULL for an integer
-    Py_ssize_t size
-    Py_ssize_t packed  #: the compressed size, or 0 if uncompressed
-    int32_t number
-
-
-cdef bint read_length(Source *source, Py_ssize_t *length) noexcept:
-    """Read a length without checking that the bytes follow. False if it is invalid."""
-    cdef uint8_t first
-    cdef uint64_t found = 0
-    cdef int width, place
-    if source.at == source.end:
-        return False
-    first = source.at[0]
-    source.at += 1
-    if first < 0x40:
-        length[0] = first
-        return True
-    if first < 0x80:
-        found = first & 0x3F
-        width = 1
-    elif first <= 0x81:
-        width = 4 if first == 0x80 else 8
-    else:
-        return False
-    if source.end - source.at < width:
-        return False
-    for place in range(width):
-        found = found << 8 | source.at[place]
-    source.at += width
-    length[0] = <Py_ssize_t>found
-    return found <= 0x7FFFFFFFFFFFFFFF
-
-
-cdef bint read_text(Source *source, Text *text) noexcept:
-    """Read a complete string in any encoding."""
-    cdef uint8_t first
-    text.packed = 0
-    if source.at == source.end:
-        return False
-    first = source.at[0]
-    if first < 0xC0:
-        if not read_length(source, &text.size) or source.end - source.at < text.size:
-            return False
-        text.at = source.at
-        source.at += text.size
-        return True
-    source.at += 1
-    if first == 0xC3:
-        if (
-            not read_length(source, &text.packed)
-            or not read_length(source, &text.size)
-            or source.end - source.at < text.packed
-            or not text.size
-            or not text.packed
-            or text.size // EXPANSION_MAX > text.packed
-        ):
-            return False
-        text.at = source.at
-        source.at += text.packed
-        return True
-    text.at = NULL
-    text.size = 1 << (first & 3)
-    if first > 0xC2 or source.end - source.at < text.size:
-        return False
-    if first == 0xC0:
-        text.number = <int8_t>source.at[0]
-    elif first == 0xC1:
-        text.number = <int16_t>(source.at[0] | source.at[1] << 8)
-    else:
-        memcpy(&text.number, source.at, 4)
-    source.at += text.size
-    return True
-
-
-cdef bint expand(const uint8_t *at, Py_ssize_t size, uint8_t *out, Py_ssize_t room) noexcept:
-    """Decompress LZF. Returns whether the output has exactly the expected size."""
-    cdef const uint8_t *end = at + size
-    cdef Py_ssize_t done = 0, length, back
-    cdef uint8_t head
-    while at < end:
-        head = at[0]
-        at += 1
-        if head < 32:
-            length = head + 1
-            if end - at < length or room - done < length:
-                return False
-            memcpy(out + done, at, length)
-            at += length
-            done += length
-            continue
-        length = (head >> 5) + 2
-        if length == 9:
-            if at == end:
-                return False
-            length += at[0]
-            at += 1
-        if at == end:
-            return False
-        back = (<Py_ssize_t>(head & 31) << 8 | at[0]) + 1
-        at += 1
-        if back > done or room - done < length:
-            return False
-        if back >= length:
-            memcpy(out + done, out + done - back, length)
-            done += length
-        else:
-            while length:
-                out[done] = out[done - back]
-                done += 1
-                length -= 1
-    return done == room
-
-
-cdef object bytes_of(Text *text):
-    """A new bytes object, or None if the text is damaged."""
-    cdef char[DIGITS_MAX] digits
-    cdef Py_ssize_t size
-    cdef object made
-    if text.at == NULL:
-        start = spell_integer(text.number, digits, &size)
-        return start[:size]
-    if not text.packed:
-        return PyBytes_FromStringAndSize(<const char *>text.at, text.size)
-    if text.size > 1:
-        made = PyBytes_FromStringAndSize(NULL, text.size)
-        if expand(text.at, text.packed, <uint8_t *>PyBytes_AS_STRING(made), text.size):
-            return made
-    return None
-
 
 # ---- small collections
 
@@ -375,7 +220,9 @@ cdef object read_stream(Source *source):
     cdef const uint8_t *pack_at
     cdef list found = []
     cdef object pack, node = None, before, number, made
-    if not read_length(source, &nodes) or not nodes:
+    cdef Source ahead = source[0]
+    cdef Extent extent
+    if not skim(TYPE_STREAM_2, &ahead, &extent) or not read_length(source, &nodes) or not nodes:
         return None
     for _ in range(nodes):
         if not read_text(source, &text) or text.at == NULL or text.packed or text.size != 16:
@@ -527,6 +374,50 @@ def load_keys(bytes data not None, Py_ssize_t start, database, config, int64_t e
     database.expiring += expiring
     database.settle()
     return done - text, keys
+
+
+cdef bint is_sound(Text *text, uint8_t *draft) except -1:
+    """Whether ``bytes_of`` would succeed."""
+    if text.packed and text.size > DRAFT_MAX:
+        return bytes_of(text) is not None
+    return not text.packed or expand(text.at, text.packed, draft, text.size)
+
+
+def check_keys(bytes data not None, Py_ssize_t start, config, bint kept):
+    """Pass over the keys that ``load_keys`` would load, and store nothing. Returns the position after the last."""
+    assert 0 <= start <= len(data)
+    cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
+    cdef Source source = Source(text + start, text + len(data))
+    cdef const uint8_t *done = source.at
+    cdef bytes buffer = PyBytes_FromStringAndSize(NULL, DRAFT_MAX)
+    cdef uint8_t *draft = <uint8_t *>PyBytes_AS_STRING(buffer)
+    cdef Limits limits
+    cdef Text word
+    cdef Form form
+    cdef Py_ssize_t seconds
+    cdef int kind
+    cdef bint valid = True
+    set_limits(&limits, config)
+    while valid and source.end - source.at > 9:
+        kind = source.at[0]
+        source.at += 1
+        if kind == EXPIRE_MS or kind == FREQ:
+            source.at += 8 if kind == EXPIRE_MS else 1
+            continue
+        if kind == IDLE:
+            valid = read_length(&source, &seconds)
+            continue
+        if kind > TYPE_STREAM_3 or not read_text(&source, &word) or not is_sound(&word, draft):
+            break
+        if kind == TYPE_STRING:
+            valid = read_text(&source, &word) and is_sound(&word, draft)
+        elif kind == TYPE_STREAM_2 or kind == TYPE_STREAM_3:
+            valid = kept and read_stream(&source) is not None
+        else:
+            valid = read_small(kind, &source, &limits, &form, draft)
+        if valid:
+            done = source.at
+    return done - text
 
 
 def take_strings(dict strings not None, dict expiries not None, bytes data not None, Py_ssize_t start):

@@ -4,9 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ...extensions import is_compiled
 from .events import Aux, Library, ModuleAux, Select
 from .faults import RdbFault, missing_database
 from .reader import RdbReader
+
+if is_compiled(".key_loader", __package__):
+    from .key_loader import check_keys
+else:
+    check_keys = None  # type: ignore[assignment]  # then the reader reads every key
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -19,7 +25,7 @@ class RdbProof:
     def __init__(self, config: Config, databases: int, size: int | None = None, *, checked: bool = False) -> None:
         self._config = config
         self._databases = databases
-        self._reader = RdbReader(config, size, keep=checked)
+        self._reader = RdbReader(config, size, keep=checked, take=None if check_keys is None else self._take)
         self.libraries: list[bytes] = []  #: sources of functions
         self.module_data: list[ModuleAux] = []
 
@@ -45,6 +51,9 @@ class RdbProof:
                     self.module_data.append(event)
                 case Library(code):
                     self.libraries.append(code)
+
+    def _take(self, data: bytes, at: int) -> int:
+        return check_keys(data, at, self._config, self._reader.keeps)
 
     def _demand(self, index: int) -> None:
         if index >= self._databases:

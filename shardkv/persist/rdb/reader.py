@@ -1,7 +1,8 @@
 """An incremental RDB parser: chunks of bytes in, events out.
 
 Lengths are untrusted, so nothing is allocated in advance. An incomplete value is parsed again when more bytes arrive.
-For a large value, the reader first waits until the buffer has grown by half.
+For a large value, the reader first waits until the buffer has grown by half. Compiled code sees that a collection is
+incomplete before it is decoded, so that its elements are built once.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from .faults import EmptyValue, RdbFault, Repairable, Short
 from .hash_templates import Templates
 from .module_codec import decode_aux
 from .primitives import crc64, read_fixed, read_length, read_string, read_time, read_uint64
-from .rows import Decode
+from .rows import Decode, measure_shortfall
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -81,7 +82,7 @@ class RdbReader:
 
     def finish(self) -> Iterator[Event]:
         """Signal the end of input and return the remaining events."""
-        yield from self._events() if self._held and not self.done else ()
+        yield from self._events(last=True) if self._held and not self.done else ()
         if not self.done:
             end = self.offset + self._held
             raise RdbFault(end, "the file ends too early" if self.offset else "not an RDB file: it is too short")
@@ -93,7 +94,7 @@ class RdbReader:
 
     # ---- internals
 
-    def _events(self) -> Iterator[Event]:
+    def _events(self, *, last: bool = False) -> Iterator[Event]:
         data = self._pending[0] if len(self._pending) == 1 else b"".join(self._pending)
         at = start = 0
         size = len(data)
@@ -137,6 +138,9 @@ class RdbReader:
                         key = data[begin:at]
                     else:
                         key, at = read_string(data, at + 1)
+                    # If the rest will never come, the decoder names the fault.
+                    if not last and (lack := measure_shortfall(kind, data, at)) and self._may_reach(size + lack):
+                        raise Short(size + lack)
                     try:
                         value, at = decode(data, at, config)
                     except EmptyValue as empty:
@@ -198,7 +202,8 @@ class RdbReader:
                 start = at
                 expires = idle = freq = None
         except Malformed as malformed:
-            raise RdbFault(self.offset + start, str(malformed)) from None
+            self.offset += start
+            raise RdbFault(self.offset, str(malformed)) from None
         except Short as short:
             self._wait(data, start, short.need)
         except IndexError:
@@ -248,11 +253,16 @@ class RdbReader:
             raise RdbFault(self.offset + at, "RDB CRC error, the checksum of the file is wrong")
         return Ended(True), end
 
+    def _may_reach(self, position: int) -> bool:
+        """Whether the file may have so many bytes after those that are parsed."""
+        return self._size is None or self.offset + position <= self._size
+
     def _wait(self, data: bytes, start: int, need: int) -> None:
         """Buffer the unparsed bytes until ``data`` has at least ``need``."""
         need = max(need, len(data) + 1)
-        if self._size is not None and self.offset + need > self._size:
-            raise RdbFault(self.offset + start, "a length exceeds the end of the file")
+        if not self._may_reach(need):
+            self.offset += start
+            raise RdbFault(self.offset, "a length exceeds the end of the file")
         if start:
             self._crc = crc64(memoryview(data)[:start], self._crc)
             self.offset += start

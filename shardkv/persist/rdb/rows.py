@@ -5,10 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeAlias
 
+from ...extensions import is_compiled
 from ...values.packs import LONGEST_MAX, ROWS_MAX, Pack, adopt
 from .faults import EmptyValue, Short
 from .packing import Packing
 from .primitives import read_length, read_string
+
+if is_compiled(".large_loader", __package__):
+    from . import large_loader
+else:
+    large_loader = None  # type: ignore[assignment]  # then the codecs read every element
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -19,6 +25,19 @@ Decode: TypeAlias = "Callable[[bytes, int, Config], tuple[Any, int]]"
 Encode: TypeAlias = Callable[[Any, list[bytes], Packing], int]
 #: From a packed string to its elements.
 Unpack: TypeAlias = Callable[[bytes], list[bytes]]
+#: ``is_large(rows, longest, total, config)``: whether a collection whose strings have at least these sizes is large.
+IsLarge: TypeAlias = "Callable[[int, int, int, Config], bool]"
+
+
+def read_large(kind: int, data: bytes, at: int, is_large: IsLarge, config: Config) -> tuple[Any, Any, int] | None:
+    """A set, hash or sorted set in compiled code: its ``Elements``, its ``Order`` or None, and the position after it.
+    None leaves the value to the caller: it is small, incomplete or invalid, or the code is not compiled."""
+    return None if large_loader is None else large_loader.read_large(kind, data, at, is_large, config)
+
+
+def measure_shortfall(kind: int, data: bytes, at: int) -> int:
+    """How many bytes a collection is known to lack, without decoding it."""
+    return 0 if large_loader is None else large_loader.measure_shortfall(kind, data, at)
 
 
 def read_strings(data: bytes, at: int, count: int) -> tuple[list[bytes], int]:

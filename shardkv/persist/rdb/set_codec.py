@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ...resp.numbers import integer_of
 from ...values import listpack
 from ...values.corruption import Malformed
 from ...values.packs import SET, IntSet
@@ -12,7 +13,7 @@ from . import intset, opcodes
 from .faults import EmptyValue
 from .packing import Packing
 from .primitives import length_bytes, read_string
-from .rows import read_adopted, read_count, read_packed, read_strings
+from .rows import read_adopted, read_count, read_large, read_packed, read_strings
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -30,8 +31,12 @@ def encode_set(value: SetValue, out: list[bytes], packing: Packing) -> int:
 
 def decode_set(data: bytes, at: int, config: Config) -> tuple[SetValue, int]:
     """Type 2: a sequence of strings."""
-    count, at = read_count(data, at)
-    members, at = read_strings(data, at, count)
+    count, first = read_count(data, at)
+    may_be_intset = count <= config.set_max_intset_entries and integer_of(read_string(data, first)[0]) is not None
+    if not may_be_intset and (large := read_large(opcodes.SET, data, at, SetValue.is_large, config)):
+        elements, _, end = large
+        return SetValue(elements), end
+    members, at = read_strings(data, first, count)
     return SetValue.loaded(members, config), at
 
 

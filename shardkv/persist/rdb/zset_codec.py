@@ -13,7 +13,7 @@ from . import opcodes, ziplist
 from .faults import Short
 from .packing import Packing
 from .primitives import length_bytes, read_string
-from .rows import Unpack, read_adopted, read_count, read_packed
+from .rows import Unpack, read_adopted, read_count, read_large, read_packed
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -59,6 +59,9 @@ def decode_zset(data: bytes, at: int, config: Config) -> tuple[ZSetValue, int]:
 
 def decode_zset_2(data: bytes, at: int, config: Config) -> tuple[ZSetValue, int]:
     """Type 5: strings and doubles."""
+    if large := read_large(opcodes.ZSET_2, data, at, ZSetValue.is_large, config):
+        scores, order, end = large
+        return ZSetValue.of_parts(scores, order), end
     count, at = read_count(data, at)
     found: dict[bytes, float] = {}
     read, size = _DOUBLE.unpack_from, len(data)

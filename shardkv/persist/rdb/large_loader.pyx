@@ -1,0 +1,184 @@
+"""Compiled loading of hashes, sets and sorted sets from RDB bytes directly into their large forms.
+
+A reader here returns None unless the value is complete, valid and large. The Python codec then reads it, and makes all
+decisions about errors. Nothing is allocated before every element was seen to be there.
+"""
+
+import sys
+
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from libc.string cimport memcmp
+
+from ...values cimport compact_buckets as large
+from ...values.compact_buckets cimport CompactBuckets, Element
+from ...values.order cimport ROOM, Block, Order
+from ...values.pages cimport allocate_block
+
+if sys.byteorder != "little":
+    raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
+
+include "primitives.pxi"
+
+cdef extern from "stdlib.h":
+    void qsort(void *, size_t, size_t, int (*)(const void *, const void *) noexcept) noexcept
+
+cdef enum:
+    BATCH = 16  #: rows whose buckets are fetched into the cache together
+    CACHED = 1 << 14  #: the buckets of fewer rows stay in the cache
+    FILL = ROOM - 1  #: entries of a block, as when they are added in order
+
+
+cdef Source source_of(bytes data, Py_ssize_t start) noexcept:
+    cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
+    return Source(text + min(<size_t>start, <size_t>len(data)), text + len(data))
+
+
+def measure_shortfall(int kind, bytes data not None, Py_ssize_t start):
+    """How many bytes the rows or nodes of a collection lack at least. 0 if they are complete or invalid, or if ``kind``
+    is another type."""
+    cdef Source source = source_of(data, start)
+    cdef Extent extent
+    cdef Py_ssize_t size = 0
+    if kind not in (
+        TYPE_LIST, TYPE_SET, TYPE_HASH, TYPE_ZSET_2, TYPE_QUICKLIST_2,
+        TYPE_STREAM_2, TYPE_STREAM_3, TYPE_STREAM_4, TYPE_STREAM_5,
+    ) or skim(kind, &source, &extent):
+        return 0
+    if source.end - source.at < 19:  # the longest head of a string: a mark and two lengths
+        return 1
+    source.at += source.at[0] == 0xC3
+    return max(0, size - (source.end - source.at)) if read_length(&source, &size) else 0
+
+
+# ---- elements
+
+cdef bint read_word(Source *source, large.Text *word, char *digits, list expanded) except -1:
+    """Read a string, which then lies in the source, in ``digits`` or in an object that is added to ``expanded``."""
+    cdef Text text
+    if not read_text(source, &text):
+        return False
+    if text.at == NULL:
+        word.start = spell_integer(text.number, digits, &word.size)
+    elif text.packed:
+        made = bytes_of(&text)
+        if made is None:
+            return False
+        expanded.append(made)
+        word[0] = large.Text(PyBytes_AS_STRING(made), text.size)
+    else:
+        word[0] = large.Text(<const char *>text.at, text.size)
+    return True
+
+
+cdef CompactBuckets read_rows(int kind, Source *source, Element **members):
+    """The rows of a collection that was skimmed; None if one is damaged or repeated. ``members``, unless it is NULL,
+    receives the elements from its end to its start."""
+    cdef large.Search[BATCH] searches
+    cdef large.Text[BATCH] values
+    cdef char[2 * BATCH][DIGITS_MAX] digits
+    cdef int flags = large.AS_TRUE if kind == TYPE_SET else large.AS_BYTES if kind == TYPE_HASH else large.AS_FLOAT
+    cdef Py_ssize_t rows = 0, left
+    cdef int count, row
+    cdef double score
+    cdef Element *element
+    cdef list expanded = []
+    read_length(source, &rows)
+    cdef CompactBuckets made = CompactBuckets.__new__(CompactBuckets, range(rows))  # empty, with buckets for so many
+    left = rows
+    while left:
+        count = min(left, <Py_ssize_t>BATCH)
+        for row in range(count):
+            searches[row].buckets = <void *>made
+            if not read_word(source, &searches[row].key, digits[2 * row], expanded):
+                return None
+            values[row] = large.Text(<const char *>source.at, sizeof(score) if kind == TYPE_ZSET_2 else 0)
+            source.at += values[row].size
+            if kind == TYPE_ZSET_2:
+                memcpy(&score, values[row].start, sizeof(score))
+                if score != score:
+                    return None
+            elif kind == TYPE_HASH and not read_word(source, &values[row], digits[2 * row + 1], expanded):
+                return None
+        if rows > CACHED:
+            large.prefetch_searches(searches, count)
+        for row in range(count):
+            element = made.store(searches[row].key, flags, values[row])
+            left -= 1
+            if made.count != rows - left:
+                return None
+            if members != NULL:
+                members[left] = element
+        if expanded:
+            del expanded[:]
+    return made
+
+
+# ---- the order of a sorted set
+
+cdef int compare_members(const void *first, const void *second) noexcept:
+    return compare((<Element **>first)[0], (<Element **>second)[0])
+
+
+cdef inline int compare(Element *one, Element *other) noexcept:
+    cdef double score = large.float_of(one), other_score = large.float_of(other)
+    if score != other_score:
+        return -1 if score < other_score else 1
+    cdef large.Text text = large.key_of(one), other_text = large.key_of(other)
+    cdef int way = memcmp(text.start, other_text.start, min(text.size, other_text.size))
+    return way if way else (text.size > other_text.size) - (text.size < other_text.size)
+
+
+cdef Order order_of(CompactBuckets scores, Element **members):
+    """The order of all elements, built block by block. They are usually stored in descending order."""
+    cdef Py_ssize_t count = scores.count, at
+    cdef int blocks = max(1, (count + FILL - 2) // FILL), room
+    cdef Order made = Order.over(scores, ())
+    cdef Block *block = made.blocks[0]
+    for at in range(1, count):
+        if compare(members[at - 1], members[at]) > 0:
+            qsort(members, count, sizeof(Element *), compare_members)
+            break
+    room = made.room
+    while room < blocks:
+        room *= 2
+    if not made.make_room(room):
+        raise MemoryError
+    for at in range(count):
+        if block.count == FILL and made.many < blocks:
+            block = <Block *>allocate_block(&made.held, sizeof(Block))
+            if block == NULL:
+                raise MemoryError
+            block.count = 0
+            made.blocks[made.many] = block
+            made.many += 1
+        members[at].flags |= large.SHARED
+        block.member[block.count] = members[at]
+        block.score[block.count] = made.last[made.many - 1] = large.float_of(members[at])
+        block.count += 1
+    made.size = count
+    made.recount()
+    return made
+
+
+def read_large(int kind, bytes data not None, Py_ssize_t start, is_large, limits):
+    """See ``rows.read_large``."""
+    cdef Source source = source_of(data, start), ahead = source
+    cdef Extent extent
+    cdef Element **members = NULL
+    assert kind in (TYPE_SET, TYPE_HASH, TYPE_ZSET_2)
+    if not skim(kind, &ahead, &extent) or not extent.rows:
+        return None
+    if not is_large(extent.rows, extent.longest, extent.total, limits):
+        return None
+    if kind == TYPE_ZSET_2:
+        members = <Element **>PyMem_Malloc(extent.rows * sizeof(Element *))
+        if members == NULL:
+            raise MemoryError
+    try:
+        elements = read_rows(kind, &source, members)
+        if elements is None:
+            return None
+        order = None if members == NULL else order_of(elements, members)
+        return elements, order, len(data) - (source.end - source.at)
+    finally:
+        PyMem_Free(members)
