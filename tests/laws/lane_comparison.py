@@ -209,11 +209,12 @@ def gate_transactions(kv: EngineClient) -> None:
 
 def split(db: Database, slot: int) -> None:
     """Give a slot the buckets of a large one. One key stays, to keep them."""
-    keys = [b"{%b}%d" % (tag_of_slot(slot), number) for number in range(LARGE_SLOT + 1)]
+    db.put(b"{%b}stays" % tag_of_slot(slot), b"")
+    table, keys = db.values[slot], [b"%d" % number for number in range(LARGE_SLOT)]
     for key in keys:
-        db.put(key, b"")
-    for key in keys[1:]:
-        db.remove(key)
+        table.put(key, b"")
+    for key in keys:
+        table.pop(key)
 
 
 def state(kv: EngineClient) -> Any:

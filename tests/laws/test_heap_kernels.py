@@ -60,10 +60,11 @@ def test_a_pass_frees_the_pages_that_the_keys_can_do_without() -> None:
 
 def compact_alone() -> None:
     kv = LaneClient()
+    kv.pipeline(("SET", "gap", "v" * 500), ("DEL", "gap"))
+    if heap.figures().allocated == heap.figures().resident:
+        return  # the sanitized build has no pages
     thin_out(kv, 6000)
     compaction, thin = kv.engine.keys.compaction, heap.figures()
-    if thin.allocated == thin.resident:
-        return  # the sanitized build has no pages
     assert thin.reclaimable > 4 * MB
     kv("CONFIG", "SET", "activedefrag", "no", "active-defrag-threshold-lower", 0)
     assert not compaction.step(lambda: True)
