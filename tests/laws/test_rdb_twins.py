@@ -34,6 +34,8 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.packs import Collection, IntSet, Pack
 from shardkv.values.sets import SetValue
+from shardkv.values.stream_groups import Group
+from shardkv.values.streams import StreamValue
 from shardkv.values.zsets import ZSetValue
 
 from .test_rdb_round_trip import CONFIG, DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS
@@ -160,6 +162,37 @@ def test_a_slot_is_written_the_same(values: dict[bytes, Any], embedded: bool, co
     written = b"".join(Snapshot([database], config, NOW))
     with patch.object(writing, "write_slot", write_slot):
         assert b"".join(Snapshot([database], config, NOW)) == written
+
+
+def a_long_stream(words: list[bytes], *, grouped: bool) -> StreamValue:
+    """A stream with an entry for each word, and one that is too long for the compiled writer."""
+    value = StreamValue()
+    for number, word in enumerate([*words, b"x" * 20_000, b"last"], 1):
+        value.append(number << 64, [b"field", word], max_entries=100, max_bytes=4096)
+    if grouped:
+        group = value.groups[b"group"] = Group(1 << 64, 1)
+        group.deliver(1 << 64, group.add_consumer(b"reader", NOW), NOW, 1)
+    return value
+
+
+@pytest.mark.skipif(writing.write_slot is write_slot, reason="not compiled")
+def test_large_values_and_slots_are_written_the_same_in_small_chunks() -> None:
+    rng = Random(1)
+    words = [rng.randbytes(100) for _ in range(4000)]
+    values: dict[bytes, Any] = {
+        b"list": ListValue.of([*words, b"x" * 16_378, b"y" * 20_000], -2),
+        b"set": SetValue.of(words, ROOMY),
+        b"hash": HashValue.of(words + words[::-1], ROOMY),
+        b"zset": ZSetValue.of({word: word[0] for word in words}, ROOMY),
+        b"stream": a_long_stream(words, grouped=False),
+        b"grouped": a_long_stream(words, grouped=True),
+        **{b"{tag}%d" % number: word for number, word in enumerate(words)},
+    }
+    database = filled(values, True)
+    chunks = list(Snapshot([database], ROOMY, NOW))
+    assert max(map(len, chunks)) < 4 * writing.CHUNK
+    with patch.object(writing, "write_slot", write_slot):
+        assert b"".join(Snapshot([database], ROOMY, NOW)) == b"".join(chunks)
 
 
 @given(KEYS, POLICY, st.booleans(), st.booleans(), st.integers(1, 3000), st.data())

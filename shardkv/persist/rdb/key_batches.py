@@ -11,7 +11,7 @@ from .faults import RdbFault
 from .packing import Packing
 from .payload import sealed, unsealed
 from .reader import RdbReader
-from .writer import write_slot
+from .writer import write_keys
 
 if is_compiled(".key_loader", __package__):
     from .key_loader import take_strings
@@ -36,7 +36,7 @@ class KeyBatch(NamedTuple):
 
 def dump_keys(database: Database, slot: int, keys: list[bytes], config: Config) -> bytes:
     """Those of a slot's ``keys`` that exist, with their expiry times. Raises SaveError."""
-    return sealed(write_slot(database.values[slot], Packing.of(config, compress=False), None, keys))
+    return sealed(write_keys(database.values[slot], Packing.of(config, compress=False), keys))
 
 
 def load_keys(payload: bytes, config: Config) -> KeyBatch:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
@@ -27,19 +28,25 @@ _PLAIN: Final = length_bytes(opcodes.PLAIN)
 
 def encode_list(value: ListValue, out: list[bytes], packing: Packing) -> int:
     """A list in nodes of listpacks."""
-    nodes: list[bytes] = []
-    for node in value.nodes:
-        if node.size < listpack.DISPUTED_MIN:
-            nodes.append(_PACKED + packing.blob(bytes(node)))
-            continue
-        for plain, run in groupby(node, _is_plain):
-            if plain:
-                nodes += (_PLAIN + packing.text(element) for element in run)
-            else:
-                nodes.append(_PACKED + packing.blob(bytes(Pack(LIST, list(run)))))
-    out.append(length_bytes(len(nodes)))
-    out += nodes
+    out += encode_nodes(value, packing)
     return opcodes.LIST_QUICKLIST_2
+
+
+def encode_nodes(value: ListValue, packing: Packing) -> Iterator[bytes]:
+    """The number of nodes, and then one at a time."""
+    yield length_bytes(sum(1 if node.size < listpack.DISPUTED_MIN else len(_divide(node)) for node in value.nodes))
+    for node in value.nodes:
+        for part in (node,) if node.size < listpack.DISPUTED_MIN else _divide(node):
+            yield _PLAIN + packing.text(part) if isinstance(part, bytes) else _PACKED + packing.blob(bytes(part))
+
+
+def _divide(node: Pack) -> list[Pack | bytes]:
+    """The elements of a node that must be plain, and listpacks of the others."""
+    parts: list[Pack | bytes] = []
+    for plain, run in groupby(node, _is_plain):
+        elements = list(run)
+        parts += elements if plain else (Pack(LIST, elements),)
+    return parts
 
 
 def _is_plain(element: bytes) -> bool:

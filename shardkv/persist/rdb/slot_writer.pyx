@@ -2,6 +2,9 @@
 
 Strings and collections are written directly from their in-memory form. The Python codecs write the rest: field expiry,
 consumer groups, long lists and large listpacks.
+
+A saving child must need little memory of its own. So the output is handed on in chunks, also from within a large value,
+and the reference counts of the objects that hold the data stay as they are: a change would copy their pages.
 """
 
 import sys
@@ -13,12 +16,13 @@ from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, u
 from libc.string cimport memcpy, memset
 
 from ...keyspace.table.compact cimport (
-    AS_OBJECT, AS_TEXT, Bucket, Entry, Key, KeyTable, entry_of, expiry_of, find_entry, key_of, key_size_of, object_of,
+    AS_OBJECT, AS_TEXT, Entry, Key, KeyTable, entry_of, expiry_of, find_entry, key_of, key_size_of, object_of,
     prefetch_bucket, value_of, value_size_of, view_value,
 )
 from ...values cimport compact_buckets as large
 from ...values.hashes import HashValue
 from ...values.listpack import Listpack
+from ...values.lists import ListValue
 from ...values.order cimport Block, Order
 from ...values.pack_format cimport (
     AS_HASH, AS_INTSET, AS_LIST, AS_RECORD, AS_SET, AS_ZSET, DIGITS_MAX, PACK_END, PACK_HEADER, Encoded, element_text,
@@ -27,8 +31,10 @@ from ...values.pack_format cimport (
 )
 from ...values.packs import Collection
 from ...values.sets import SetValue
+from ...values.stream_nodes import Node
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
+from . import list_codec, stream_codec
 from .codecs import encode_value
 from ...values.fields cimport field_of, offset_of
 from .lzf import compress
@@ -38,14 +44,17 @@ if sys.byteorder != "little":
 
 cdef extern from "Python.h":
     PyObject *Py_None
+    void prefetch_line "__builtin_prefetch"(const void *) noexcept
     PyObject *kind_of "(PyObject *)Py_TYPE"(PyObject *) noexcept
     char *PyBytes_AS_STRING(PyObject *) noexcept
     Py_ssize_t PyBytes_GET_SIZE(PyObject *) noexcept
     unsigned long long PyLong_AsUnsignedLongLongMask(object) except? -1
     char *PyByteArray_AS_STRING(PyObject *) noexcept
+    Py_ssize_t PyByteArray_GET_SIZE(PyObject *) noexcept
     PyObject *PyTuple_GET_ITEM(PyObject *, Py_ssize_t) noexcept
 
 cdef PyObject *HASH = <PyObject *>HashValue
+cdef PyObject *LIST = <PyObject *>ListValue
 cdef PyObject *SET = <PyObject *>SetValue
 cdef PyObject *ZSET = <PyObject *>ZSetValue
 cdef PyObject *STREAM = <PyObject *>StreamValue
@@ -54,6 +63,7 @@ cdef PyObject *LISTPACK = <PyObject *>Listpack
 cdef Py_ssize_t DATA = offset_of(Collection, "_data")
 cdef Py_ssize_t TIMES = offset_of(HashValue, "_times")
 cdef Py_ssize_t ORDER = offset_of(ZSetValue, "_order")
+cdef Py_ssize_t NODE_DATA = offset_of(Node, "data")
 
 cdef enum:
     # types and opcodes, as in opcodes.py
@@ -75,6 +85,9 @@ cdef enum:
     DISPUTED_MIN = 16386
     #: The flag of an entry whose fields are those of its node.
     SAME_FIELDS = 2
+    #: A collection of up to so many bytes in memory, or a stream of so many nodes, is written in one step.
+    STEP_BYTES = 1 << 18
+    STEP_NODES = 16
 
 
 cdef struct Sheet:
@@ -189,9 +202,10 @@ cdef int put_text(Sheet *out, const char *text, Py_ssize_t size, PyObject *owner
     return put_blob(out, text, size, owner, compressed)
 
 
-# ---- collections: each function gives the type, or BY_PYTHON with nothing written
+# ---- collections
 
 cdef int put_small(Sheet *out, int kind, uint8_t *start, bint compressed) except -1:
+    """Write a small form and return its type, or BY_PYTHON with nothing written."""
     cdef char[DIGITS_MAX] buffer
     cdef const char *text
     cdef uint8_t *at = pack_first(start)
@@ -218,32 +232,40 @@ cdef inline int put_piece(Sheet *out, large.Text text, bint compressed) except -
     return put_text(out, text.start, text.size, NULL, compressed)
 
 
-cdef int put_large(Sheet *out, PyObject *value, bint compressed) except -1:
-    """A hash, set or sorted set. It changes no reference count, so that a forked child copies no page."""
-    cdef PyObject *data = field_of(value, DATA)
-    cdef bint is_hash = kind_of(value) == HASH
+cdef int large_type(PyObject *value) noexcept:
+    """The type of a hash, set or sorted set, or BY_PYTHON."""
+    if kind_of(field_of(value, DATA)) != <PyObject *>large.CompactBuckets:
+        return BY_PYTHON
+    if kind_of(value) == HASH:
+        return TYPE_HASH if field_of(value, TIMES) == Py_None else BY_PYTHON
+    return TYPE_SET if kind_of(value) == SET else TYPE_ZSET_2
+
+
+cdef bint put_rows(Sheet *out, PyObject *value, Py_ssize_t part, bint compressed) except -1:
+    """Write one bucket of a large hash or set, or one block of a sorted set. False if there is no such part."""
+    cdef PyObject *data = field_of(value, ORDER if kind_of(value) == ZSET else DATA)
     cdef large.Bucket *bucket
     cdef Block *block
-    cdef Py_ssize_t index, place
-    if kind_of(data) != <PyObject *>large.CompactBuckets or (is_hash and field_of(value, TIMES) != Py_None):
-        return BY_PYTHON
-    put_length(out, (<large.CompactBuckets>data).count)
+    cdef Py_ssize_t place
     if kind_of(value) == ZSET:
-        data = field_of(value, ORDER)
-        for index in reversed(range((<Order>data).many)):
-            block = (<Order>data).blocks[index]
-            for place in reversed(range(block.count)):
-                put_piece(out, large.key_of(block.member[place]), compressed)
-                put(out, &block.score[place], 8)
-        return TYPE_ZSET_2
-    for index in range((<large.CompactBuckets>data).bucket_count):
-        bucket = &(<large.CompactBuckets>data).buckets[index]
-        large.prefetch_elements(bucket)
-        for place in range(bucket.count):
-            put_piece(out, large.key_of(large.element_at(bucket, place)), compressed)
-            if is_hash:
-                put_piece(out, large.value_of(large.element_at(bucket, place)), compressed)
-    return TYPE_HASH if is_hash else TYPE_SET
+        if part >= (<Order>data).many:
+            return False
+        block = (<Order>data).blocks[(<Order>data).many - 1 - part]
+        for place in range(block.count):
+            prefetch_line(block.member[place])
+        for place in reversed(range(block.count)):
+            put_piece(out, large.key_of(block.member[place]), compressed)
+            put(out, &block.score[place], 8)
+        return True
+    if part >= (<large.CompactBuckets>data).bucket_count:
+        return False
+    bucket = &(<large.CompactBuckets>data).buckets[part]
+    large.prefetch_elements(bucket)
+    for place in range(bucket.count):
+        put_piece(out, large.key_of(large.element_at(bucket, place)), compressed)
+        if kind_of(value) == HASH:
+            put_piece(out, large.value_of(large.element_at(bucket, place)), compressed)
+    return True
 
 
 # ---- the listpack of a stream's node
@@ -377,7 +399,8 @@ cdef int put_key_of_node(Sheet *out, object id) except -1:
 
 cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except -1:
     """Write a node's entries as Redis's listpack; False if it must be left to Python."""
-    cdef object data = node.data, first = node.first
+    cdef PyObject *data = field_of(<PyObject *>node, NODE_DATA)
+    cdef object first = node.first
     cdef tuple fields = node.fields
     cdef uint64_t sequence = PyLong_AsUnsignedLongLongMask(first)
     cdef Py_ssize_t entries = node.count, width = len(fields), elements, own, i, place, size = 0
@@ -385,13 +408,15 @@ cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except
     cdef const char *text = NULL
     cdef Packed packed, names
     cdef PyObject *field
-    if kind_of(<PyObject *>data) == LISTPACK:
-        put_blob(out, PyBytes_AS_STRING(<PyObject *>data), len(data), <PyObject *>data, compressed)
+    if kind_of(data) == LISTPACK:
+        put_blob(out, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data), NULL, compressed)
         return True
-    packed.at = <const uint8_t *>(
-        PyByteArray_AS_STRING(<PyObject *>data) if type(data) is bytearray else PyBytes_AS_STRING(<PyObject *>data)
-    )
-    packed.end = packed.at + len(data)
+    if kind_of(data) == <PyObject *>bytearray:
+        packed.at = <const uint8_t *>PyByteArray_AS_STRING(data)
+        packed.end = packed.at + PyByteArray_GET_SIZE(data)
+    else:
+        packed.at = <const uint8_t *>PyBytes_AS_STRING(data)
+        packed.end = packed.at + PyBytes_GET_SIZE(data)
     begin_pack(pack)
     add_integer(pack, entries)
     add_integer(pack, 0)
@@ -445,97 +470,155 @@ cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except
     return put_pack(out, pack, elements, compressed)
 
 
-cdef int put_stream(Sheet *out, Sheet *pack, object value, bint compressed) except -1:
-    """A stream without groups."""
-    cdef Py_ssize_t before = out.size, count = 0
-    cdef object node
-    if value.groups or value.producers is not None:
-        return BY_PYTHON
-    for node in value.nodes:
-        if node.count:
-            count += 1
-    put_length(out, count)
-    for node in value.nodes:
-        if node.count:
-            put_key_of_node(out, node.first)
-            if not put_node(out, pack, node, compressed):
-                out.size = before
-                return BY_PYTHON
-    put_length(out, value.length)
-    put_id(out, value.last_id)
-    put_id(out, value.first_id)
-    put_id(out, value.max_deleted_id)
-    put_length(out, value.entries_added)
-    put_length(out, 0)
-    return TYPE_STREAM_2
+# ---- keys
+
+cdef class Writer:
+    """Writes keys to a buffer. A large value is written in *steps*: an iterator, each of whose items is either bytes to
+    append or None, after it has written some itself. No pointer is kept from one step to the next."""
+
+    cdef Sheet out, pack
+    cdef object packing, mark
+    cdef bint compressed
+    cdef object steps  #: what is left of the last key, or None
+
+    def __cinit__(self, packing, mark):
+        self.packing, self.mark, self.compressed = packing, mark, packing.compressed
+
+    def __dealloc__(self):
+        PyMem_Free(self.out.start)
+        PyMem_Free(self.pack.start)
+
+    cdef bytes take(self):
+        """Empty the buffer."""
+        cdef bytes chunk = PyBytes_FromStringAndSize(self.out.start, self.out.size)
+        self.out.size = 0
+        return chunk
+
+    def row_steps(self, value):
+        cdef Py_ssize_t part = 0
+        while put_rows(&self.out, <PyObject *>value, part, self.compressed):
+            part += 1
+            yield None
+
+    cdef int put_large(self, PyObject *value) except -1:
+        cdef PyObject *data = field_of(value, DATA)
+        cdef Py_ssize_t part = 0
+        put_length(&self.out, (<large.CompactBuckets>data).count)
+        if (<large.CompactBuckets>data).size.bytes > STEP_BYTES:
+            self.steps = self.row_steps(<object>value)
+            return 0
+        while put_rows(&self.out, value, part, self.compressed):
+            part += 1
+        return 0
+
+    cdef int put_bytes(self, piece) except -1:
+        return put(&self.out, <const char *>piece, len(piece)) if piece else 0
+
+    cdef int put_nodes(self, list nodes) except -1:
+        for node in nodes:
+            put_key_of_node(&self.out, node.first)
+            if not put_node(&self.out, &self.pack, node, self.compressed):
+                self.put_bytes(self.packing.blob(stream_codec.node_blob(node)))
+        return 0
+
+    def stream_steps(self, value, list nodes):
+        cdef list rest = []
+        for first in range(0, len(nodes), STEP_NODES):
+            self.put_nodes(nodes[first : first + STEP_NODES])
+            yield None
+        stream_codec.encode_after_nodes(value, rest, self.packing)
+        yield from rest
+
+    cdef int put_stream(self, value) except -1:
+        cdef list nodes = [node for node in value.nodes if node.count]
+        put_length(&self.out, len(nodes))
+        if len(nodes) > STEP_NODES or value.groups or value.producers is not None:
+            self.steps = self.stream_steps(value, nodes)
+            return stream_codec.type_for(value)
+        self.put_nodes(nodes)
+        put_length(&self.out, value.length)
+        put_id(&self.out, value.last_id)
+        put_id(&self.out, value.first_id)
+        put_id(&self.out, value.max_deleted_id)
+        put_length(&self.out, value.entries_added)
+        put_length(&self.out, 0)
+        return TYPE_STREAM_2
+
+    cdef int put_value(self, Entry *entry) except -1:
+        """Write a value's body, or leave its ``steps``, and return its type."""
+        cdef PyObject *kind = kind_of(object_of(entry)) if entry.kind == AS_OBJECT else NULL
+        cdef int made = BY_PYTHON
+        if entry.kind == AS_TEXT:
+            put_text(&self.out, value_of(entry), value_size_of(entry), NULL, self.compressed)
+            return TYPE_STRING
+        if entry.kind > AS_OBJECT:
+            made = put_small(&self.out, entry.kind, <uint8_t *>value_of(entry), self.compressed)
+        elif kind == HASH or kind == SET or kind == ZSET:
+            made = large_type(object_of(entry))
+            if made != BY_PYTHON:
+                self.put_large(object_of(entry))
+        elif kind == STREAM:
+            return self.put_stream(<object>object_of(entry))
+        elif kind == LIST:
+            self.steps = list_codec.encode_nodes(<object>object_of(entry), self.packing)
+            return TYPE_QUICKLIST_2
+        if made != BY_PYTHON:
+            return made
+        value = view_value(entry)
+        if type(value) is int:
+            value = b"%d" % value
+        if type(value) is bytes:
+            put_text(&self.out, <bytes>value, len(value), <PyObject *>value, self.compressed)
+            return TYPE_STRING
+        self.steps = []
+        return encode_value(value, self.steps, self.packing, key_of(entry)[: key_size_of(entry)], True)
+
+    cdef object put_key(self, Entry *entry):
+        """Write a key, and return the steps that are left of it, or None."""
+        if entry.expires:
+            put_byte(&self.out, EXPIRE_MS)
+            put(&self.out, expiry_of(entry), 8)
+        if self.mark is not None:
+            self.put_bytes(self.mark(key_of(entry)[: key_size_of(entry)]))
+        cdef Py_ssize_t place = self.out.size
+        put_byte(&self.out, TYPE_STRING)
+        put_text(&self.out, key_of(entry), key_size_of(entry), NULL, self.compressed)
+        cdef int kind = self.put_value(entry)
+        self.out.start[place] = <char>kind
+        steps, self.steps = self.steps, None
+        return steps
 
 
-cdef int put_value(Sheet *out, Sheet *pack, Entry *entry, object packing, bint compressed) except -1:
-    """Write a value's body and return its type."""
-    cdef PyObject *kind = kind_of(object_of(entry)) if entry.kind == AS_OBJECT else NULL
-    cdef int made = BY_PYTHON
-    if entry.kind == AS_TEXT:
-        put_text(out, value_of(entry), value_size_of(entry), NULL, compressed)
-        return TYPE_STRING
-    if entry.kind > AS_OBJECT:
-        made = put_small(out, entry.kind, <uint8_t *>value_of(entry), compressed)
-    elif kind == HASH or kind == SET or kind == ZSET:
-        made = put_large(out, object_of(entry), compressed)
-    elif kind == STREAM:
-        made = put_stream(out, pack, <object>object_of(entry), compressed)
-    if made != BY_PYTHON:
-        return made
-    value = view_value(entry)
-    if type(value) is int:
-        value = b"%d" % value
-    if type(value) is bytes:
-        put_text(out, <bytes>value, len(value), <PyObject *>value, compressed)
-        return TYPE_STRING
-    cdef list pieces = []
-    made = encode_value(value, pieces, packing, key_of(entry)[: key_size_of(entry)], True)
-    for piece in pieces:
-        put(out, PyBytes_AS_STRING(<PyObject *>piece), len(piece))
-    return made
-
-
-cdef int put_key(Sheet *out, Sheet *pack, Entry *entry, object packing, bint compressed, object mark) except -1:
-    if entry.expires:
-        put_byte(out, EXPIRE_MS)
-        put(out, expiry_of(entry), 8)
-    if mark is not None:
-        marked = mark(key_of(entry)[: key_size_of(entry)])
-        put(out, PyBytes_AS_STRING(<PyObject *>marked), len(marked))
-    cdef Py_ssize_t place = out.size
-    put_byte(out, TYPE_STRING)
-    put_text(out, key_of(entry), key_size_of(entry), NULL, compressed)
-    cdef int kind = put_value(out, pack, entry, packing, compressed)
-    out.start[place] = <char>kind
-    return 0
-
-
-def write_slot(KeyTable table not None, packing, mark, list keys=None):
+def write_slot(KeyTable table not None, packing, mark, Py_ssize_t chunk):
     """See ``slot_writer_pure``."""
-    cdef Sheet out = Sheet(NULL, 0, 0)
-    cdef Sheet pack = Sheet(NULL, 0, 0)
-    cdef bint compressed = packing.compressed
-    cdef uint32_t index, place
-    cdef Bucket *bucket
+    cdef Writer writer = Writer(packing, mark)
+    cdef uint32_t index = 0, place
+    while index < table.bucket_count:
+        prefetch_bucket(&table.buckets[index], 0)
+        place = 0
+        while index < table.bucket_count and place < table.buckets[index].capacity:
+            if table.buckets[index].cells[place]:
+                for piece in writer.put_key(entry_of(table.buckets[index].cells[place])) or ():
+                    if piece is not None:
+                        writer.put_bytes(piece)
+                    if writer.out.size >= chunk:
+                        yield writer.take()
+                if writer.out.size >= chunk:
+                    yield writer.take()
+            place += 1
+        index += 1
+    yield writer.take()
+
+
+def write_keys(KeyTable table not None, packing, list keys not None):
+    """See ``slot_writer_pure``."""
+    cdef Writer writer = Writer(packing, None)
     cdef Entry *entry
     cdef bytes key
-    try:
-        if keys is None:
-            for index in range(table.bucket_count):
-                bucket = &table.buckets[index]
-                prefetch_bucket(bucket, 0)
-                for place in range(bucket.capacity):
-                    if bucket.cells[place]:
-                        put_key(&out, &pack, entry_of(bucket.cells[place]), packing, compressed, mark)
-        else:
-            for key in keys:
-                entry = find_entry(table, Key(key, len(key)))
-                if entry != NULL:
-                    put_key(&out, &pack, entry, packing, compressed, mark)
-        return PyBytes_FromStringAndSize(out.start, out.size)
-    finally:
-        PyMem_Free(out.start)
-        PyMem_Free(pack.start)
+    for key in keys:
+        entry = find_entry(table, Key(key, len(key)))
+        if entry != NULL:
+            for piece in writer.put_key(entry) or ():
+                if piece is not None:
+                    writer.put_bytes(piece)
+    return writer.take()

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from struct import Struct
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from . import opcodes
 from .codecs import encode_value
@@ -20,16 +20,26 @@ _STRING: Final = _TYPES[opcodes.STRING]
 _DIGITS_END: Final = ord("9")
 
 
-def write_slot(
-    table: KeyTable, packing: Packing, mark: Callable[[bytes], bytes] | None, keys: list[bytes] | None = None
+def write_slot(table: KeyTable, packing: Packing, mark: Callable[[bytes], bytes] | None, chunk: int) -> Iterator[bytes]:
+    """The keys of a table, each after its expiry time and ``mark(key)``, in pieces. The compiled version makes these
+    about ``chunk`` bytes long. The table must not change meanwhile."""
+    yield _write(table, table.items(), packing, mark)
+
+
+def write_keys(table: KeyTable, packing: Packing, keys: list[bytes]) -> bytes:
+    """Those of ``keys`` that a table has, each after its expiry time."""
+    return _write(table, ((key, table.view(key)) for key in keys if key in table), packing, None)
+
+
+def _write(
+    table: KeyTable, items: Iterable[tuple[bytes, Any]], packing: Packing, mark: Callable[[bytes], bytes] | None
 ) -> bytes:
-    """The keys of a table, or those of ``keys`` that it has, each after its expiry time and ``mark(key)``."""
     out: list[bytes] = []
     append = out.append
     text = packing.text
     heads, longest = SHORT_HEADS, COMPRESS_MIN
     expiring = table.expiring
-    for key, value in table.items() if keys is None else ((key, table.view(key)) for key in keys if key in table):
+    for key, value in items:
         if expiring and (at := table.expiry(key)) is not None:
             append(_EXPIRES(opcodes.EXPIRE_MS, at))
         if mark is not None:

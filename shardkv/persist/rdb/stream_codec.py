@@ -46,11 +46,16 @@ def type_for(value: StreamValue) -> int:
 
 def encode(value: StreamValue, out: list[bytes], packing: Packing) -> int:
     """Append the stream's body and return its type."""
-    kind = type_for(value)
     nodes = [node for node in value.nodes if node.count]
     out.append(length_bytes(len(nodes)))
     for node in nodes:
-        out += (SHORT_HEADS[_ID_BYTES], node.first.to_bytes(_ID_BYTES), packing.blob(_node_blob(node)))
+        out += (SHORT_HEADS[_ID_BYTES], node.first.to_bytes(_ID_BYTES), packing.blob(node_blob(node)))
+    return encode_after_nodes(value, out, packing)
+
+
+def encode_after_nodes(value: StreamValue, out: list[bytes], packing: Packing) -> int:
+    """Append the stream's counters, groups and producers, and return its type."""
+    kind = type_for(value)
     out += (length_bytes(value.length), *_id(value.last_id), *_id(value.first_id), *_id(value.max_deleted_id))
     out += (length_bytes(value.entries_added), length_bytes(len(value.groups)))
     for name, group in value.sorted_groups():
@@ -65,7 +70,8 @@ def _id(id: int) -> tuple[bytes, bytes]:
     return length_bytes(id >> SEQ_BITS), length_bytes(id & SEQ_MASK)
 
 
-def _node_blob(node: Node) -> bytes:
+def node_blob(node: Node) -> bytes:
+    """A node as Redis's listpack."""
     if type(node.data) is listpack.Listpack:
         return node.data
     number, entries = listpack.integer_entry, listpack.entries

@@ -20,15 +20,17 @@ from .primitives import crc64, length_bytes, plain_string
 from .versions import version_of
 
 if is_compiled(".slot_writer", __package__):
+    from .slot_writer import write_keys as write_keys
     from .slot_writer import write_slot as write_slot
 else:
+    from .slot_writer_pure import write_keys as write_keys
     from .slot_writer_pure import write_slot as write_slot
 
 if TYPE_CHECKING:
     from ...config import Config
     from ...keyspace.database import Database
 
-#: Chunks are about this large; a larger value makes a larger chunk.
+#: Chunks are about this large; a larger string makes a larger chunk.
 CHUNK: Final = 1 << 16
 
 _CRC: Final = Struct("<Q").pack
@@ -47,8 +49,11 @@ class RdbWriter:
 
     def slot_bytes(self, database: Database, slot: int) -> bytes:
         """The keys of a slot, with their expiry times and, under a policy that counts it, their last use."""
+        return b"".join(self._slot_pieces(database, slot))
+
+    def _slot_pieces(self, database: Database, slot: int) -> Iterator[bytes]:
         mark = partial(self._mark, database) if self._idle or self._freq else None
-        return write_slot(database.values[slot], self._packing, mark)
+        return write_slot(database.values[slot], self._packing, mark, CHUNK)
 
     def _mark(self, database: Database, key: bytes) -> bytes:
         """A key's idle time or access frequency."""
@@ -67,9 +72,13 @@ class RdbWriter:
         size = keys = 0
         for slot, held in enumerate(database.values):
             if held:
-                piece = self.slot_bytes(database, slot)
-                parts.append(piece)
-                size += len(piece)
+                for piece in self._slot_pieces(database, slot):
+                    if size >= CHUNK:  # within a large slot, whose keys are counted at its end
+                        yield keys, b"".join(parts)
+                        parts = []
+                        size = keys = 0
+                    parts.append(piece)
+                    size += len(piece)
                 keys += len(held)
                 if size >= self._chunk:
                     yield keys, b"".join(parts)
