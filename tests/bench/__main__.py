@@ -34,6 +34,7 @@ from . import (
     production,
     replicated,
     rest,
+    restarts,
     retention,
     scripts,
     search,
@@ -196,6 +197,12 @@ def _sizing(chosen: argparse.Namespace) -> list[str]:
     return sizing.missed(found)
 
 
+def _restarts(chosen: argparse.Namespace) -> list[str]:
+    outcome = restarts.measure(restarts.MEGABYTES // (10 if chosen.quick else 1), _progress)
+    print(f"\n{restarts.as_text(outcome)}")
+    return restarts.missed(outcome)
+
+
 def _stalls(chosen: argparse.Namespace) -> list[str]:
     scale = 10 if chosen.quick else 1
     waits = stalls.measure(stalls.cases(stalls.ELEMENTS // scale, stalls.KEYS // scale), _progress)
@@ -307,6 +314,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "replicated": ("the cost of a replica for SET, and full sync", _replicated),
     "durable": ("the cost of durability quorum for SET", _durable),
     "snapshots": ("saving, loading, and client latency during BGSAVE", _snapshots),
+    "restarts": ("a rolling restart of the production configuration with a gigabyte, under writes", _restarts),
     "scripts": ("EVALSHA of a GET, of ten INCRs and of a loop", _scripts),
     "bulk": ("very many commands in one script and in one transaction", _bulk),
     "memory": ("growth of resident memory for the same data", _memory),

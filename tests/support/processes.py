@@ -112,12 +112,12 @@ class Server:
             words += [f"--{name}", *map(str, values)]
         return words
 
-    def start(self) -> Self:
+    def start(self, within: float = READY_WITHIN) -> Self:
         """Starts the process and returns once it answers PING. Raises RuntimeError with its log if it doesn't."""
         may_move, self._may_move = self._may_move, False
         self.process = self._launch()
         try:
-            wait_for(lambda: self.process_ended() or self.answers(), READY_WITHIN, "an answer to PING")
+            wait_for(lambda: self.process_ended() or self.answers(), within, "an answer to PING")
         except AssertionError as failure:
             self.stop()
             raise RuntimeError(f"{self.program} never answered:\n{self.log()}") from failure

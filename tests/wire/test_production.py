@@ -14,6 +14,7 @@ from itertools import count
 
 import pytest
 
+from tests.bench import restarts
 from tests.released.released import FIFTH_COMMIT, source
 from tests.support.manual import blocks
 from tests.support.oracle import Redis88
@@ -217,3 +218,9 @@ def test_an_application_moves_in_from_sentinel(tmp_path):
             for server in (old, replica):
                 assert server.terminate(30) == 0
             application.connect = cluster.client
+
+
+def test_a_rolling_restart_needs_no_full_sync():
+    outcome = restarts.measure(2, lambda _: None)
+    assert outcome.rate > 0
+    assert (outcome.snapshots, outcome.lost, outcome.digests) == (0, 0, 1)

@@ -18,6 +18,7 @@ from shardkv.config.schema import set_failed
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
+from shardkv.persist.aof.marks import ResumePoint
 from shardkv.persist.aof.state import REWRITING_CHILD
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.replication.propagation import Sink
@@ -73,11 +74,12 @@ class AppendOnly:
         )
         self.writer.child_is_working = lambda: children.running is not None
         if self._config.cluster_enabled:
-            self.writer.written = engine.replication.written
+            self.writer.position = lambda: (engine.replication.written(), engine.replication.point())
         self._rewriter = AofRewriter(
             engine, snapshots, children, self.writer, self._disk, log, self._record, self._stop_recording
         )
         self._sink: Sink | None = None
+        self.point: ResumePoint | None = None  #: where the loaded files end in the replication stream
         self._timed = False  #: the file may end under a timestamp
         self._preloaded: AofFolder | None = None
         self.backup = self.state.backup = Backup(engine, snapshots, children, self._disk, log)
@@ -126,7 +128,8 @@ class AppendOnly:
             gc.enable()
             gc.freeze()
         if self._preloaded is None:
-            engine.replication.history.written = loader.written
+            engine.replication.history.written = loader.marks.written
+            self.point = loader.marks.point if loader.is_intact and self._config.cluster_enabled else None
         engine.readiness.snapshots.settled = engine.keys.databases.changes
         engine.end_loading()
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
@@ -260,7 +263,7 @@ class AppendOnly:
         state.enabled = state.awaiting_base = state.scheduled = False
 
     def restart_after_sync(self) -> None:
-        """Restart the AOF after a full sync replaced all data, as soon as a child can be forked."""
+        """Restart the AOF as soon as a child can be forked: a full sync has replaced all data."""
         self.backup.fail("a full sync replaced the data")
         if self.state.enabled:
             self._switch_off()
@@ -335,4 +338,5 @@ class AppendOnly:
     def close(self) -> None:
         """Write the remaining records at exit."""
         self.backup.fail("the node shut down")
+        self.writer.note_offset()
         self.writer.close()

@@ -15,7 +15,8 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.aof_replay import Replay, ReplayFault
 from shardkv.persist.aof.manifest import Manifest
-from shardkv.persist.aof.reader import WRITTEN_MARK, AofFault, AofReader, Run
+from shardkv.persist.aof.marks import MARK, MarkReader
+from shardkv.persist.aof.reader import AofFault, AofReader, Run
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.replication.history import WRITTEN_FIELD
@@ -56,7 +57,8 @@ class AofLoader:
         self.lane = lane if engine.config.propagation_error_behavior != "panic" else None
         self.loaded = 0  #: bytes of the files before the one that is being loaded
         self.keys = 0  #: from snapshots
-        self.written = 0  #: the replication offset of the last write, if the files tell
+        self.marks = MarkReader()
+        self.is_intact = True  #: nothing was cut off, and no command has failed
         self.timed = False  #: the last file ends under a timestamp
 
     def steps(self, *, repair: bool = True) -> Iterator[int]:
@@ -104,7 +106,7 @@ class AofLoader:
         log_repairs(loader, f"The RDB preamble of the AOF file {path}", self._log)
         engine.keys.services.loaded()  # the commands that follow may use them
         self.keys += loader.keys
-        self.written = number(loader.remarks.get(WRITTEN_FIELD)) or 0
+        self.marks = MarkReader(number(loader.remarks.get(WRITTEN_FIELD)) or 0)
         return loader.offset, loader.reader.rest
 
     # ---- for the commands of one file
@@ -117,17 +119,23 @@ class AofLoader:
     def carry_out(self, replay: Replay, run: Run) -> int | None:
         """Execute commands as if nothing had expired yet; see ``Replay.feed``."""
         with self._time_of_the_aof():
-            self.written = run.written or self.written
+            if run.commands:
+                self.marks.commands()
+            elif run.mark is not None:
+                self.marks.mark(run.mark)
             return replay.feed(run.commands)
 
     def carry_out_fast(self, replay: Replay, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """The same for bytes from ``begin`` on, as far as the compiled data plane can; see ``Replay.feed_bytes``."""
         with self._time_of_the_aof():
-            done, end = replay.feed_bytes(lane, data, begin)
-            while mark := WRITTEN_MARK.match(data, done):
-                self.written = int(mark[1])
-                done, end = replay.feed_bytes(lane, data, mark.end())
-            return done, end
+            while True:
+                done, end = replay.feed_bytes(lane, data, begin)
+                if done > begin:
+                    self.marks.commands()
+                if (mark := MARK.match(data, done)) is None:
+                    return done, end
+                self.marks.mark(mark)
+                begin = mark.end()
 
     @contextmanager
     def _time_of_the_aof(self) -> Iterator[None]:
@@ -163,6 +171,7 @@ class AofLoader:
         return True
 
     def _truncate(self, path: Path, size: int) -> None:
+        self.is_intact = False
         self._log("warning", f"Truncating the AOF {path.name} at offset {size}")
         try:
             self._disk.truncate(path, size)
@@ -171,6 +180,7 @@ class AofLoader:
 
     def note(self, replay: Replay, path: Path) -> None:
         """Log the commands that failed in the replay although they succeeded originally."""
+        self.is_intact &= not replay.refusals
         for words, text in replay.refused:
             shown = b" ".join(words)[:120].decode("utf-8", "backslashreplace")
             self._log("warning", f"A command of the AOF file {path.name} is refused: {text}: {shown!r}")

@@ -172,7 +172,7 @@ class AofRewriter:
             self._engine.scripts.library_codes(),
             seconds,
             chain(self._engine.keys.services.requests(), revising),
-            self._writer.written(),
+            self._engine.replication.written() if config.cluster_enabled else 0,
         )
 
     def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 import trio
 
 from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, Flushing, Sync
-from shardkv.persist.aof.records import Recorder, written_mark
+from shardkv.persist.aof.marks import MarkWriter, ResumePoint
+from shardkv.persist.aof.records import Recorder
 from shardkv.persist.aof.state import AofState
 
 from ..process import clock
@@ -39,8 +40,9 @@ class AofWriter:
         self.recorder = Recorder()
         self.flushing = Flushing()
         self.child_is_working: Callable[[], bool] = lambda: False
-        self.written: Callable[[], int] = lambda: 0  #: the offset to note after each write; 0: none
-        self.marked = 0
+        #: in a cluster: the offset of the last write, and the point in the stream, to note after each write
+        self.position: Callable[[], tuple[int, ResumePoint | None]] | None = None
+        self.marks = MarkWriter()
         self._config = config
         self.state = state
         self._disk = disk
@@ -69,6 +71,7 @@ class AofWriter:
             self._retired.append(self.descriptor)
         self.descriptor = descriptor
         self.recorder.begin_file()
+        self.marks = MarkWriter()
         with clock.measured(self._held_up, "aof-fstat"):
             size = self._disk.size(descriptor)
         self.flushing.open(size)
@@ -121,7 +124,7 @@ class AofWriter:
             if flushing.delayed != self.state.delayed:
                 self._delayed()
         data = b"".join((*self.unwritten, recorder.give())) if self.unwritten else recorder.give()
-        self.append(data + self._mark(), now)
+        self.append(data + self.mark(), now)
 
     def append(self, data: bytes, now: float, written: int = 0) -> None:
         """The rest of a ``commit`` that began at ``now``, and has ``written`` so much. The compiled rounds begin it
@@ -145,16 +148,13 @@ class AofWriter:
             self._sync_before_replies(descriptor, now)
 
     def note_offset(self) -> None:
-        """Have the next ``commit`` write the offset, if that has advanced without a record."""
-        if not self.recorder and not self.unwritten and (mark := self._mark()):
+        """Have the next ``commit`` write the annotations, if they have changed without a record."""
+        if not self.recorder and not self.unwritten and (mark := self.mark()):
             self.unwritten.append(mark)
 
-    def _mark(self) -> bytes:
-        offset = self.written()
-        if offset == self.marked:
-            return b""
-        self.marked = offset
-        return written_mark(offset) if offset else b""
+    def mark(self) -> bytes:
+        """The annotations that are due after what has been recorded (``shardkv.persist.aof.marks``)."""
+        return b"" if self.position is None else self.marks.marks(*self.position())
 
     def _hold_back(self) -> None:
         """Keep what was recorded for a later round."""

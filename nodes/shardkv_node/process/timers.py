@@ -30,6 +30,8 @@ async def expire_keys(engine: Engine, reactor: Reactor) -> None:
     """The active expire cycle, ``hz`` times a second, and more often while there is much to do."""
 
     def step() -> bool:
+        if engine.replication.loaded is not None:
+            return False  # a primary that may yet step aside keeps its data as a prefix of its successor's
         more = engine.keys.expiring.step(clock.unix_ms(), EXPIRE_STEP_SECONDS)
         reactor.flush_woken()
         return more

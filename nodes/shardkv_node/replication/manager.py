@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 import trio
 
 from shardkv.engine.engine import Engine
+from shardkv.persist.aof.marks import ResumePoint
 from shardkv.replication.history import WRITTEN_FIELD
 from shardkv.replication.primary import Replica
 
@@ -77,6 +78,7 @@ class ReplicationManager:
         self._engine = engine
         self._reactor = reactor
         self._snapshots = snapshots
+        self._append_only = append_only
         self._replication = engine.replication
         self.client = ReplicaClient(engine, reactor, log, tls, append_only.writer.commit)
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
@@ -91,23 +93,20 @@ class ReplicationManager:
             engine.replication.replicate_from(*engine.config.replicaof)  # it connects once it has loaded its data
 
     def restore(self) -> None:
-        """Restore the replication ids from the loaded snapshot, and replicate the configured primary."""
+        """Restore the replication ids from the loaded files, and replicate the configured primary."""
         remarks = self._snapshots.remarks
         replication_id, offset = remarks.get(b"repl-id", b""), number(remarks.get(b"repl-offset"))
-        selected = number(remarks.get(b"repl-stream-db")) or 0
-        address = self._replication.address or self._engine.config.replicaof
         written = number(remarks.get(WRITTEN_FIELD)) or offset or self._replication.history.written
-        known = len(replication_id) == 40 and offset is not None
-        if known and offset is not None:
-            name = replication_id.decode("ascii", "replace")
+        point = self._append_only.point
+        if len(replication_id) == 40 and offset is not None:
+            selected = number(remarks.get(b"repl-stream-db")) or 0
+            point = ResumePoint(replication_id.decode("ascii", "replace"), offset, selected)
+        if point is not None and point.database < self._engine.config.databases:
             left_out, self._snapshots.left_out = self._snapshots.left_out, []
             complete = len(left_out) == self._engine.readiness.snapshots.expired_keys
-            copy = self._snapshots.is_replica()
-            self._replication.restore(name, offset, left_out, complete=complete, copy=copy)
-        if address is not None:
+            self._replication.restore(point, left_out, complete=complete, copy=self._snapshots.is_replica())
+        if (address := self._replication.address or self._engine.config.replicaof) is not None:
             self._replication.replicate_from(*address)
-            if known and self._replication.feed_in is not None and selected < self._engine.config.databases:
-                self._replication.feed_in.session.db = self._engine.keys.databases.open(selected)
         if self._engine.config.cluster_enabled:
             self._replication.resume(written)
         self._replication.restored = True

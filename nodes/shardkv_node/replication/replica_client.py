@@ -211,7 +211,8 @@ class ReplicaClient:
 
     def _take_in(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
         """Read and apply a chunk of the stream, after what the compiled rounds have left of the previous one."""
-        if not self._todo:
+        replaced = link is not self._replication.link  # its task has been cancelled, but has not run yet
+        if not (replaced or self._todo):
             data = self._read(sock)
             self._ended = data == b""
             self._engine.time.begin(clock.unix_ms())
@@ -220,9 +221,8 @@ class ReplicaClient:
                 link.heard(clock.stopwatch())
             self._apply(link, data or b"")
         feed = self._replication.feed_in
-        if not (
-            self._ended or self._todo or feed is None or feed.paused or sock is not self._sock or self._partitioned
-        ):
+        is_over = replaced or self._ended or sock is not self._sock or self._partitioned
+        if not (is_over or self._todo or feed is None or feed.paused):
             self._reactor.flush_woken()
             return
         self._stop_following()
@@ -396,9 +396,9 @@ class ReplicaClient:
         )
         self._end_intake()
         sync = self._full_sync
+        for callback in self.loaded:  # first, or the old AOF would be marked with the new history
+            callback()
         replication.replaced(sync.replication_id, sync.offset, selected, written)
-        for send_to_primary in self.loaded:
-            send_to_primary()
         self._todo.extendleft(reversed(link.loaded(clock.stopwatch(), sync.offset)))
 
     async def _run_steps(self, link: ReplicaLink, steps: Iterator[None]) -> None:

@@ -18,7 +18,8 @@ from typing import Final
 from hiredis import HiredisError, Reader
 
 from ...resp.sizes import request_size
-from .records import TIMESTAMP, UNTIMED, WRITTEN, encode
+from .marks import MARK
+from .records import TIMESTAMP, UNTIMED, encode
 
 #: A header line is no longer than this.
 HEADER_MAX: Final = 32
@@ -27,7 +28,6 @@ WORDS_MAX: Final = 1 << 20
 BULK_MAX: Final = 512 << 20
 
 _TIMESTAMP: Final = re.compile(TIMESTAMP + rb"(\d{1,19})\r?\n")
-WRITTEN_MARK: Final = re.compile(WRITTEN + rb"(\d{1,18})\r\n")
 _COMMENT: Final = ord("#")
 _STAR: Final = ord("*")
 _DOLLAR: Final = ord("$")
@@ -59,7 +59,7 @@ class Run:
     commands: list[list[bytes]]
     seconds: int | None = None  #: of a timestamp annotation
     timed: bool = False  #: the latest timestamp applies here
-    written: int | None = None  #: of a ``WRITTEN`` annotation
+    mark: re.Match[bytes] | None = None  #: an annotation of ``marks.py``
 
     def place(self, index: int) -> int:
         """The offset of the command at this index."""
@@ -110,9 +110,8 @@ class AofReader:
             stamp = None if commands else _TIMESTAMP.match(rest, at)
             if not commands:
                 self.timed = bool(stamp) or (self.timed and not rest.startswith(UNTIMED, at))
-            mark = None if commands else WRITTEN_MARK.match(rest, at)
-            seconds, written = int(stamp[1]) if stamp else None, int(mark[1]) if mark else None
-            runs.append(Run(self.offset + at, commands, seconds, self.timed, written))
+            mark = None if commands else MARK.match(rest, at)
+            runs.append(Run(self.offset + at, commands, int(stamp[1]) if stamp else None, self.timed, mark))
             at += size
         self._rest = rest[at:]
         self.offset += at

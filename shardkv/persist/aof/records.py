@@ -14,8 +14,6 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 TIMESTAMP: Final = b"#TS:"
-#: In a cluster, the annotation with the replication offset of the write before it (``History.written``).
-WRITTEN: Final = b"#W:"
 UNTIMED: Final = b"#UNTIMED\r\n"
 
 
@@ -55,11 +53,6 @@ def encode(commands: Iterable[list[bytes]]) -> bytes:
 def timestamp(seconds: int) -> bytes:
     """The annotation with the Unix time of the following commands."""
     return b"%b%d\r\n" % (TIMESTAMP, seconds)
-
-
-def written_mark(offset: int) -> bytes:
-    """See ``WRITTEN``."""
-    return b"#W:%d\r\n" % offset
 
 
 class Recorder:

@@ -22,7 +22,8 @@ from ...values.zsets import ZSetValue
 from ..rdb.packing import Packing
 from ..rdb.payload import dump_packed
 from ..rdb.primitives import compressed_blob, short_string
-from .records import encode, timestamp, written_mark
+from .marks import written_mark
+from .records import encode, timestamp
 
 if TYPE_CHECKING:
     from ...keyspace.database import Database

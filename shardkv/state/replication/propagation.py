@@ -40,6 +40,7 @@ class Propagation:
         "_databases",
         "_history",
         "audience",
+        "diverges",
         "encoded",
         "listeners",
         "pending",
@@ -58,6 +59,7 @@ class Propagation:
         #: optional functions of sinks, for many encoded commands in one database
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
         self.audience = EVERYBODY  #: the current targets; see redis.set_repl
+        self.diverges = False  #: a script has used that, so the AOF and the stream may have different writes
         #: database number, command and targets
         self.pending: list[tuple[int, list[bytes], int]] = []
 

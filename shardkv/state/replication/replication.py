@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from ...acl.node_login import login_of
 from ...config import Config
 from ...errors import ReplyError
+from ...persist.aof.marks import ResumePoint
 from ...replication.primary import (
     Drop,
     EndBacklog,
@@ -91,6 +92,7 @@ class Replication:
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
         self.loaded: int | None = None  #: ``written`` of a primary that has yet to serve
+        self._restarted_at: ResumePoint | None = None  #: of the loaded data, until this node follows a primary
         self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
         self.failover = Failover(
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
@@ -183,11 +185,31 @@ class Replication:
         if self.feed_in is None:
             self.feed_in = Upstream(self._clients.open(address="", is_primary=True), self._rng.randbytes(16))
             self._stats.connections -= 1
+        self._return_to_loaded_history(self.feed_in.session)
         self.feed_in.restart()
         self.feed_in.session.address = f"{host}:{port}"
         self.link = ReplicaLink(self.settings(), self._time.stopwatch(), failover=self.failover.in_progress)
         self.configure()
         self.downstream.transport.follow()
+
+    def _return_to_loaded_history(self, link: Session) -> None:
+        """A node that has written nothing since its start is still a copy of the history in its files, even if it has
+        started as a primary under a new ID."""
+        history, point, self._restarted_at = self.history, self._restarted_at, None
+        if point is None or point.offset != history.offset or point.id not in (history.id, history.id2):
+            return
+        if not self.primary.replicas:
+            history.id, history.known = point.id, True
+            history.forget_second()
+        link.db = self._keys.databases.open(point.database)
+
+    def point(self) -> ResumePoint | None:
+        """Where the data is in the stream, for the AOF; None if the two differ."""
+        history = self.history
+        is_copy = history.known if self.is_replica else history.backlog is not None
+        if not is_copy or self.propagation.diverges:
+            return None
+        return ResumePoint(history.id, history.offset, self.selected)
 
     def promote(self) -> None:
         """Become a primary, with a new replication ID that continues the old history."""
@@ -243,19 +265,17 @@ class Replication:
         self.history.keep(self._config.repl_backlog_size)
         self.failover.succeeded()
 
-    def restore(
-        self, replication_id: str, offset: int, left_out: Sequence[tuple[int, bytes]], *, complete: bool, copy: bool
-    ) -> None:
+    def restore(self, point: ResumePoint, left_out: Sequence[tuple[int, bytes]], *, complete: bool, copy: bool) -> None:
         """Adopt the replication ID and offset of loaded data. A replica (``copy``) continues from there. A primary
         keeps them as its secondary ID and propagates the deletion of ``left_out``, the keys that had expired, provided
         that this list is ``complete``."""
         history = self.history
-        history.offset = offset
+        history.offset, history.stream.database, self._restarted_at = point.offset, point.database, point
         if copy:
-            history.id = replication_id
+            history.id = point.id
             history.known = True
         elif complete:
-            history.id2, history.second_offset = replication_id, offset + 1
+            history.id2, history.second_offset = point.id, point.offset + 1
             history.keep(self._config.repl_backlog_size)
             self.primary.empty_since = self._time.now
             self.downstream.listen()

@@ -35,10 +35,26 @@ cdef bint send_stream(Rounds rounds) except -1:
     return True
 
 
+cdef bytes marks_of(object replication, object writer):
+    """``AofWriter.mark``."""
+    cdef char[32] mark
+    history, marks, upstream = replication.history, writer.marks, replication.feed_in
+    stream = ()
+    if (history.backlog is not None if upstream is None else history.known) and not replication.propagation.diverges:
+        stream = history.id, max(<long>history.stream.database, 0) if upstream is None else upstream.session.db.index
+    if stream != marks.stream or replication.loaded is not None or not history.written:
+        return writer.mark()
+    if history.written == marks.written:
+        return EMPTY
+    marks.written = history.written
+    memcpy(mark, b"#W:", 3)
+    cdef char *end = digits(mark + 3, marks.written)
+    memcpy(end, b"\r\n", 2)
+    return mark[: end + 2 - mark]
+
+
 cdef bint write_aof(Rounds rounds) except -1:
     """``AofWriter.commit``, if that only has to append the records."""
-    cdef char[32] mark
-    cdef char *end
     cdef Py_ssize_t written = 0
     if not rounds.records:
         return True
@@ -46,15 +62,10 @@ cdef bint write_aof(Rounds rounds) except -1:
     flushing = writer.flushing
     if writer.unwritten or writer.descriptor is None or config.appendfsync == ALWAYS or rounds.locks.changed:
         return False
-    if (flushing.syncing and config.durability != "quorum") or rounds.replication.loaded is not None:
+    if flushing.syncing and config.durability != "quorum":
         return False
-    if config.cluster_enabled and (offset := rounds.replication.history.written) != writer.marked:
-        writer.marked = offset
-        if offset:  # ``written_mark``
-            memcpy(mark, b"#W:", 3)
-            end = digits(mark + 3, offset)
-            memcpy(end, b"\r\n", 2)
-            rounds.records.append(mark[: end + 2 - mark])
+    if writer.position is not None:
+        rounds.records.append(marks_of(rounds.replication, writer))
     cdef bytes data = b"".join(rounds.records)
     del rounds.records[:]
     cdef double began = clock_seconds(CLOCK_MONOTONIC)

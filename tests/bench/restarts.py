@@ -1,0 +1,129 @@
+"""A rolling restart of the production configuration with mixed data, while an application writes."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import count, islice
+from random import Random
+from typing import Final
+
+from tests.support.processes import wait_for
+from tests.support.production import Host, Production
+from tests.support.replication import replication
+
+MEGABYTES: Final = 1000
+WRITES_A_SECOND: Final = 5000
+_BATCH: Final = 50
+_PATIENCE: Final = 600
+
+
+@dataclass(frozen=True)
+class Outcome:
+    used_memory: int
+    seconds: list[float]  #: for each node, from the signal until ``check`` passes
+    rate: float  #: acknowledged writes a second
+    snapshots: int
+    lost: int
+    digests: int  #: how many different ones
+
+
+def _megabyte(rng: Random, at: int) -> Iterator[tuple[object, ...]]:
+    """Roughly a third each of strings, of small hashes and of the elements of large collections."""
+    for number in range(at * 700, at * 700 + 700):
+        yield "SET", f"session:{number}", rng.randbytes(200).hex(), "EX", 86400
+        yield "HSET", f"job:{number}", "data", rng.randbytes(150).hex(), "state", "queued"
+    members = [f"user:{number}" for number in range(at * 1000, at * 1000 + 1000)]
+    yield "ZADD", "ranking", *(word for member in members for word in (rng.random(), member))
+    yield "SADD", f"followers:{at}", *members
+    yield "HSET", f"counters:{at % 10}", *(word for member in members for word in (member, at))
+    yield "RPUSH", "queue", *(rng.randbytes(75).hex() for _ in range(500))
+
+
+class _Application(threading.Thread):
+    """Sets new keys at a steady rate, and keeps those that were acknowledged."""
+
+    def __init__(self, cluster: Production) -> None:
+        super().__init__()
+        self._cluster = cluster
+        self.acknowledged: list[str] = []
+        self.stopping = threading.Event()
+
+    def run(self) -> None:
+        keys, due = (f"new:{number}" for number in count()), time.monotonic()
+        while not self.stopping.wait(0.01):
+            with suppress(OSError, AssertionError), self._cluster.client() as client:
+                while not self.stopping.wait(max(0.0, due - time.monotonic())):
+                    due += _BATCH / WRITES_A_SECOND
+                    batch = list(islice(keys, _BATCH))
+                    replies = client.pipeline(("SET", key, "x" * 100) for key in batch)
+                    self.acknowledged += (key for key, reply in zip(batch, replies, strict=True) if reply == "OK")
+
+
+def _field(host: Host, section: str, name: str) -> int:
+    with host.client() as client:
+        return int(replication(client, section)[name])
+
+
+def _full_syncs(cluster: Production) -> int:
+    return sum(host.log().count("Full resync from master") for host in cluster.hosts)
+
+
+def _digests(cluster: Production) -> int:
+    def agree() -> bool:
+        return len({_field(host, "replication", "master_repl_offset") for host in cluster.hosts}) == 1
+
+    # A digest may take longer than the lease lasts.
+    cluster.admin("config", cluster.hosts[0].place, "set", "durability", "local")
+    wait_for(agree, _PATIENCE, "equal offsets")
+    digests = set()
+    for host in cluster.hosts:
+        with host.client(timeout=_PATIENCE) as client:
+            digests.add(client.must("DEBUG", "DIGEST"))
+    return len(digests)
+
+
+def measure(megabytes: int, progress: Callable[[str], None]) -> Outcome:
+    """Replicas first, as the manual says. The first node is killed, the others are stopped."""
+    with Production(enable_debug_command="yes") as cluster:
+        progress(f"filling {megabytes} MB")
+        rng = Random(1)
+        with cluster.at_front(timeout=_PATIENCE) as client:
+            for at in range(megabytes):
+                client.pipeline(_megabyte(rng, at))
+        cluster.wait_until_healthy(_PATIENCE)
+        primary, synced, seconds = cluster.primary(), _full_syncs(cluster), []
+        used_memory = _field(primary, "memory", "used_memory")
+        application, started = _Application(cluster), time.monotonic()
+        application.start()
+        try:
+            for host in sorted(cluster.hosts, key=lambda host: host is primary):
+                progress(f"restarting {host.place}")
+                began = time.monotonic()
+                host.terminate(_PATIENCE) if seconds else host.kill()
+                host.start(_PATIENCE)
+                cluster.wait_until_healthy(_PATIENCE)
+                seconds.append(time.monotonic() - began)
+        finally:
+            application.stopping.set()
+            application.join()
+        keys = application.acknowledged
+        rate, snapshots = len(keys) / (time.monotonic() - started), _full_syncs(cluster) - synced
+        with cluster.client() as client:
+            found = client.pipeline(("EXISTS", *keys[at : at + 1000]) for at in range(0, len(keys), 1000))
+        return Outcome(used_memory, seconds, rate, snapshots, len(keys) - sum(found), _digests(cluster))
+
+
+def as_text(outcome: Outcome) -> str:
+    return (
+        f"a rolling restart with {outcome.used_memory / 1e6:.0f} MB and {outcome.rate:.0f} writes a second: "
+        f"{', '.join(f'{seconds:.1f}' for seconds in outcome.seconds)} s for each node, "
+        f"{outcome.snapshots} snapshots, {outcome.lost} writes lost, {outcome.digests} different digests"
+    )
+
+
+def missed(outcome: Outcome) -> list[str]:
+    return [] if (outcome.snapshots, outcome.lost, outcome.digests) == (0, 0, 1) else [as_text(outcome)]
