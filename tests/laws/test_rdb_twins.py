@@ -28,17 +28,20 @@ from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.primitives import length_bytes, short_string
 from shardkv.persist.rdb.proof import RdbProof
 from shardkv.persist.rdb.slot_writer_pure import write_slot
+from shardkv.persist.rdb.stream_codec import node_blob
 from shardkv.persist.rdb.writer import Snapshot
+from shardkv.values import listpack
 from shardkv.values.buckets import Elements
 from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.packs import Collection, IntSet, Pack
 from shardkv.values.sets import SetValue
 from shardkv.values.stream_groups import Group
+from shardkv.values.stream_listpacks import read_node
 from shardkv.values.streams import StreamValue
 from shardkv.values.zsets import ZSetValue
 
-from .test_rdb_round_trip import CONFIG, DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS
+from .test_rdb_round_trip import CONFIG, DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS, streams
 
 ROOMY = load_config()
 PLAIN = (bytes, int, float, bytearray, type(None))
@@ -57,6 +60,7 @@ KEYS = st.dictionaries(KEY, VALUE | SMALL | WORD, max_size=12)
 ROW_TYPES = (opcodes.SET, opcodes.HASH, opcodes.ZSET_2)
 #: Numbers of members around the limits of small forms, and of an order's blocks.
 FILLING = st.sampled_from([0, 0, 55, 62, 120, 124, 250, 510])
+COUNTERS = (b"-1", b"0", b"1", b"2", b"3", b"4", b"8", b"x", b"%d" % (2**63 - 1), b"%d" % -(2**63))
 POLICY = st.sampled_from([b"noeviction", b"allkeys-lru", b"allkeys-lfu"])
 
 
@@ -164,6 +168,13 @@ def test_a_slot_is_written_the_same(values: dict[bytes, Any], embedded: bool, co
         assert b"".join(Snapshot([database], config, NOW)) == written
 
 
+@given(VALUE)
+def test_a_value_is_dumped_the_same(value: Any) -> None:
+    dumped = payload.dump(value, ROOMY)
+    with patch.object(payload, "write_value", None):
+        assert payload.dump(value, ROOMY) == dumped
+
+
 def a_long_stream(words: list[bytes], *, grouped: bool) -> StreamValue:
     """A stream with an entry for each word, and one that is too long for the compiled writer."""
     value = StreamValue()
@@ -191,8 +202,10 @@ def test_large_values_and_slots_are_written_the_same_in_small_chunks() -> None:
     database = filled(values, True)
     chunks = list(Snapshot([database], ROOMY, NOW))
     assert max(map(len, chunks)) < 4 * writing.CHUNK
-    with patch.object(writing, "write_slot", write_slot):
+    dumped = [payload.dump(value, ROOMY) for value in values.values()]
+    with patch.object(writing, "write_slot", write_slot), patch.object(payload, "write_value", None):
         assert b"".join(Snapshot([database], ROOMY, NOW)) == b"".join(chunks)
+        assert [payload.dump(value, ROOMY) for value in values.values()] == dumped
 
 
 @given(KEYS, POLICY, st.booleans(), st.booleans(), st.integers(1, 3000), st.data())
@@ -236,6 +249,22 @@ def test_a_large_collection_is_loaded_the_same(
     found = restored(bytes(body), config), loaded(file, config, step)
     with python_only():
         assert (restored(bytes(body), config), loaded(file, config, step)) == found
+
+
+@pytest.mark.skipif(rows.large_loader is None, reason="not compiled")
+@given(streams(), st.integers())
+def test_compiled_code_accepts_only_stream_nodes_that_can_be_decoded(value: StreamValue, seed: int) -> None:
+    rng = Random(seed)
+    for node in value.nodes:
+        blob = node_blob(node)
+        assert rows.find_last_id(node.first, blob) == read_node(node.first, blob).last
+        for _ in range(30):
+            elements = listpack.decode(blob)
+            at = rng.randrange(len(elements) + 1)
+            elements[at : at + rng.choice([0, 1, 1, 1])] = rng.choices(COUNTERS, k=rng.choice([0, 1, 1, 1]))
+            damaged = listpack.encode(elements)
+            if (last := rows.find_last_id(node.first, damaged)) is not None:
+                assert read_node(node.first, damaged).last == last
 
 
 @pytest.mark.skipif(rows.large_loader is None, reason="not compiled")

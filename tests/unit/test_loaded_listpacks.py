@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterable
+from unittest.mock import patch
 
 import pytest
 
 from shardkv.commands.server.digest import digest_all
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
-from shardkv.persist.rdb import opcodes
+from shardkv.persist.rdb import opcodes, stream_codec
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.primitives import crc64, plain_blob, plain_string
@@ -108,7 +109,8 @@ def two_of_a_stream(seed: int) -> tuple[EngineClient, EngineClient]:
     kept, read = EngineClient(), EngineClient()
     for client, config in ((kept, Config()), (read, unchecked)):
         client.engine.config.stream_node_max_entries = 7
-        load(client.engine, data, config)
+        with patch.object(stream_codec, "kept_node", stream_codec.kept_node if client is kept else lambda *_: None):
+            load(client.engine, data, config)
     assert any(type(node.data) is listpack.Listpack for node in stream(kept).nodes)
     assert all(type(node.data) is not listpack.Listpack for node in stream(read).nodes)
     return kept, read

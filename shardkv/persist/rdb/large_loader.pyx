@@ -1,4 +1,5 @@
-"""Compiled loading of hashes, sets and sorted sets from RDB bytes directly into their large forms.
+"""Compiled loading of hashes, sets and sorted sets from RDB bytes directly into their large forms, and
+validation of the nodes of streams.
 
 A reader here returns None unless the value is complete, valid and large. The Python codec then reads it, and makes all
 decisions about errors. Nothing is allocated before every element was seen to be there.
@@ -7,11 +8,13 @@ decisions about errors. Nothing is allocated before every element was seen to be
 import sys
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from libc.stdint cimport int64_t
 from libc.string cimport memcmp
 
 from ...values cimport compact_buckets as large
 from ...values.compact_buckets cimport CompactBuckets, Element
 from ...values.order cimport ROOM, Block, Order
+from ...values.pack_format cimport PACK_END, element_integer, holds_text, is_listpack, next_element, pack_first
 from ...values.pages cimport allocate_block
 
 if sys.byteorder != "little":
@@ -26,6 +29,9 @@ cdef enum:
     BATCH = 16  #: rows whose buckets are fetched into the cache together
     CACHED = 1 << 14  #: the buckets of fewer rows stay in the cache
     FILL = ROOM - 1  #: entries of a block, as when they are added in order
+    DELETED = 1  # the flags of a stream's entry
+    SAME_FIELDS = 2
+    COUNTER_MAX = 1 << 16  #: more than a listpack that counts its elements has
 
 
 cdef Source source_of(bytes data, Py_ssize_t start) noexcept:
@@ -182,3 +188,55 @@ def read_large(int kind, bytes data not None, Py_ssize_t start, is_large, limits
         return elements, order, len(data) - (source.end - source.at)
     finally:
         PyMem_Free(members)
+
+
+# ---- the nodes of streams, in listpacks that are valid
+
+cdef bint next_integer(uint8_t **at, int64_t *number) noexcept:
+    if at[0][0] == PACK_END or holds_text(at[0]):
+        return False
+    number[0], at[0] = element_integer(at[0]), next_element(at[0])
+    return True
+
+
+cdef bint next_counter(uint8_t **at, int64_t *number) noexcept:
+    return next_integer(at, number) and 0 <= number[0] < COUNTER_MAX
+
+
+cdef bint pass_over(uint8_t **at, int64_t count) noexcept:
+    for _ in range(count):
+        if at[0][0] == PACK_END:
+            return False
+        at[0] = next_element(at[0])
+    return True
+
+
+def find_last_id(first, bytes blob not None):
+    """The ``last`` of the node that ``stream_listpacks.read_node`` would make. None if it might refuse the listpack."""
+    cdef uint8_t *at = <uint8_t *>PyBytes_AS_STRING(blob)
+    cdef uint64_t first_ms = first >> 64, first_sequence = first & 0xFFFFFFFFFFFFFFFF
+    cdef uint64_t last_ms = first_ms, last_sequence = first_sequence, ms, sequence
+    cdef int64_t count = 0, deleted = 0, width = 0, flags = 0, later = 0, step = 0, own = 0, stored = 0, entry
+    if not is_listpack(at, len(blob)):
+        return None
+    at = pack_first(at)
+    if not (next_counter(&at, &count) and next_counter(&at, &deleted) and next_counter(&at, &width)):
+        return None
+    if not pass_over(&at, width) or not next_counter(&at, &stored) or stored:
+        return None
+    count += deleted
+    for entry in range(count):
+        if not (next_counter(&at, &flags) and next_integer(&at, &later) and next_integer(&at, &step)):
+            return None
+        ms, sequence = first_ms + <uint64_t>later, first_sequence + <uint64_t>step
+        if ms < last_ms or (ms == last_ms and (sequence < last_sequence or (entry and sequence == last_sequence))):
+            return None
+        last_ms, last_sequence = ms, sequence
+        if not (flags & SAME_FIELDS or next_counter(&at, &own)):
+            return None
+        if not pass_over(&at, width if flags & SAME_FIELDS else 2 * own) or not next_counter(&at, &stored):
+            return None
+        if stored != (width + 3 if flags & SAME_FIELDS else 2 * own + 4):
+            return None
+        deleted -= flags & DELETED
+    return None if deleted or at[0] != PACK_END else <object>last_ms << 64 | <object>last_sequence

@@ -5,6 +5,7 @@ from __future__ import annotations
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final
 
+from ...extensions import is_compiled
 from ...values.corruption import Malformed
 from . import opcodes
 from .codecs import DECODERS, DECODERS_VALKEY, encode_value
@@ -12,6 +13,11 @@ from .faults import EmptyValue, RdbFault, Repairable, Short
 from .packing import Packing
 from .primitives import crc64, length_bytes
 from .versions import version_of
+
+if is_compiled(".slot_writer", __package__):
+    from .slot_writer import write_value
+else:
+    write_value = None  # type: ignore[assignment]  # then the codecs write every value
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -37,7 +43,8 @@ def dump_packed(value: Any, packing: Packing, key: bytes = b"", *, whole: bool =
         body = _STRING + packing.text(value) + _WRITTEN
         return body + _CRC.pack(crc64(body))
     out = [b""]
-    out[0] = bytes((encode_value(value, out, packing, key, whole),))
+    written = None if write_value is None else write_value(value, packing)
+    out[0] = written or bytes((encode_value(value, out, packing, key, whole),))
     version = version_of(value, valkey=packing.valkey)
     return sealed(b"".join(out), max(version, getattr(value, "dump_version", 0)))  # a module type may ask for more
 

@@ -40,6 +40,11 @@ def measure_shortfall(kind: int, data: bytes, at: int) -> int:
     return 0 if large_loader is None else large_loader.measure_shortfall(kind, data, at)
 
 
+def find_last_id(first: int, blob: bytes) -> int | None:
+    """The last ID in a stream's node, if compiled code finds the whole listpack valid."""
+    return None if large_loader is None else large_loader.find_last_id(first, blob)
+
+
 def read_strings(data: bytes, at: int, count: int) -> tuple[list[bytes], int]:
     """Read a number of strings. The count is untrusted, so nothing is preallocated."""
     found: list[bytes] = []

@@ -544,6 +544,21 @@ cdef class Writer:
         put_length(&self.out, 0)
         return TYPE_STREAM_2
 
+    cdef int put_object(self, PyObject *value) except -1:
+        """As ``put_value``, for a stream or a large hash, set or sorted set. BY_PYTHON for any other value."""
+        cdef PyObject *kind = kind_of(value)
+        if kind == STREAM:
+            return self.put_stream(<object>value)
+        cdef int made = large_type(value) if kind == HASH or kind == SET or kind == ZSET else BY_PYTHON
+        if made != BY_PYTHON:
+            self.put_large(value)
+        return made
+
+    cdef int put_steps(self, steps) except -1:
+        for piece in steps or ():
+            self.put_bytes(piece)
+        return 0
+
     cdef int put_value(self, Entry *entry) except -1:
         """Write a value's body, or leave its ``steps``, and return its type."""
         cdef PyObject *kind = kind_of(object_of(entry)) if entry.kind == AS_OBJECT else NULL
@@ -553,15 +568,11 @@ cdef class Writer:
             return TYPE_STRING
         if entry.kind > AS_OBJECT:
             made = put_small(&self.out, entry.kind, <uint8_t *>value_of(entry), self.compressed)
-        elif kind == HASH or kind == SET or kind == ZSET:
-            made = large_type(object_of(entry))
-            if made != BY_PYTHON:
-                self.put_large(object_of(entry))
-        elif kind == STREAM:
-            return self.put_stream(<object>object_of(entry))
         elif kind == LIST:
             self.steps = list_codec.encode_nodes(<object>object_of(entry), self.packing)
             return TYPE_QUICKLIST_2
+        elif kind != NULL:
+            made = self.put_object(object_of(entry))
         if made != BY_PYTHON:
             return made
         value = view_value(entry)
@@ -599,8 +610,7 @@ def write_slot(KeyTable table not None, packing, mark, Py_ssize_t chunk):
         while index < table.bucket_count and place < table.buckets[index].capacity:
             if table.buckets[index].cells[place]:
                 for piece in writer.put_key(entry_of(table.buckets[index].cells[place])) or ():
-                    if piece is not None:
-                        writer.put_bytes(piece)
+                    writer.put_bytes(piece)
                     if writer.out.size >= chunk:
                         yield writer.take()
                 if writer.out.size >= chunk:
@@ -618,7 +628,18 @@ def write_keys(KeyTable table not None, packing, list keys not None):
     for key in keys:
         entry = find_entry(table, Key(key, len(key)))
         if entry != NULL:
-            for piece in writer.put_key(entry) or ():
-                if piece is not None:
-                    writer.put_bytes(piece)
+            writer.put_steps(writer.put_key(entry))
+    return writer.take()
+
+
+def write_value(value, packing):
+    """The type and body of a stream or of a large hash, set or sorted set. None for any other value."""
+    cdef Writer writer = Writer(packing, None)
+    put_byte(&writer.out, TYPE_STRING)
+    cdef int kind = writer.put_object(<PyObject *>value)
+    if kind == BY_PYTHON:
+        return None
+    writer.out.start[0] = <char>kind
+    writer.put_steps(writer.steps)
+    writer.steps = None  # they refer to the writer
     return writer.take()

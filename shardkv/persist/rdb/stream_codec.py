@@ -24,6 +24,7 @@ from . import opcodes
 from .faults import Repairable
 from .packing import Packing
 from .primitives import SHORT_HEADS, length_bytes, read_fixed, read_length, read_string, read_time
+from .rows import find_last_id
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -31,6 +32,8 @@ if TYPE_CHECKING:
 
 _SAME_FIELDS: Final = 2
 _ID_BYTES: Final = 16
+#: The nodes at both ends of a stream are soon needed, so a stream with no others is decoded at once.
+_FEW_NODES: Final = 2
 _INT64_END: Final = 1 << 63
 _TIME: Final = Struct("<q").pack
 
@@ -155,7 +158,7 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
             raise Malformed("the nodes of a stream are not in order")
         node = kept_node(first, blob) if keep else None
         if node is None:
-            node = read_node(first, blob)
+            node = _validated_node(first, blob) if count > _FEW_NODES else read_node(first, blob)
         else:
             kept = True
         last = node.last
@@ -190,6 +193,15 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
     if wrong:
         raise Repairable(value, at, "; ".join(dict.fromkeys(wrong)))
     return value, at
+
+
+def _validated_node(first: int, blob: bytes) -> Node:
+    """A node whose entries are known to be valid. If possible, it stays packed until first access."""
+    node = kept_node(first, blob)
+    if node is None:
+        return read_node(first, blob)
+    node.last = find_last_id(first, blob) or read_node(first, blob).last
+    return node
 
 
 def _decode_producers(data: bytes, at: int, config: Config) -> tuple[Producers | None, int]:
