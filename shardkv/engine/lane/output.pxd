@@ -25,7 +25,6 @@ cdef class Output:
     cdef size_t propagation_size, propagation_capacity
     cdef PyObject *propagation_db
     cdef bint propagated
-    cdef public bint busy  #: something was propagated, or Python has served a client
     cdef bint called_python  #: which may have set a timer
     cdef list sinks
     cdef LaneReplication propagation

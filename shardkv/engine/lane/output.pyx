@@ -101,6 +101,5 @@ cdef class Output:
         """Send what is to be propagated."""
         data = PyBytes_FromStringAndSize(self.propagation_buffer, self.propagation_size)
         self.propagation_size = 0
-        self.busy = True
         self.propagation.send_encoded(<object>self.propagation_db, data)
         return 0

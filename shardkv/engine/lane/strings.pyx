@@ -315,7 +315,7 @@ cdef int propagate_sets(Lane lane, Word *pairs, int count, bytes at) except -1:
     for i in range(count):
         lane.propagation.add(<object>lane.db, [b"SET", text_of(&pairs[2 * i]), text_of(&pairs[2 * i + 1]), b"PXAT", at])
     lane.propagation.flush()
-    lane.propagated = lane.busy = True
+    lane.propagated = True
     return 0
 
 

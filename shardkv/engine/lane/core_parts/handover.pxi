@@ -45,7 +45,7 @@ cdef int fall_back(Lane lane, Turn *turn, const char *start) except -1:
     spill(lane, turn)
     close_run(lane)
     turn.over = True
-    lane.stale = lane.busy = lane.called_python = True
+    lane.stale = lane.called_python = True
     if lane.applying_stream:
         lane.left = start
         return restart_clocks(lane)
@@ -66,7 +66,6 @@ cdef object give_way(Lane lane):
     if turns == NULL:
         return
     lane.turns = NULL  # once is enough
-    lane.busy = True
     for i in range(lane.turn_count):
         turn = &turns[i]
         if i < lane.current and turn.last > turn.first:

@@ -87,7 +87,7 @@ cdef int deliver(Lane lane, Turn *turn) except -1:
     hand_over(lane, turn)
     close_run(lane)
     if PyDict_GET_SIZE(field_get(<PyObject *>lane.waiting, READY)):
-        lane.stale = lane.busy = True
+        lane.stale = True
         field_set(<PyObject *>lane.context, CONTEXT.client, <object>turn.session)
         lane.waiting.serve()
     if field_get(<PyObject *>lane.messages, MESSAGES.held) != Py_None:

@@ -38,7 +38,7 @@ cdef int perform(Lane lane, Turn *turn, list words) except -1:
     """Run a request through the gates."""
     hand_over(lane, turn)
     spill(lane, turn)
-    lane.stale = lane.busy = lane.called_python = True
+    lane.stale = lane.called_python = True
     close_run(lane)
     if lane.slot_counts is None:
         lane.engine.perform(<object>turn.session, words)
@@ -128,7 +128,6 @@ cdef int invoke(Lane lane, Turn *turn, CommandEntry known, list words) except -1
     changes = field_get(context, CONTEXT.dirty)
     if changes != <PyObject *>ZERO or (PyList_GET_SIZE(<PyObject *>lane.sinks) and lane.propagation.has_pending()):
         if PyList_GET_SIZE(<PyObject *>lane.sinks):
-            lane.busy = True
             lane.propagation.send_effects(lane.context, words)
         else:
             field_add(field_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))

@@ -276,7 +276,7 @@ cdef int deliver(
         for words in effects:
             lane.propagation.add(<object>lane.db, words)
         lane.propagation.flush()
-        lane.propagated = lane.busy = True
+        lane.propagated = True
     return 0
 
 
