@@ -45,6 +45,13 @@ class FlushSlots:
 
 
 @dataclass(frozen=True, slots=True)
+class KeepKeys:
+    """Set these slots of other nodes (a bitmap) to importing, because this node has loaded keys of them."""
+
+    slots: int
+
+
+@dataclass(frozen=True, slots=True)
 class SetSlotImporting:
     """CLUSTER SETSLOT n IMPORTING source."""
 
@@ -196,6 +203,7 @@ AdminCommand: TypeAlias = (
     | AddSlots
     | DelSlots
     | FlushSlots
+    | KeepKeys
     | SetSlotImporting
     | SetSlotMigrating
     | SetSlotStable

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from shardkv.cluster.nodes import MASTER, SLAVE, Node
-from shardkv.cluster.orders import AddSlots, SetSlotImporting
+from shardkv.cluster.orders import AddSlots, KeepKeys
 from shardkv.cluster.orphan_slots import claims_of
 from shardkv.cluster.view import ClusterView
 
@@ -22,9 +22,8 @@ def a_view() -> ClusterView:
 
 def test_unassigned_slots_are_claimed_and_foreign_ones_set_to_importing() -> None:
     orders, said = claims_of(a_view(), [7, 1, 2, 3, 5])
-    assert orders == [AddSlots(((5, 5), (7, 7))), SetSlotImporting(2, OTHER)]
+    assert orders == [AddSlots(((5, 5), (7, 7))), KeepKeys(1 << 2)]
     assert said == [
-        "I have keys for slot 2, but the slot is assigned to another node. Setting it to importing state.",
         "I have keys for unassigned slot 5. Taking responsibility for it.",
         "I have keys for unassigned slot 7. Taking responsibility for it.",
     ]
@@ -33,6 +32,10 @@ def test_unassigned_slots_are_claimed_and_foreign_ones_set_to_importing() -> Non
 
 def test_strays_are_no_claim() -> None:
     assert claims_of(replace(a_view(), strays=1 << 5 | 1 << 2), [2, 5]) == ([], [])
+
+
+def test_a_primary_that_was_replaced_while_it_loaded_claims_nothing() -> None:
+    assert claims_of(a_view().amend(OTHER, shard_id="c" * 40), [2]) == ([], [])
 
 
 def test_a_replica_claims_nothing() -> None:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+import shutil
 from contextlib import suppress
 
 import pytest
 
 import shardkv
 from shardkv.errors import ReplyError
-from tests.support.processes import wait_for
+from tests.support.processes import Node, wait_for
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -110,3 +111,21 @@ def test_a_node_that_is_loading_does_not_deny_the_functions_that_it_has_yet_to_l
         wait_for(lambda: is_loading(node))
         with pytest.raises(ReplyError, match="LOADING"):
             node.request("FCALL", "f", 2, "a", "b")
+
+
+def test_a_primary_that_loads_keys_of_all_foreign_slots_keeps_them_and_answers():
+    with Node(cluster_enabled="yes") as owner, Node(cluster_enabled="yes", save="") as node:
+        with owner.client() as client, node.client() as other:
+            client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+            client.must("CLUSTER", "MEET", node.host, node.port)
+            wait_for(lambda: b"0-16383" in other("CLUSTER", "NODES"))
+            other.must("CLUSTER", "SAVECONFIG")
+        node.kill()
+        with Node(enable_debug_command="yes") as alone, alone.client() as client:
+            client.must("DEBUG", "POPULATE", 50_000)
+            client.must("SAVE")
+            shutil.copy(alone.directory / "dump.rdb", node.directory)
+        with node.start().client() as client:
+            assert client("DBSIZE") == 50_000
+            assert client("CLUSTER", "NODES").count(b"-<-") > 15_000
+        assert node.log().count("I have keys") == 1
