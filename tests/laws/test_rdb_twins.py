@@ -251,6 +251,16 @@ def test_a_large_collection_is_loaded_the_same(
         assert (restored(bytes(body), config), loaded(file, config, step)) == found
 
 
+@given(WORDS, st.integers(1, 4), st.integers())
+def test_a_list_of_many_nodes_is_loaded_the_same(words: list[bytes], fill: int, seed: int) -> None:
+    rng, body = Random(seed), payload.dump(ListValue.of(words * 2, fill), ROOMY)[:-10]
+    at = rng.randrange(1, len(body))
+    bodies = body, body[:at], body[:at] + rng.randbytes(1) + body[at + 1 :]
+    found = [restored(body, ROOMY) for body in bodies]
+    with python_only():
+        assert [restored(body, ROOMY) for body in bodies] == found
+
+
 @pytest.mark.skipif(rows.large_loader is None, reason="not compiled")
 @given(streams(), st.integers())
 def test_compiled_code_accepts_only_stream_nodes_that_can_be_decoded(value: StreamValue, seed: int) -> None:

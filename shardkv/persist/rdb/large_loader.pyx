@@ -1,8 +1,8 @@
-"""Compiled loading of hashes, sets and sorted sets from RDB bytes directly into their large forms, and
+"""Compiled loading of hashes, sets, sorted sets and lists from RDB bytes directly into their large forms, and
 validation of the nodes of streams.
 
 A reader here returns None unless the value is complete, valid and large. The Python codec then reads it, and makes all
-decisions about errors. Nothing is allocated before every element was seen to be there.
+decisions about errors. Nothing is allocated for elements that were not seen to be there.
 """
 
 import sys
@@ -15,7 +15,9 @@ from ...values cimport compact_buckets as large
 from ...values.compact_buckets cimport CompactBuckets, Element
 from ...values.order cimport ROOM, Block, Order
 from ...values.pack_format cimport PACK_END, element_integer, holds_text, is_listpack, next_element, pack_first
+from ...values.packs import LIST, adopt
 from ...values.pages cimport allocate_block
+from ...values.quicklist import COUNT_MAX
 
 if sys.byteorder != "little":
     raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
@@ -188,6 +190,25 @@ def read_large(int kind, bytes data not None, Py_ssize_t start, is_large, limits
         return elements, order, len(data) - (source.end - source.at)
     finally:
         PyMem_Free(members)
+
+
+def read_list_nodes(bytes data not None, Py_ssize_t start):
+    """See ``rows.read_list_nodes``."""
+    cdef Source source = source_of(data, start)
+    cdef Py_ssize_t count = 0, container = 0
+    cdef Text text
+    cdef list nodes = []
+    if not read_length(&source, &count) or not count:
+        return None
+    for _ in range(count):
+        if not read_length(&source, &container) or container != NODE_PACKED or not read_text(&source, &text):
+            return None
+        blob = bytes_of(&text)
+        node = None if blob is None else adopt(LIST, blob, COUNT_MAX, 0)
+        if node is None:
+            return None
+        nodes.append(node)
+    return nodes, len(data) - (source.end - source.at)
 
 
 # ---- the nodes of streams, in listpacks that are valid

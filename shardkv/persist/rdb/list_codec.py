@@ -15,7 +15,7 @@ from . import opcodes, ziplist
 from .faults import EmptyValue
 from .packing import Packing
 from .primitives import length_bytes, read_length, read_string
-from .rows import read_count, read_packed, read_strings
+from .rows import read_count, read_list_nodes, read_packed, read_strings
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -81,6 +81,9 @@ def decode_quicklist(data: bytes, at: int, config: Config) -> tuple[ListValue, i
 def decode_quicklist_2(data: bytes, at: int, config: Config) -> tuple[ListValue, int]:
     """Type 18: nodes that are listpacks, or one element."""
     fill = config.list_max_listpack_size
+    if large := read_list_nodes(data, at):
+        packs, end = large
+        return ListValue.of_nodes(packs, fill), end
     count, at = read_length(data, at)
     nodes: list[Pack] = []
     for _ in range(count):

@@ -35,6 +35,11 @@ def read_large(kind: int, data: bytes, at: int, is_large: IsLarge, config: Confi
     return None if large_loader is None else large_loader.read_large(kind, data, at, is_large, config)
 
 
+def read_list_nodes(data: bytes, at: int) -> tuple[list[Pack], int] | None:
+    """As ``read_large``, for a list whose nodes are all listpacks that can be used as they are."""
+    return None if large_loader is None else large_loader.read_list_nodes(data, at)
+
+
 def measure_shortfall(kind: int, data: bytes, at: int) -> int:
     """How many bytes a collection is known to lack, without decoding it."""
     return 0 if large_loader is None else large_loader.measure_shortfall(kind, data, at)
