@@ -155,6 +155,7 @@ def _snapshots(chosen: argparse.Namespace) -> list[str]:
     rounds = chosen.rounds or (1 if chosen.quick else 3)
     works = snapshots.compare(snapshots.KEYS // scale, rounds, _progress)
     works.append(snapshots.compare_logs(snapshots.KEYS // scale, rounds, _progress))
+    works += () if chosen.quick else snapshots.compare_large(snapshots.ELEMENTS, rounds, _progress)
     felt = snapshots.feel(snapshots.KEYS_IN_BACKGROUND // scale, _progress)
     print(f"\n{snapshots.as_table(works, felt)}")
     return snapshots.missed(works, felt)

@@ -24,6 +24,8 @@ MOST_RATIO: Final = 1.5
 #: Limit for the p99.9 latency during a background save, in milliseconds.
 MOST_MS: Final = 10.0
 KEYS: Final = 500_000
+#: Of the large collections of one type; with fewer, the time of a start would hide that of loading.
+ELEMENTS: Final = 2_000_000
 KEYS_IN_BACKGROUND: Final = 1_000_000
 _BATCH: Final = 1000
 _LETTERS: Final = "abcdefghijklmnopqrstuvwxyz"
@@ -93,6 +95,30 @@ def mixed(count: int, seed: int = 7) -> Iterator[list[Word]]:
                 yield ["SADD", f"ids:{number}", *(rng.randrange(100_000) for _ in range(10))]
 
 
+def large(count: int) -> dict[str, Iterator[list[Word]]]:
+    """For each type, commands that put about so many elements into a few keys."""
+    batches = [range(first, first + 100) for first in range(0, count, 100)]
+    return {
+        "sorted sets": (["ZADD", "z", *(w for n in run for w in (n * 7919 % 100_003, f"user:{n}"))] for run in batches),
+        "hashes": (["HSET", f"h:{run[0] % 700}", *(w for n in run for w in (f"item:{n}", n))] for run in batches),
+        "sets": (["SADD", f"s:{run[0] // 1000}", *(f"user:{n}" for n in run)] for run in batches),
+        "lists": (["RPUSH", "l", *(f"job:{n}:{n**7:x}" for n in run)] for run in batches),
+        "streams": (["XADD", f"x:{n % 10}", "*", "user", n, "what", f"{n**7:x}"] for n in range(count)),
+    }
+
+
+def compare_large(count: int, rounds: int, progress: Callable[[str], None]) -> Iterator[Work]:
+    """Let both servers load Redis's snapshot of large collections, one type at a time; the medians."""
+    for name, commands in large(count).items():
+        with Redis(**SETTINGS) as theirs, Node(**SETTINGS) as ours:
+            progress(f"large {name} into redis")
+            _send(theirs, commands)
+            _save(theirs)
+            shutil.copy(theirs.directory / _DUMP, ours.directory / _DUMP)
+            loaded = [statistics.median(_load(server, progress) for _ in range(rounds)) for server in (ours, theirs)]
+        yield Work(f"load large {name}", *loaded)
+
+
 def compare(count: int, rounds: int, progress: Callable[[str], None]) -> list[Work]:
     """Let both servers save and load the same keys; the medians."""
     with Redis(**SETTINGS) as theirs, Node(**SETTINGS) as ours:
@@ -127,9 +153,13 @@ def compare_logs(count: int, rounds: int, progress: Callable[[str], None]) -> Wo
 
 def _fill(server: Server, count: int, progress: Callable[[str], None]) -> None:
     progress(f"{count} mixed keys into {type(server).__name__.lower()}")
+    _send(server, mixed(count))
+
+
+def _send(server: Server, commands: Iterator[list[Word]]) -> None:
     with server.client(timeout=120) as client:
         batch: list[list[Word]] = []
-        for words in mixed(count):
+        for words in commands:
             batch.append(words)
             if len(batch) == _BATCH:
                 client.pipeline(batch)
