@@ -43,6 +43,12 @@ def total(cluster, name):
     return sum(int(fields(node.request("INFO"))[name]) for node in cluster.nodes)
 
 
+def logged(cluster):
+    """Bytes in the AOFs, with those whose write waits for a slow fsync."""
+    infos = [fields(node.request("INFO")) for node in cluster.nodes]
+    return sum(int(info["aof_current_size"]) + int(info["aof_buffer_length"]) for info in infos)
+
+
 def test_a_request_that_waits_for_another_shards_election_ends_with_its_client():
     options = {"cluster_replica_no_failover": True, "cluster_node_timeout": 15_000}
     with Cluster(shards=3, replicas=1, endpoint=True, **options) as cluster:
@@ -244,9 +250,9 @@ def test_a_script_that_only_reads_logs_nothing_of_it_and_may_still_write(cluster
     code = "local n = #redis.call('get', KEYS[1]) + #redis.call('get', ARGV[1]) "
     code += "return ARGV[2] and redis.call('incrby', ARGV[2], n) or n"
     client.must("EVAL", code, 1, A, B)
-    before = total(cluster, "aof_current_size")
+    before = logged(cluster)
     assert client("EVAL", code, 1, A, B) == client("EVAL_RO", code + " ", 1, A, B) == 200_000
-    assert total(cluster, "aof_current_size") - before < 10_000
+    assert logged(cluster) - before < 10_000
     assert client("EVAL", code, 1, A, B, C) == 200_000
 
 
