@@ -207,6 +207,7 @@ class ClusterNode:
         filled = {slot for database in self._engine.keys.databases.opened for slot in database.live}
         strays = [slot for slot in filled if (self._strays & ~self.machine.view.me.slots) >> slot & 1]
         self._loading, self._strays = False, 0
+        self._progress_needed.set()  # its phase must not say "loading" until the next report
         self.slot_state_changed()
         if strays:
             self._log("warning", f"{len(strays)} slot(s) hold keys of a migration that was interrupted: deleting them.")
@@ -266,7 +267,7 @@ class ClusterNode:
                 self.hide()
 
     async def _report_progress_often(self) -> None:
-        """Report it more often while a manual failover waits for this node."""
+        """Report it at once on request, and so more often while a manual failover waits for this node."""
         while True:
             await self._progress_needed.wait()
             self._progress_needed = trio.Event()
