@@ -10,7 +10,7 @@ from .view import ClusterView
 
 
 class Phase(Enum):
-    """The values are those of INFO's ``node_phase``."""
+    """The values are those of INFO's ``shardkv_phase``."""
 
     LOADING = "loading"
     FOLLOWING = "following"  #: a replica

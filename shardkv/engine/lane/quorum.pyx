@@ -1,6 +1,7 @@
 """``HeldReplies`` and a replica's acknowledgements without their Python calls, for the node's compiled rounds.
 
-The state stays in the Python objects, whose methods define the behaviour; ``tests/laws/test_quorum.py`` compares them.
+The state stays in the Python objects, whose methods define the behaviour. ``tests/laws/test_lane_quorum.py`` compares
+them.
 """
 
 from collections import deque
