@@ -1,11 +1,14 @@
 """Annotations by which a cluster node's AOF says where in the replication stream it ends. Redis skips them.
 
-``#W:offset`` follows the commands of each write to the file, and is the offset of the last write among them.
+``#W:0offset`` follows the commands of each write to the file, and is the offset of the last write among them.
 ``#R:id:offset:database`` precedes it whenever the history or the stream's database has changed, and in each new file;
 ``#R:`` says that the data is no prefix of any stream.
 
 A node that restarts asks its primary only for what follows that point. It has one only if the files end with these
 annotations, so a file that was cut anywhere else, or was last written by an earlier release, gives none.
+
+Release 0.5 reads and writes ``#W:`` too, but no ``#R:``, so after a downgrade its offsets may be of any history. It
+writes no leading zero, which tells its annotations from those that continue an ``#R:``.
 """
 
 from __future__ import annotations
@@ -26,7 +29,7 @@ class ResumePoint(NamedTuple):
 
 def written_mark(offset: int) -> bytes:
     """The annotation for ``History.written``."""
-    return b"#W:%d\r\n" % offset
+    return b"#W:0%d\r\n" % offset
 
 
 class MarkWriter:
@@ -76,5 +79,7 @@ class MarkReader:
             self._has_moved = False
             return
         self.written = int(written)
-        if self._has_moved and self._last is not None and self.written > self._last.offset:
+        if not written.startswith(b"0"):
+            self._last = None
+        elif self._has_moved and self._last is not None and self.written > self._last.offset:
             self._last, self._has_moved = self._last._replace(offset=self.written), False

@@ -47,8 +47,8 @@ cdef bytes marks_of(object replication, object writer):
     if history.written == marks.written:
         return EMPTY
     marks.written = history.written
-    memcpy(mark, b"#W:", 3)
-    cdef char *end = digits(mark + 3, marks.written)
+    memcpy(mark, b"#W:0", 4)
+    cdef char *end = digits(mark + 4, marks.written)
     memcpy(end, b"\r\n", 2)
     return mark[: end + 2 - mark]
 
