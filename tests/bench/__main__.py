@@ -26,6 +26,7 @@ from . import (
     endpoint,
     eviction,
     fixtures,
+    large_data,
     large_values,
     logged,
     memory,
@@ -155,6 +156,7 @@ def _snapshots(chosen: argparse.Namespace) -> list[str]:
     rounds = chosen.rounds or (1 if chosen.quick else 3)
     works = snapshots.compare(snapshots.KEYS // scale, rounds, _progress)
     works.append(snapshots.compare_logs(snapshots.KEYS // scale, rounds, _progress))
+    works += snapshots.compare_marked_logs(snapshots.KEYS // scale, rounds, _progress)
     works += () if chosen.quick else snapshots.compare_large(snapshots.ELEMENTS, rounds, _progress)
     felt = snapshots.feel(snapshots.KEYS_IN_BACKGROUND // scale, _progress)
     print(f"\n{snapshots.as_table(works, felt)}")
@@ -198,8 +200,14 @@ def _sizing(chosen: argparse.Namespace) -> list[str]:
     return sizing.missed(found)
 
 
+def _large_data(chosen: argparse.Namespace) -> list[str]:
+    rows = large_data.compare(large_data.MEGABYTES // (10 if chosen.quick else 4 if chosen.short else 1), _progress)
+    print(f"\n{large_data.as_table(rows)}")
+    return large_data.missed(rows)
+
+
 def _restarts(chosen: argparse.Namespace) -> list[str]:
-    outcome = restarts.measure(restarts.MEGABYTES // (10 if chosen.quick else 1), _progress)
+    outcome = restarts.measure(large_data.MEGABYTES // (10 if chosen.quick else 1), _progress)
     print(f"\n{restarts.as_text(outcome)}")
     return restarts.missed(outcome)
 
@@ -315,6 +323,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "replicated": ("the cost of a replica for SET, and full sync", _replicated),
     "durable": ("the cost of durability quorum for SET", _durable),
     "snapshots": ("saving, loading, and client latency during BGSAVE", _snapshots),
+    "large-data": ("BGSAVE, full syncs and a restart with a gigabyte, under writes, beside Redis 8.8", _large_data),
     "restarts": ("a rolling restart of the production configuration with a gigabyte, under writes", _restarts),
     "scripts": ("EVALSHA of a GET, of ten INCRs and of a loop", _scripts),
     "bulk": ("very many commands in one script and in one transaction", _bulk),

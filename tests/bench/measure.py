@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
+import re
 import statistics
 import subprocess
 import time
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 
 from tests.support.oracle import Redis
 from tests.support.processes import Node, OptionValue, Server
@@ -147,6 +150,15 @@ def run(
 def cpu_seconds(server: Server) -> float:
     """CPU time of all of a server's threads, to the nanosecond; ``Server.cpu_seconds`` counts ticks of 10 ms."""
     return time.clock_gettime(~server.pid << 3 | 2)  # the id that clock_getcpuclockid(3) returns on Linux
+
+
+def memory_with_children(pid: int) -> int:
+    """The memory of a process and its children, with shared pages counted once."""
+    total = 0
+    for each in (pid, *Path(f"/proc/{pid}/task/{pid}/children").read_text().split()):
+        with contextlib.suppress(OSError):
+            total += sum(map(int, re.findall(r"^Pss: +(\d+)", Path(f"/proc/{each}/smaps_rollup").read_text(), re.M)))
+    return total * 1024
 
 
 def _knows(server: Server, workload: Workload) -> bool:

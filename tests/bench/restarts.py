@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import count, islice
@@ -15,8 +15,8 @@ from tests.support.processes import wait_for
 from tests.support.production import Host, Production
 from tests.support.replication import replication
 
-MEGABYTES: Final = 1000
-WRITES_A_SECOND: Final = 5000
+from .large_data import WRITES_A_SECOND, megabyte
+
 _BATCH: Final = 50
 _PATIENCE: Final = 600
 
@@ -29,18 +29,6 @@ class Outcome:
     snapshots: int
     lost: int
     digests: int  #: how many different ones
-
-
-def _megabyte(rng: Random, at: int) -> Iterator[tuple[object, ...]]:
-    """Roughly a third each of strings, of small hashes and of the elements of large collections."""
-    for number in range(at * 700, at * 700 + 700):
-        yield "SET", f"session:{number}", rng.randbytes(200).hex(), "EX", 86400
-        yield "HSET", f"job:{number}", "data", rng.randbytes(150).hex(), "state", "queued"
-    members = [f"user:{number}" for number in range(at * 1000, at * 1000 + 1000)]
-    yield "ZADD", "ranking", *(word for member in members for word in (rng.random(), member))
-    yield "SADD", f"followers:{at}", *members
-    yield "HSET", f"counters:{at % 10}", *(word for member in members for word in (member, at))
-    yield "RPUSH", "queue", *(rng.randbytes(75).hex() for _ in range(500))
 
 
 class _Application(threading.Thread):
@@ -93,7 +81,7 @@ def measure(megabytes: int, progress: Callable[[str], None]) -> Outcome:
         rng = Random(1)
         with cluster.at_front(timeout=_PATIENCE) as client:
             for at in range(megabytes):
-                client.pipeline(_megabyte(rng, at))
+                client.pipeline(megabyte(rng, at))
         cluster.wait_until_healthy(_PATIENCE)
         primary, synced, seconds = cluster.primary(), _full_syncs(cluster), []
         used_memory = _field(primary, "memory", "used_memory")

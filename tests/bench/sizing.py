@@ -12,6 +12,7 @@ from typing import Final
 from tests.support.processes import Node
 from tests.support.replication import link_to, replication
 
+from .measure import memory_with_children
 from .memory import resident, send
 
 LIMIT: Final = 500 * 2**20
@@ -29,15 +30,6 @@ def _writes(rng: Random, size: int, count: int, keys: int) -> Iterator[tuple[byt
             b"%d:%d" % (size, rng.randrange(keys)),
             rng.randbytes(rng.randint(size * 9 // 10, size * 11 // 10)),
         )
-
-
-def _with_children(pid: int) -> int:
-    """The memory of a process and its children, with shared pages counted once."""
-    total = 0
-    for each in (pid, *Path(f"/proc/{pid}/task/{pid}/children").read_text().split()):
-        with contextlib.suppress(OSError):
-            total += sum(map(int, re.findall(r"^Pss: +(\d+)", Path(f"/proc/{each}/smaps_rollup").read_text(), re.M)))
-    return total * 1024
 
 
 def _disk(node: Node) -> int:
@@ -60,7 +52,7 @@ def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: N
 
     options = {"save": "", "maxmemory": limit, "maxmemory_policy": "allkeys-lru", "repl_diskless_sync_delay": 0}
     with Node(**options) as node, node.client(timeout=120) as client:
-        empty, shared = resident(node.pid), _with_children(node.pid)
+        empty, shared = resident(node.pid), memory_with_children(node.pid)
         for name, size in (("full", 300), ("values change in size", 3000), ("values change in size", 1000)):
             progress(f"sizing: {name}")
             for _ in range(2 * PORTIONS):
@@ -69,7 +61,7 @@ def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: N
         client.must("BGSAVE")
         while replication(client, "persistence")["rdb_bgsave_in_progress"] == "1":
             write(1000)
-            note("memory: with the child that saves", _with_children(node.pid) - shared)
+            note("memory: with the child that saves", memory_with_children(node.pid) - shared)
         note("disk: a snapshot", _disk(node))
         for mode in ("disabled", "swapdb"):
             progress(f"sizing: repl-diskless-load {mode}")

@@ -10,11 +10,13 @@ import statistics
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from itertools import islice
 from typing import Final
 
+from shardkv.persist.aof.marks import written_mark
 from tests.support.oracle import Redis
 from tests.support.processes import Node, OptionValue, Server, wait_for
-from tests.support.wire import Client, Word
+from tests.support.wire import Client, Word, request
 from tests.support.wire_replies import Verbatim
 
 from .measure import SETTINGS
@@ -31,6 +33,7 @@ _BATCH: Final = 1000
 _LETTERS: Final = "abcdefghijklmnopqrstuvwxyz"
 _DUMP: Final = "dump.rdb"
 _LOG: Final = "appendonlydir"
+_LOGGING: Final[dict[str, OptionValue]] = {**SETTINGS, "appendonly": "yes", "auto_aof_rewrite_percentage": 0}
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,13 +145,26 @@ def compare(count: int, rounds: int, progress: Callable[[str], None]) -> list[Wo
 
 def compare_logs(count: int, rounds: int, progress: Callable[[str], None]) -> Work:
     """Let both servers load the AOF that redis-server has written of the same keys; the medians."""
-    settings: dict[str, OptionValue] = {**SETTINGS, "appendonly": "yes", "auto_aof_rewrite_percentage": 0}
-    with Redis(**settings) as theirs, Node(**settings) as ours:
+    with Redis(**_LOGGING) as theirs, Node(**_LOGGING) as ours:
         _fill(theirs, count, progress)
         shutil.rmtree(ours.directory / _LOG)
         shutil.copytree(theirs.directory / _LOG, ours.directory / _LOG)
         loaded = [statistics.median(_load(server, progress, _LOG) for _ in range(rounds)) for server in (ours, theirs)]
         return Work("load a log", *loaded)
+
+
+def compare_marked_logs(count: int, rounds: int, progress: Callable[[str], None]) -> Iterator[Work]:
+    """The same for the AOF of a cluster node whose rounds have one request each, which an annotation follows. The
+    effects of a script are logged as a transaction."""
+    for name, size in (("writes", 1), ("transactions", 4)):
+        with Redis(**_LOGGING) as theirs, Node(**_LOGGING) as ours:
+            commands, parts = (request(*words) for words in mixed(count)), []
+            while data := b"".join(islice(commands, size)):
+                parts += data if size == 1 else request("MULTI") + data + request("EXEC"), written_mark(len(parts) + 1)
+            for server in (ours, theirs):
+                next((server.directory / _LOG).glob("*.incr.aof")).write_bytes(b"".join(parts))
+            loaded = [statistics.median(_load(each, progress, _LOG) for _ in range(rounds)) for each in (ours, theirs)]
+        yield Work(f"load marked {name}", *loaded)
 
 
 def _fill(server: Server, count: int, progress: Callable[[str], None]) -> None:
