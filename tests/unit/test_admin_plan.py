@@ -8,8 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.address import Address
-from shardkv_cli.cluster.plan import ClusterPlan, Member, PlanError, plan
+from shardkv_cli.cluster.newborn import Place, newborn_files
+from shardkv_cli.cluster.plan import ClusterPlan, Member, PlanError, arrange, plan
 from shardkv_cli.cluster.view import BUS_OFFSET, SLOTS
+
+from shardkv.cluster import nodesconf
+from shardkv.cluster.nodes import bitmap_of_range
 
 
 def member(number: int, host: str, bus_offset: int = BUS_OFFSET) -> Member:
@@ -98,6 +102,30 @@ def test_a_witness_votes_and_gets_no_data() -> None:
     made = plan(working, 1, [witness])
     assert sorted(voter.host for voter in made.voters) == ["a", "b", "c"]
     assert not any(step.member == witness for step in made.attachments())
+
+
+def test_a_spare_votes_only_for_a_host_without_other_nodes() -> None:
+    nodes = members_on(*"ababac")
+    made = ClusterPlan(arrange(nodes[:4], 2, 1), spares=tuple(nodes[4:]))
+    assert [voter.id for voter in made.voters] == ["n0", "n1", "n5"]
+
+
+def test_nodes_that_have_met_get_neither_epochs_nor_introductions() -> None:
+    made = ClusterPlan(arrange(members_on(*"abc"), 1, 2), met=True)
+    assert [step.words[1] for step in made.steps] == ["ADDSLOTSRANGE", "REPLICATE", "REPLICATE", "SETVOTERS"]
+
+
+@pytest.mark.parametrize(("shards", "replicas"), [(1, 2), (2, 1), (3, 0), (3, 1), (5, 2)])
+def test_the_files_of_new_nodes_hold_the_cluster_that_create_cluster_would_make(shards: int, replicas: int) -> None:
+    places = [Place(f"{number:040x}", "127.0.0.1", 7000 + number) for number in range(shards * (1 + replicas))]
+    made = plan([Member(at.id, Address(at.host, at.port), at.port + BUS_OFFSET) for at in places], replicas)
+    for place, text in zip(places, newborn_files(places, shards), strict=True):
+        view = nodesconf.load(text)
+        assert view.myself == place.id
+        assert set(view.voter_list.ids) == {voter.id for voter in made.voters}
+        for primary in made.primaries:
+            assert view.nodes[primary.member.id].slots == bitmap_of_range(primary.first, primary.last)
+            assert {view.nodes[replica.id].primary for replica in primary.replicas} <= {primary.member.id}
 
 
 def test_steps_are_commands_that_a_person_can_read_and_send() -> None:

@@ -19,7 +19,7 @@ from shardkv_cli.keeping.assessment import Silence, model_of
 from shardkv_cli.keeping.costs import Meter
 from shardkv_cli.keeping.election import KeeperElection, keepers_in
 from shardkv_cli.keeping.execution import carry_out
-from shardkv_cli.keeping.forming import form
+from shardkv_cli.keeping.gathering import gather
 from shardkv_cli.keeping.home import Shape, create_files, plan_home
 from shardkv_cli.keeping.keeper import Keeper, Limits, default_goal
 from shardkv_cli.keeping.keeper_log import KeeperLog
@@ -253,7 +253,7 @@ def test_nodes_that_do_not_know_each_other_are_no_lack_of_hosts(monkeypatch: pyt
     monkeypatch.setattr("shardkv_cli.keeping.keeper.survey", survey)
     keeper = Keeper([A.address], Access(), Limits(), lambda picture: Goal(3, 1), list)
     with pytest.raises(Failure, match=r"^not all nodes know each other: after 0 s there are 6 of 6 nodes on 1 of 1"):
-        trio.run(form, keeper, Shape(3, 1, 0), 0, Access())
+        trio.run(gather, keeper, Shape(3, 1, 0), 0, Access())
 
 
 def test_a_dry_run_shows_all_nodes_and_makes_nothing(tmp_path: Path) -> None:

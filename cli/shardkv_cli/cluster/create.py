@@ -7,28 +7,20 @@ long time.
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from itertools import chain
-from typing import TypeVar
 
 import click
-import trio
 
 from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_word, address_words
-from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
+from ..client import Client, all_or_first_failure, connect, each
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
-from .plan import ClusterPlan, Member, PlanError, Step, plan
+from .forming import examine_one, form, until
+from .plan import ClusterPlan, Member, PlanError, plan
 from .single_endpoint import endpoint_port_option, make_single_endpoint, open_endpoints, single_endpoint_option
-from .survey import read_view
-from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
-from .voters import set_voters
-
-POLL_SECONDS = 0.1
-#: Seconds after which a node whose MEET has had no effect is met from the other side.
-INVITE_AFTER = 2.0
-T = TypeVar("T")
+from .view import parse_info
 
 
 async def examine(addresses: Sequence[Address], access: Access) -> list[Member]:
@@ -69,128 +61,19 @@ async def refuse_without_login(members: Sequence[Member], access: Access) -> Non
         )
 
 
-async def examine_one(address: Address, access: Access) -> Member:
-    """One node as a member; raises Failure when it is not a clean, empty node in cluster mode."""
-    async with connect(address, access) as client:
-        info = parse_info(await client.text("INFO"))
-        if info.get("cluster_enabled") != "1":
-            raise Failure(f"{address} does not run in cluster mode (start it with --cluster-enabled yes)")
-        cluster = parse_info(await client.text("CLUSTER", "INFO"))
-        known, assigned = int(cluster["cluster_known_nodes"]), int(cluster["cluster_slots_assigned"])
-        if known > 1 or assigned > 0:
-            raise Failure(f"{address} is already part of a cluster ({known} nodes known, {assigned} slots assigned)")
-        if keys_in(info):
-            raise Failure(f"{address} is not empty: it holds {keys_in(info)} key(s)")
-        own = next((line for line in await read_view(client) if line.myself), None)
-        if own is None or not own.is_primary:
-            raise Failure(f"{address} is not listed as a primary in CLUSTER NODES")
-        return Member(own.id, Address(client.ip, address.port), own.bus_port or address.port + BUS_OFFSET)
-
-
 async def apply(design: ClusterPlan, access: Access, wait: float, progress: Progress) -> None:
     """Applies ``design`` and returns once every node sees exactly that and reports the cluster as ok, and every replica
     has its primary's data.
 
     ``wait`` bounds, in seconds, how long the nodes may take for each of the three. Raises Failure.
     """
-    members = design.members
-    replicas = [replica for primary in design.primaries for replica in primary.replicas]
     try:
-        await send("Slots and epochs", design.claims(), access, progress)
-        await send("Introductions", design.meetings(), access, progress)
-        if access.password:
-            await invite(members[0].address, members[1:], access)
-        await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
-        await send("Replicas attached", design.attachments(), access, progress)
-        await until("Nodes that agree", members, access, wait, progress, agrees(design))
-        if design.voters:
-            await set_voters([member.address for member in members], [voter.id for voter in design.voters], access)
-        if replicas:
-            await until("Replicas in sync", replicas, access, wait, progress, copies)
+        await form(design, access, wait, progress)
+        await until("Replicas in sync", design.replicas, access, wait, progress, copies)
     except Failure as failure:
         raise Failure(
             f"{failure.message} (the cluster is only partly created; CLUSTER RESET on every node undoes that)"
         ) from None
-
-
-async def invite(first: Address, members: Sequence[Member], access: Access) -> None:
-    """Has the first node meet those whose own MEET it does not accept: earlier releases cannot prove a password."""
-    deadline = trio.current_time() + INVITE_AFTER
-    async with connect(first, access) as client:
-        while True:
-            known = {line.id for line in await read_view(client)}
-            members = [member for member in members if member.id not in known]
-            if not members or trio.current_time() > deadline:
-                break
-            await trio.sleep(POLL_SECONDS)
-        for member in members:
-            await client.ask("CLUSTER", "MEET", member.address.host, member.address.port, member.bus_port)
-
-
-async def send(phase: str, steps: Sequence[Step], access: Access, progress: Progress) -> None:
-    """Sends the steps, each node's own ones in their order, all nodes at the same time."""
-    by_member: dict[Member, list[Step]] = {}
-    for step in steps:
-        by_member.setdefault(step.member, []).append(step)
-    done = 0
-
-    async def obey(member: Member) -> None:
-        nonlocal done
-        async with connect(member.address, access) as client:
-            for step in by_member[member]:
-                await client.ask(*step.words)
-                done += 1
-                progress.update(phase, done, len(steps))
-
-    all_or_first_failure(await each(list(by_member), obey))
-
-
-# Returns what a node still lacks, as text; None once it is ready.
-Judge = Callable[[Client], Awaitable[str | None]]
-
-
-def knows_all(design: ClusterPlan) -> Judge:
-    """A node knows every member, and each with its address."""
-    expected = {member.id for member in design.members}
-
-    def missing(seen: Signature, state: str) -> str | None:
-        known = expected.intersection(line[0] for line in seen)
-        if len(known) == len(expected):
-            return None
-        return f"knows {len(known)} of {len(expected)} nodes; can they reach each other's bus ports?"
-
-    return by_view(missing)
-
-
-def agrees(design: ClusterPlan) -> Judge:
-    """A node sees roles and slots as planned, and serves."""
-    rows: list[tuple[str, str, tuple[tuple[int, int], ...]]] = [(witness.id, "", ()) for witness in design.witnesses]
-    for primary in design.primaries:
-        rows.append((primary.member.id, "", ((primary.first, primary.last),)))
-        rows += [(replica.id, primary.member.id, ()) for replica in primary.replicas]
-    expected = tuple(sorted(rows))
-
-    def missing(seen: Signature, state: str) -> str | None:
-        if seen != expected:
-            return "does not see the slots and replicas as planned"
-        return None if state == "ok" else f"reports the cluster's state as {state}"
-
-    return by_view(missing)
-
-
-def by_view(missing: Callable[[Signature, str], str | None]) -> Judge:
-    """A check based on a node's view and cluster state."""
-
-    async def judge(client: Client) -> str | None:
-        try:
-            info = parse_info(await client.text("CLUSTER", "INFO"))
-        except Refused as refused:
-            if is_loading(refused.reply):
-                return "is loading its data"
-            raise
-        return missing(signature(await read_view(client)), info.get("cluster_state", "unknown"))
-
-    return judge
 
 
 async def copies(client: Client) -> str | None:
@@ -201,32 +84,6 @@ async def copies(client: Client) -> str | None:
     if info.get("master_sync_in_progress") == "1":
         return "is copying its primary's data"
     return "has no link to its primary (see its log)"
-
-
-async def until(
-    phase: str, members: Sequence[Member], access: Access, wait: float, progress: Progress, judge: Judge
-) -> None:
-    """Asks the nodes until ``judge`` finds nothing missing at any of them; raises Failure after ``wait`` seconds."""
-    missing: dict[Member, str] = dict.fromkeys(members, "has not been checked")
-    deadline = trio.current_time() + wait
-
-    async def look(member: Member) -> None:
-        async with connect(member.address, access) as client:
-            verdict = await judge(client)
-        if verdict is None:
-            missing.pop(member, None)
-        else:
-            missing[member] = verdict
-        progress.update(phase, len(members) - len(missing), len(members))
-
-    while missing:
-        # Ready nodes are not rechecked: nothing else changes a cluster during its creation.
-        all_or_first_failure(await each(list(missing), look))
-        if missing and trio.current_time() > deadline:
-            member, verdict = next(iter(missing.items()))
-            raise Failure(f"after {wait:g} s {member.address} still {verdict}")
-        if missing:
-            await trio.sleep(POLL_SECONDS)
 
 
 def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:

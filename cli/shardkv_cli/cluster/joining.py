@@ -16,12 +16,12 @@ from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_word
 from ..client import all_or_first_failure, connect, each
 from ..exits import Failure, run
-from ..render import errors_as_json, show
-from .create import examine_one
-from .members import attach, finish, join, remove_from_cluster
-from .plan import FEWEST_VOTERS, MOST_VOTERS
+from ..render import Progress, errors_as_json, show
+from .forming import examine_one, form
+from .members import PATIENCE, attach, finish, join, remove_from_cluster
+from .plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from .survey import NodeReport, Survey, read_view, survey
-from .view import SLOTS, NodeLine
+from .view import NodeLine
 from .voters import change_voters
 
 _PAUSE_SECONDS = 0.5
@@ -58,9 +58,8 @@ async def advance(node: Address, peers: Sequence[Address], access: Access) -> st
             return f"joined as a replica of {primary.address}"
     if _ids_of(views, _id_in(own))[0] != _id_in(own):
         raise Failure(f"{peers[0]} has not begun the cluster")
-    await examine_one(node, access)
-    async with connect(node, access) as client:
-        await client.ask("CLUSTER", "ADDSLOTSRANGE", 0, SLOTS - 1)
+    alone = ClusterPlan(arrange([await examine_one(node, access)], 1, 0), met=True)
+    await form(alone, access, PATIENCE, Progress(quiet=True))
     return "began a new cluster, since all peers are empty"
 
 

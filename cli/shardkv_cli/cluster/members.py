@@ -26,7 +26,7 @@ from .change_options import (
     print_lines,
 )
 from .configuration import configurations
-from .create import POLL_SECONDS, examine_one, invite
+from .forming import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
 from .plan import FEWEST_VOTERS, Member
@@ -34,7 +34,7 @@ from .reshard import lines_of
 from .risks import failover_obstacle
 from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_view, survey
-from .view import BUS_OFFSET, parse_info
+from .view import parse_info
 from .voters import best_voters, change_voters, voters_without
 
 PATIENCE = 60.0
@@ -88,9 +88,7 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
                 raise Failure(f"{member.address} rejected the cluster's functions: {restored.text}")
         # This tool may have reached the cluster at a loopback address, which means nothing on another host.
         host = first.address.host if first.address.host == member.host else first.host
-        words = ["CLUSTER", "MEET", host, str(first.address.port)]
-        if first.line.bus_port != first.address.port + BUS_OFFSET:
-            words.append(str(first.line.bus_port))
+        words = Member(first.line.id, Address(host, first.address.port), first.line.bus_port).meeting
         await client.ask(*words)
         if access.password:
             await invite(first.address, [member], access)

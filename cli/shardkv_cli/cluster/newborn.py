@@ -1,4 +1,4 @@
-"""Generates nodes.conf files, so that new nodes form a cluster as soon as they start."""
+"""Writes a plan as nodes.conf files, so that new nodes are a cluster as soon as they start."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from shardkv.cluster import nodesconf
 from shardkv.cluster.nodes import MASTER, MIGRATE_TO, MYSELF, SLAVE, Node, NodeId, bitmap_of_range
 from shardkv.cluster.view import ClusterView
 from shardkv.cluster.voters.records import NO_LIST, VoterList
-from shardkv.keyspace.slots import SLOT_COUNT
 
-from .plan import FEWEST_PRIMARIES, FEWEST_VOTERS, choose_voters
+from ..address import Address
+from .plan import ClusterPlan, Member, arrange
 from .view import BUS_OFFSET
 
 
@@ -27,28 +27,30 @@ class Place:
 
 
 def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list[str]:
-    """The nodes.conf of each: the first ``shards`` are primaries that share the slots evenly, the others their replicas
-    in turns, and the last ``spares`` have neither slots nor a primary. Fewer than three shards get voters."""
-    nodes: dict[NodeId, Node] = {}
+    """The nodes.conf of each. The last ``spares`` have neither slots nor a primary. On one host the first ``shards``
+    are the primaries, and the others their replicas in turns."""
+    members = [Member(at.id, Address(at.host, at.port), at.bus_port or at.port + BUS_OFFSET) for at in places]
     working = len(places) - spares
-    for number, place in enumerate(places):
-        bus_port = place.bus_port or place.port + BUS_OFFSET
-        node = Node(place.id, ip=place.host, port=place.port, bus_port=bus_port, tls_port=place.tls_port)
-        if number >= working:
-            nodes[place.id] = replace(node, flags=MASTER, shard_id=place.id)
-            continue
-        primary = places[number % shards].id
-        if number < shards:
-            first, last = SLOT_COUNT * number // shards, SLOT_COUNT * (number + 1) // shards - 1
-            flags = MASTER | (MIGRATE_TO if working > number + shards else 0)
-            node = replace(node, flags=flags, slots=bitmap_of_range(first, last), config_epoch=number + 1)
-        else:
-            node = replace(node, flags=SLAVE, primary=primary)
-        nodes[place.id] = replace(node, shard_id=primary)
-    voters = NO_LIST
-    if shards < FEWEST_PRIMARIES and len(places) >= FEWEST_VOTERS:
-        ids = (place.id for place in choose_voters(places, lambda place: place.host))
-        voters = VoterList(shards, 1, tuple(sorted(ids)))
+    design = ClusterPlan(arrange(members[:working], shards, working // shards - 1), spares=tuple(members[working:]))
+    nodes = {
+        at.id: Node(
+            at.id,
+            ip=at.host,
+            port=at.port,
+            bus_port=member.bus_port,
+            tls_port=at.tls_port,
+            flags=MASTER,
+            shard_id=at.id,
+        )
+        for at, member in zip(places, members, strict=True)
+    }
+    for primary in design.primaries:
+        head, slots = primary.member.id, bitmap_of_range(primary.first, primary.last)
+        flags = MASTER | (MIGRATE_TO if primary.replicas else 0)
+        nodes[head] = replace(nodes[head], flags=flags, slots=slots, config_epoch=primary.epoch)
+        for replica in primary.replicas:
+            nodes[replica.id] = replace(nodes[replica.id], flags=SLAVE, primary=head, shard_id=head)
+    voters = VoterList(shards, 1, tuple(sorted(voter.id for voter in design.voters))) if design.voters else NO_LIST
     return [
         nodesconf.dump(
             ClusterView(

@@ -1,5 +1,8 @@
 """Plans a new cluster: primaries, slots, replicas, and the commands that set them up. No I/O.
 
+Every cluster begins as such a plan. ``forming.py`` applies it to running nodes, and ``newborn.py`` writes it into the
+files of nodes that have yet to start.
+
 Rules, in this order:
 
 1. Every slot belongs to exactly one primary, in one range, and the ranges' sizes differ by at most one.
@@ -51,6 +54,12 @@ class Member:
         """What counts as "the same machine"."""
         return self.address.host
 
+    @property
+    def meeting(self) -> tuple[str, ...]:
+        """The command that introduces another node to this one."""
+        is_usual = self.bus_port == self.address.port + BUS_OFFSET
+        return "CLUSTER", "MEET", self.host, str(self.address.port), *(() if is_usual else (str(self.bus_port),))
+
 
 @dataclass(frozen=True, slots=True)
 class Primary:
@@ -80,17 +89,23 @@ class ClusterPlan:
 
     primaries: tuple[Primary, ...]
     witnesses: tuple[Member, ...] = ()
+    spares: tuple[Member, ...] = ()  #: they vote only for a host that has no other node, or to make up three
+    met: bool = False  #: the nodes know each other already
+
+    @property
+    def replicas(self) -> tuple[Member, ...]:
+        """Those of all primaries."""
+        return tuple(replica for primary in self.primaries for replica in primary.replicas)
 
     @property
     def members(self) -> tuple[Member, ...]:
-        """Every node: the primaries, the replicas, the witnesses."""
-        heads = tuple(primary.member for primary in self.primaries)
-        return heads + tuple(replica for primary in self.primaries for replica in primary.replicas) + self.witnesses
+        """Every node: the primaries, the replicas, the witnesses, the spares."""
+        return tuple(primary.member for primary in self.primaries) + self.replicas + self.witnesses + self.spares
 
     @property
     def voters(self) -> tuple[Member, ...]:
         """None if the primaries vote."""
-        if len(self.primaries) >= FEWEST_PRIMARIES and not self.witnesses:
+        if len(self.members) < FEWEST_VOTERS or (len(self.primaries) >= FEWEST_PRIMARIES and not self.witnesses):
             return ()
         return tuple(choose_voters(list(dict.fromkeys(self.witnesses + self.members)), lambda member: member.host))
 
@@ -113,15 +128,12 @@ class ClusterPlan:
         epochs = [
             Step(member, ("CLUSTER", "SET-CONFIG-EPOCH", str(number))) for number, member in enumerate(self.members, 1)
         ]
-        return tuple(slots + epochs)
+        return tuple(slots if self.met else slots + epochs)  # only a lone node accepts an epoch
 
     def meetings(self) -> tuple[Step, ...]:
         """Introduces every other node to the first; gossip does the rest."""
-        first = self.members[0]
-        words = ["CLUSTER", "MEET", first.host, str(first.address.port)]
-        if first.bus_port != first.address.port + BUS_OFFSET:
-            words.append(str(first.bus_port))
-        return tuple(Step(member, tuple(words)) for member in self.members[1:])
+        first, *others = self.members
+        return () if self.met else tuple(Step(member, first.meeting) for member in others)
 
     def attachments(self) -> tuple[Step, ...]:
         """Attaches the replicas to their primaries, once all nodes know each other."""
@@ -138,14 +150,18 @@ class ClusterPlan:
         return self.claims() + self.meetings() + self.attachments() + ((voting,) if self.voters else ())
 
 
-def choose_voters(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
-    """An odd number of the nodes, the earlier ones first: one of each host, or with fewer than three hosts, three."""
+def by_turns(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
+    """The nodes, taken from each host in turn."""
     by_host: dict[str, list[T]] = {}
     for node in nodes:
         by_host.setdefault(host_of(node), []).append(node)
-    in_turns = [node for node in chain.from_iterable(zip_longest(*by_host.values())) if node is not None]
-    count = min(max(len(by_host), FEWEST_VOTERS), MOST_VOTERS, len(nodes))
-    return in_turns[: count if count % 2 else count - 1]
+    return [node for node in chain.from_iterable(zip_longest(*by_host.values())) if node is not None]
+
+
+def choose_voters(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
+    """An odd number of the nodes, the earlier ones first: one of each host, or with fewer than three hosts, three."""
+    count = min(max(len(set(map(host_of, nodes))), FEWEST_VOTERS), MOST_VOTERS, len(nodes))
+    return by_turns(nodes, host_of)[: count if count % 2 else count - 1]
 
 
 def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:
@@ -164,14 +180,16 @@ def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] =
         raise PlanError(f"a cluster has a use for {MOST_VOTERS // 2} witnesses at most")
     if count > SLOTS:
         raise PlanError(f"{count} primaries exceed the number of slots ({SLOTS})")
+    return ClusterPlan(arrange(members, count, replicas), tuple(witnesses))
+
+
+def arrange(members: Sequence[Member], count: int, replicas: int) -> tuple[Primary, ...]:
+    """``count`` primaries, with all other members as their replicas, at least ``replicas`` each."""
     chosen, rest = choose_primaries(members, count, replicas)
     copies = attach(chosen, rest, replicas)
-    return ClusterPlan(
-        tuple(
-            Primary(member, first, last, epoch, tuple(copies[epoch - 1]))
-            for epoch, (member, (first, last)) in enumerate(zip(chosen, slot_ranges(count), strict=True), 1)
-        ),
-        tuple(witnesses),
+    return tuple(
+        Primary(member, first, last, epoch, tuple(copies[epoch - 1]))
+        for epoch, (member, (first, last)) in enumerate(zip(chosen, slot_ranges(count), strict=True), 1)
     )
 
 

@@ -9,7 +9,7 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
-from ..cluster.create import examine_one
+from ..cluster.forming import examine_one
 from ..cluster.members import attach, join, promote_replica, remove_from_cluster, reset, until
 from ..cluster.moves import Move
 from ..cluster.moving import Mover

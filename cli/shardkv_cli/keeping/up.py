@@ -22,7 +22,7 @@ from ..render import errors_as_json
 from . import detached, kept_options, shared_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
-from .forming import form
+from .gathering import gather
 from .home import COUNTING, Shape, create_files, options_of, plan_home
 from .keeper import Keeper, default_goal
 from .keeping_options import Keeping, keeping_options
@@ -152,8 +152,8 @@ def up(
                 shared_options.share(plan.folder, homes, shared, kept)
 
         def launch(joined: Callable[[], None] = lambda: None) -> int:
-            gather = partial(form, shape=shape, patience=wait, access=access) if hosts > 1 else None
-            companion = Companion(keeper_of, gather, seed, home.plan.folder, keeping.on, as_json, joined)
+            gathering = partial(gather, shape=shape, patience=wait, access=access) if hosts > 1 else None
+            companion = Companion(keeper_of, gathering, seed, home.plan.folder, keeping.on, as_json, joined)
             return start(home.plan, as_json, prepare, companion.go_along)
 
         for remark in remarks if home.roles else ():

@@ -1,0 +1,48 @@
+"""``up --hosts``: waits until enough hosts have joined, and forms the cluster from their nodes."""
+
+from __future__ import annotations
+
+import trio
+
+from ..access import Access
+from ..cluster.check import disagreements
+from ..cluster.forming import POLL_SECONDS, form
+from ..cluster.plan import ClusterPlan, Member, arrange, by_turns
+from ..cluster.survey import Survey
+from ..exits import Failure
+from ..render import Progress
+from .home import Shape
+from .keeper import Keeper
+
+
+async def gather(keeper: Keeper, shape: Shape, patience: float, access: Access) -> None:
+    """Give the nodes of all hosts their slots and roles, once they are there. Raises Failure if after ``patience``
+    seconds there are too few."""
+    await keeper.bring_in()
+    deadline = trio.current_time() + patience
+    while True:
+        seen = await keeper.look()
+        if any(node.line.slots for node in seen.nodes):
+            return  # the cluster has already been formed
+        there = [node for node in seen.nodes if node.failure is None]
+        hosts = {node.address.host for node in there}
+        are_enough = len(hosts) >= shape.hosts and len(there) >= shape.working
+        if are_enough and all_nodes_met(seen):
+            break
+        if trio.current_time() > deadline:
+            trouble = "not all nodes know each other" if are_enough else "too few hosts"
+            raise Failure(
+                f"{trouble}: after {patience:g} s there are {len(there)} of {shape.working} nodes on {len(hosts)} "
+                f"of {shape.hosts} hosts"
+            )
+        await trio.sleep(POLL_SECONDS)
+    in_order = sorted(there, key=lambda node: node.address)
+    members = by_turns([Member(n.line.id, n.address, n.line.bus_port) for n in in_order], lambda member: member.host)
+    working, spares = members[: shape.working], tuple(members[shape.working :])
+    design = ClusterPlan(arrange(working, shape.shards, shape.replicas), spares=spares, met=True)
+    await form(design, access, patience, Progress(quiet=True))
+
+
+def all_nodes_met(seen: Survey) -> bool:
+    """Whether every node knows all the others."""
+    return all(node.failure is None for node in seen.nodes) and not any(disagreements(seen))
