@@ -30,7 +30,6 @@ from .orders import (
     FlushSlots,
     ForgetNode,
     GiveSlots,
-    KeepKeys,
     MeetNode,
     NoteDiscovery,
     OfferSlots,
@@ -171,11 +170,6 @@ def _flush_slots(core: Core, order: FlushSlots) -> Reply:
     if not order.empty:
         raise ReplyError("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
     core.view = core.view.unassign(core.view.me.slots)
-    return OK
-
-
-def _keep_keys(core: Core, order: KeepKeys) -> Reply:
-    keep(core, order.slots)
     return OK
 
 
@@ -353,7 +347,6 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     AddSlots: _add_slots,
     DelSlots: _del_slots,
     FlushSlots: _flush_slots,
-    KeepKeys: _keep_keys,
     SetSlotImporting: _set_slot_importing,
     SetSlotMigrating: _set_slot_migrating,
     SetSlotStable: _set_slot_stable,

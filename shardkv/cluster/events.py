@@ -132,7 +132,7 @@ class Emptied:
 
 @dataclass(frozen=True, slots=True)
 class KeysLeft:
-    """The result of ``CountKeys``: the slots (a bitmap) that hold keys."""
+    """Slots (a bitmap) of other nodes that hold keys here: the result of ``CountKeys``, or of loading the data."""
 
     slots: int
 

@@ -45,13 +45,6 @@ class FlushSlots:
 
 
 @dataclass(frozen=True, slots=True)
-class KeepKeys:
-    """Set these slots of other nodes (a bitmap) to importing, because this node has loaded keys of them."""
-
-    slots: int
-
-
-@dataclass(frozen=True, slots=True)
 class SetSlotImporting:
     """CLUSTER SETSLOT n IMPORTING source."""
 
@@ -203,7 +196,6 @@ AdminCommand: TypeAlias = (
     | AddSlots
     | DelSlots
     | FlushSlots
-    | KeepKeys
     | SetSlotImporting
     | SetSlotMigrating
     | SetSlotStable

@@ -24,7 +24,6 @@ from shardkv.cluster.orders import (
     SetSlotNode,
     SetSlotStable,
 )
-from shardkv.cluster.orphan_slots import claims_of
 from shardkv.errors import ReplyError
 
 
@@ -113,8 +112,7 @@ class Operator:
         view = self.world.view(name)
         for slot in [slot for slot in host.keys if view.strays >> slot & 1]:
             del host.keys[slot]
-        for order in claims_of(view, _filled(host))[0]:
-            self.world.order(name, order)
+        self.world.load_keys(name, _filled(host))
 
     # redis-cli --cluster --------------------------------------------------------------------------------------------
 

@@ -15,7 +15,6 @@ from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import BumpEpoch, OfferSlots, SetSlotImporting, SetSlotMigrating, SetSlotNode, TakeSlots
-from shardkv.cluster.orphan_slots import claims_of
 from shardkv.resp.replies import OK
 
 SLOT = 1
@@ -169,9 +168,7 @@ class Move:
         for name in victims:
             if name == SOURCE and forgetful and not self.settled:
                 self.keys[SOURCE] = before | self.keys[TARGET]
-            orders, _ = claims_of(self.world.view(name), [SLOT] if self.keys[name] else [])
-            for order in orders:
-                self.world.order(name, order)
+            self.world.load_keys(name, [SLOT] if self.keys[name] else [])
 
     def wait(self, seconds: float) -> None:
         """Advance time while checking the invariants."""

@@ -11,7 +11,7 @@ noticed at the other end unless a partition hides it; and, harsher than TCP, sin
 from __future__ import annotations
 
 import zlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from heapq import heappop, heappush
@@ -50,6 +50,7 @@ from shardkv.cluster.events import (
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import FAIL, Node, bitmap_of
 from shardkv.cluster.orders import AddSlots, AdminCommand, MeetNode, Replicate, SetConfigEpoch
+from shardkv.cluster.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
 from shardkv.errors import ReplyError
@@ -172,6 +173,13 @@ class Cluster:
         self._tickets += 1
         self._handle(self.hosts[name], Ordered(order, self._tickets))
         return self.hosts[name].answers.pop(self._tickets)
+
+    def load_keys(self, name: str, filled: Sequence[int]) -> None:
+        """A restarted node finds keys of these slots on its disk."""
+        for order in claims_of(self.view(name), filled)[0]:
+            self.order(name, order)
+        if foreign := foreign_slots(self.view(name), filled):
+            self._handle(self.hosts[name], KeysLeft(foreign))
 
     def reconfigure(self, name: str, **changes: Any) -> None:
         """CONFIG SET at a node, which remembers it."""

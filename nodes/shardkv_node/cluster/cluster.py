@@ -34,7 +34,7 @@ from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration_tasks import MigrationTask
 from shardkv.cluster.nodes import ALL_SLOTS, Node, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
-from shardkv.cluster.orphan_slots import claims_of
+from shardkv.cluster.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.shared_config import Entries, SharedConfig
 from shardkv.cluster.view import ClusterView
@@ -220,6 +220,8 @@ class ClusterNode:
             reply = self.driver.order(order)
             if isinstance(reply, ReplyError):
                 self._log("warning", f"{order!r:.200} was refused: {reply.text}")
+        if foreign := foreign_slots(self.machine.view, filled):
+            self.driver.submit(KeysLeft(foreign))
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Serve the bus and the machine's deadlines until cancelled."""
