@@ -73,7 +73,8 @@ spec:
               --cluster-node-timeout, "2000",
               --durability, quorum,
               --appendonly, "yes",
-              --maxmemory, 1gb,
+              --repl-backlog-size, 256mb,
+              --maxmemory, 1280mb, # 1 GB for the data, plus the backlog
             ]
           ports:
             - { name: endpoint, containerPort: 6379 }
@@ -81,13 +82,15 @@ spec:
             - { name: node, containerPort: 7000 }
             - { name: bus, containerPort: 17000 }
             - { name: metrics, containerPort: 9121 }
+          # Not PING, which an empty node answers too.
           # A failover takes a few seconds, in which the pods stay ready and let new connections wait.
           readinessProbe: { httpGet: { path: /ready, port: metrics }, periodSeconds: 2, failureThreshold: 5 }
           livenessProbe:
             { httpGet: { path: /health, port: metrics }, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 12 }
+          # Twice maxmemory, 100 MB, and 256 MB for each replica: see docs/sizing.md.
           resources:
-            requests: { cpu: "1", memory: 2Gi }
-            limits: { memory: 2Gi }
+            requests: { cpu: "1", memory: 3200Mi }
+            limits: { memory: 3200Mi }
           volumeMounts: [{ name: data, mountPath: /data }, { name: secret, mountPath: /etc/shardkv, readOnly: true }]
         # Forms the cluster, or puts a node with an empty disk in the place of its predecessor. Then it sleeps.
         - name: join

@@ -16,6 +16,7 @@ from shardkv.config.conffile import read
 from tests.support.containers import Engine, engine
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
+from tests.support.production import configuration
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -43,6 +44,21 @@ def test_the_units_command_on_the_example_configuration_takes_only_the_operators
         assert client("AUTH", "a-password") == "OK"
         assert b"aof_enabled:1" in client.must("INFO")
         assert b"cluster_known_nodes:1" in client.must("CLUSTER", "INFO")
+
+
+def test_the_examples_have_the_backlog_of_production_and_the_memory_limit_of_the_sizing_page() -> None:
+    def configured(text: str) -> Config:
+        config = Config()
+        config.load(list(read(text, "node.conf", lambda _: [])))
+        return config
+
+    manifest = (EXAMPLES / "kubernetes/shardkv.yaml").read_text()
+    pod = configured("\n".join(map(" ".join, re.findall(r"--(maxmemory|repl-backlog-size), (\w+)", manifest))))
+    example, production = configured((EXAMPLES / "node.conf").read_text()), configured(configuration("/etc/shardkv"))
+    assert pod.repl_backlog_size == example.repl_backlog_size == production.repl_backlog_size
+    assert pod.maxmemory == example.maxmemory
+    limit = re.findall(r"limits: { memory: (\d+)Mi }", manifest)[0]
+    assert int(limit) >= 2 * (pod.maxmemory >> 20) + 100 + 2 * 256
 
 
 # ---- the entry point
