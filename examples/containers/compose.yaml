@@ -9,7 +9,7 @@
 #   SHARDKV_HOST      the name that clients use for this machine (localhost)
 #   SHARDKV_BIND      the host address that the ports are published on (127.0.0.1; 0.0.0.0: any)
 #   SHARDKV_PASSWORD  the client password (none)
-#   SHARDKV_SECRET    the cluster bus secret
+#   SHARDKV_SECRET    the cluster bus secret (a public placeholder)
 
 x-node: &node
   image: shardkv

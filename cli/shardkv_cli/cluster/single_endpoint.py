@@ -23,7 +23,7 @@ SINGLE_ENDPOINT: Final = {"cluster-proxy": "yes", "cluster-proxy-cross-slot": "y
 single_endpoint_option = click.option(
     "--single-endpoint",
     is_flag=True,
-    help="Let clients without cluster support use any node as one server, with 16 databases and Sentinel discovery.",
+    help="Let the nodes' own ports serve clients without cluster support too. Prefer --endpoint-port.",
 )
 endpoint_port_option = click.option(
     "--endpoint-port",

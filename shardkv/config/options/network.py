@@ -127,7 +127,7 @@ class Clients(Table, title="clients"):
     cluster_proxy_sentinel_names = Option(
         Text(),
         "mymaster",
-        "The service names, separated by spaces, for which a node with `cluster-proxy` answers Sentinel clients.",
+        "The service names, separated by spaces, for Sentinel clients. Needs endpoint-port or cluster-proxy.",
         scope=EQUAL,
     )
     maxclients = Option(Integer(1, UINT_MAX), 10_000, "How many clients may be connected at once.")
