@@ -6,6 +6,7 @@ set-up. So while clients are active the rounds wait until another task is runnab
 
 from __future__ import annotations
 
+import select
 from collections.abc import Callable
 
 import trio
@@ -24,6 +25,8 @@ class OtherTasks(trio.abc.Instrument):
         self.fd = fd  #: of trio's epoll: readable when a task has I/O
         self.runnable: set[Task] = set()
         self.watched = False
+        self._ready = select.poll()
+        self._ready.register(fd, select.POLLIN)
 
     @classmethod
     def find(cls, poller: Poller) -> OtherTasks | None:
@@ -50,6 +53,10 @@ class OtherTasks(trio.abc.Instrument):
         trio.lowlevel.remove_instrument(self)
         self.runnable.clear()
         self.watched = False
+
+    def have_io(self) -> bool:
+        """Whether a descriptor that a task waits for is ready."""
+        return bool(self._ready.poll(0))
 
     def seconds_to_deadline(self) -> float:
         """Until the next task is due."""

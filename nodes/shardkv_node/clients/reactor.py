@@ -4,7 +4,8 @@ The task waits for the poller's descriptor, then polls directly for up to ``ROUN
 other tasks. Under load a round that finds nothing ready waits in the kernel for up to a millisecond, because a pass
 through trio's scheduler costs more than a request. A round reads once from each ready socket and runs its requests
 (``reading.py``), then sends all replies (``sending.py``). ``rounds.pyx`` is the compiled version of the common case.
-It only yields when another task has something to do (``other_tasks.py``); periodic jobs are called without yielding.
+It only yields when another task has something to do (``other_tasks.py``). Periodic jobs and the readers of the bus are
+called between two rounds, without yielding.
 """
 
 from __future__ import annotations
@@ -29,6 +30,7 @@ from .accepting import Acceptor
 from .connections import UNREAD_MAX, Connections
 from .other_tasks import OtherTasks
 from .poller import READ, WRITE, make_poller
+from .readers import call_ready_readers
 from .reading import Reader
 from .sending import Sender
 
@@ -44,10 +46,10 @@ if TYPE_CHECKING:
 ROUNDS_SECONDS: Final = 0.005
 #: How long a round waits for a request.
 WAIT_SECONDS: Final = 0.001
-#: The same while no other task has anything to do.
+#: The same while no other task has anything to do. After so long without a command, trio does the waiting again.
 WAIT_MOST: Final = 0.1
-#: Passes through trio's scheduler after a slow round. A message of the bus takes about half as many from its arrival to
-#: its answer, with TLS.
+#: Passes through trio's scheduler after a slow round. Setting up a link of the bus, or writing a vote to disk, takes
+#: several.
 CATCH_UP_PASSES: Final = 16
 
 
@@ -143,9 +145,9 @@ class Reactor:
         engine = self._engine
         stats = engine.statistics.stats
         self._others = None if self.rounds is None else OtherTasks.find(self._poller)
-        busy, commands = False, stats.commands
+        busy, commands, active_until = False, stats.commands, 0.0
         while True:
-            if await self._watch_other_tasks(busy or stats.commands != commands) or busy or self._postponed:
+            if await self._watch_other_tasks(stopwatch() < active_until) or busy or self._postponed:
                 await trio.lowlevel.checkpoint()
             else:
                 deadline = engine.deadline
@@ -156,7 +158,6 @@ class Reactor:
             self._set_wait(0.0 if self._yield_reasons or self.delay else WAIT_SECONDS)
             if self.delay:
                 await trio.sleep(self.delay)
-            commands = stats.commands
             while True:
                 self._serving = True
                 busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
@@ -164,7 +165,9 @@ class Reactor:
                 still_idle()
                 if engine.deadline is not None and unix_ms() >= engine.deadline:
                     self.tick()
-                if not self._stands_in_for_trio():
+                if busy or stats.commands != commands:
+                    commands, active_until = stats.commands, stopwatch() + WAIT_MOST
+                if stopwatch() >= active_until or not self._stands_in_for_trio():
                     break
             if (seconds := self._last_round_seconds()) > 2 * ROUNDS_SECONDS:
                 await self._let_others_catch_up(seconds / 4)
@@ -177,7 +180,7 @@ class Reactor:
 
     @staticmethod
     async def _let_others_catch_up(seconds: float) -> None:
-        """With one pass between slow rounds, a ping would wait for many of them, and the node would seem dead."""
+        """With one pass between slow rounds, a peer would wait for many of them, and the node would seem dead."""
         until = stopwatch() + seconds
         for _ in range(CATCH_UP_PASSES):
             await trio.lowlevel.checkpoint()
@@ -185,13 +188,15 @@ class Reactor:
                 return
 
     def _stands_in_for_trio(self) -> bool:
-        """If periodic jobs are all that trio would do next, call them. That costs a third of a pass through trio."""
+        """If readers and periodic jobs are all that trio would call next, call them, which saves a pass through it."""
         others, rounds = self._others, self.rounds
         if others is None or rounds is None or not others.watched or not self._wait or self._postponed:
             return False
-        if rounds.tasks_have_io or others.runnable or not call_due_jobs():
+        if others.runnable or (rounds.tasks_have_io and (not call_ready_readers() or others.have_io())):
             return False
-        return not others.runnable and others.seconds_to_deadline() > 0
+        if not call_due_jobs() and not rounds.tasks_have_io:
+            return False
+        return bool(self._wait) and not others.runnable and others.seconds_to_deadline() > 0
 
     async def _watch_other_tasks(self, active: bool) -> bool:
         """Let the compiled rounds do all waiting while clients are active. Returns whether they do."""

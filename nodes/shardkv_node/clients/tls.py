@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from shardkv.config import Config
 
 Say: TypeAlias = Callable[[str, str], None]
-#: A connection of the bus or of a replica: plain, or inside TLS.
+#: A connection that a task reads and writes: plain, or inside TLS.
 Stream: TypeAlias = "trio.SocketStream | trio.SSLStream[trio.SocketStream]"
 
 #: The most that one TLS record holds.
@@ -381,20 +381,28 @@ class Tls:
     async def enter(self, sock: socket.socket) -> SecureSocket:
         """Wrap a socket to another node, and verify that node's certificate. Raises OSError."""
         assert self._client is not None, "no TLS context for outgoing connections"
-        secure = self._wrapped(self._client, sock, server=False)
-        while True:
-            try:
-                secure.do_handshake()
-            except ssl.SSLWantReadError:
-                await trio.lowlevel.wait_readable(secure)
-            except ssl.SSLWantWriteError:
-                await trio.lowlevel.wait_writable(secure)
-            except BaseException:
-                clear_openssl_errors()
-                secure.close()
-                raise
-            else:
-                return SecureSocket(secure, self._log)
+        return await self._shake_hands(self._wrapped(self._client, sock, server=False))
+
+    async def admit(self, sock: socket.socket) -> SecureSocket:
+        """The other side of ``enter``."""
+        assert self._server is not None, "no TLS context for incoming connections"
+        return await self._shake_hands(self._wrapped(self._server, sock, server=True))
+
+    async def _shake_hands(self, secure: ssl.SSLSocket) -> SecureSocket:
+        try:
+            while True:
+                try:
+                    secure.do_handshake()
+                except ssl.SSLWantReadError:
+                    await trio.lowlevel.wait_readable(secure)
+                except ssl.SSLWantWriteError:
+                    await trio.lowlevel.wait_writable(secure)
+                else:
+                    return SecureSocket(secure, self._log)
+        except BaseException:
+            clear_openssl_errors()
+            secure.close()
+            raise
 
     @staticmethod
     def _wrapped(context: ssl.SSLContext, sock: socket.SocketType, server: bool) -> ssl.SSLSocket:
@@ -404,11 +412,6 @@ class Tls:
             secure.close()
             raise ConnectionResetError(errno.ECONNRESET, os.strerror(errno.ECONNRESET))
         return secure
-
-    def accepted(self, stream: trio.SocketStream) -> trio.SSLStream[trio.SocketStream]:
-        """Wrap an incoming stream in TLS."""
-        assert self._server is not None
-        return trio.SSLStream(stream, self._server, server_side=True)
 
     def wrapped(self, connection: socket.socket) -> ssl.SSLSocket:
         """Wrap a blocking outgoing socket in TLS. Raises OSError."""

@@ -9,26 +9,29 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
+from functools import partial
 from ipaddress import ip_address
-from socket import SO_KEEPALIVE, SOL_SOCKET, socket
+from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, socket
 
 import trio
-from trio.socket import from_stdlib_socket
 
 from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
 from shardkv.cluster.bus.messages import COUNTER_NAMES, Message
 from shardkv.cluster.bus.wire import BUS, HEADER, FrameReader, frame, length
 from shardkv.cluster.effects import Connect, Level
 from shardkv.cluster.events import Event, LinkId, LinkLost, LinkUp, Received
-from shardkv_node.clients.tls import Stream, Tls, plain
-from shardkv_node.cluster.bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
-from shardkv_node.cluster.dialling import dial
 
+from ..clients.polled import Polled, receive, send_all
+from ..clients.readers import read_until
+from ..clients.tls import Tls
 from ..process.faults import start_unless_stopping
+from .bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
+from .dialling import dial, unwrapped
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
-BURST = 0.002  # seconds: messages that follow each other sooner are queued and share a system call
+BURST = 0.002  # seconds: messages that keep following each other sooner are queued and share a system call
+BURST_MESSAGES = 4  # so many may be sent singly before that
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
 
@@ -125,19 +128,19 @@ class Bus:
         link.queue += [frame(payload)] if size <= TOGETHER else [length(payload), payload]
         link.queued += size
         self._sent[COUNTER_NAMES[type(message)]] += 1
-        if link.fd >= 0 and link.queued == size <= TOGETHER:
-            self._write_at_once(link)
+        if link.sock is not None and link.queued == size <= TOGETHER:
+            self._write_at_once(link, link.sock)
         if link.queued:
             link.wake.set()
 
-    def _write_at_once(self, link: Link) -> None:
+    def _write_at_once(self, link: Link, sock: Polled) -> None:
         """Send the only queued frame of a quiet link: waking the writing task costs more than the system call."""
         now = self._clock()
-        if now - link.written_at < BURST:
+        if link.burst_until - now > (BURST_MESSAGES - 1) * BURST:
             return
-        link.written_at = now
+        link.burst_until = max(link.burst_until, now) + BURST
         with suppress(OSError):  # the writing task waits for buffer space, or gets the same error
-            sent = os.write(link.fd, link.queue[0])
+            sent = sock.send(link.queue[0])
             link.queued -= sent
             self._bytes_sent += sent
             if rest := link.queue.pop()[sent:]:
@@ -172,28 +175,27 @@ class Bus:
         with link.scope:
             # one deadline for both connect and handshake
             deadline = trio.current_time() + self.limits.setup_timeout
-            stream = None
+            sock = None
             with trio.move_on_at(deadline):
-                stream = await self._connected(ip, port)
-            if stream is not None:
-                async with stream:
-                    if await self._set_up(link, stream, Role.DIALER, deadline):
+                sock = await self._connected(ip, port)
+            if sock is not None:
+                with closing(sock):
+                    if (early := await self._set_up(link, sock, Role.DIALER, deadline)) is not None:
                         link.ready = True
                         self._deliver(LinkUp(link.number, link.credential))
-                        await self._serve(link, stream)
+                        await self._serve(link, sock, early)
         self._ended(link)
 
-    async def _connected(self, ip: str, port: int) -> Stream | None:
+    async def _connected(self, ip: str, port: int) -> Polled | None:
         """A connection, or None. Only numeric addresses: gossip must not trigger DNS lookups."""
         try:
             if not 0 < port < 65536:
                 raise ValueError("no port")
-            stream = await dial(self._source(), str(ip_address(ip)), port)
+            sock = unwrapped(await dial(self._source(), str(ip_address(ip)), port))
+            return sock if (tls := self._tls()) is None else await tls.enter(sock)
         except (OSError, ValueError) as why:
             self._log("debug", f"Unable to connect to the cluster bus at {ip[:64]!r}:{port}: {why}")
             return None
-        tls = self._tls()
-        return stream if tls is None else tls.dialled(stream)
 
     def _ended(self, link: Link) -> None:
         if self._links.get(link.number) is link:
@@ -206,30 +208,33 @@ class Bus:
     def take(self, sock: socket) -> None:
         """Serve a connection that has been accepted on the bus port."""
         assert self._nursery is not None, "the bus is not running"
-        try:
-            stream = trio.SocketStream(from_stdlib_socket(sock))
-        except OSError:
-            sock.close()
-        else:
-            start_unless_stopping(self._nursery, self._serve_inbound, stream)
+        start_unless_stopping(self._nursery, self._serve_inbound, sock)
 
-    async def _serve_inbound(self, accepted: trio.SocketStream) -> None:
+    async def _serve_inbound(self, accepted: socket) -> None:
         link = Link(0, "", self._clock())
         self._make_room()
         self._strangers[link] = None
         try:
-            with link.scope:
-                async with accepted:
-                    deadline = trio.current_time() + self.limits.setup_timeout
-                    tls = self._tls()
-                    async with accepted if tls is None else tls.accepted(accepted) as stream:
-                        if await self._set_up(link, stream, Role.ACCEPTOR, deadline) and self._admit(link):
-                            await self._serve(link, stream)
+            with link.scope, accepted:
+                deadline = trio.current_time() + self.limits.setup_timeout
+                if (sock := await self._secured(accepted, deadline)) is not None:
+                    with closing(sock):
+                        early = await self._set_up(link, sock, Role.ACCEPTOR, deadline)
+                        if early is not None and self._admit(link):
+                            await self._serve(link, sock, early)
         finally:
             self._strangers.pop(link, None)
             self._inbound -= link.ready
         if link.ready:
             self._ended(link)
+
+    async def _secured(self, sock: socket, deadline: float) -> Polled | None:
+        """An accepted connection, after its TLS handshake if one is needed; None if that fails."""
+        with trio.move_on_at(deadline), suppress(OSError):
+            sock.setblocking(False)
+            return sock if (tls := self._tls()) is None else await tls.admit(sock)
+        self._refused += 1
+        return None
 
     def _make_room(self) -> None:
         """Close the oldest link in handshake, so that silent connections cannot lock out real nodes."""
@@ -255,84 +260,86 @@ class Bus:
 
     # ---------------------------------------------------------------- both kinds
 
-    async def _set_up(self, link: Link, stream: Stream, role: Role, deadline: float) -> bool:
-        """Run the handshake and return whether it succeeded. Failures are counted and logged."""
+    async def _set_up(self, link: Link, sock: Polled, role: Role, deadline: float) -> bytes | None:
+        """Run the handshake and return the bytes that followed it. Failures are counted and logged, and return None."""
         nonce = self._nonce(NONCE_SIZE)
         handshake = Handshake(role, nonce, self._secret, passwords=self._passwords(), accepted=self._accepted_secret)
         with trio.move_on_at(deadline) as timer:
             try:
-                connection = plain(stream)
-                link.peer_ip = _plain_ip(connection.socket.getpeername()[0])
-                link.local_ip = _plain_ip(connection.socket.getsockname()[0])
-                connection.setsockopt(SOL_SOCKET, SO_KEEPALIVE, 1)
-                await stream.send_all(handshake.start())
+                link.peer_ip = _plain_ip(sock.getpeername()[0])
+                link.local_ip = _plain_ip(sock.getsockname()[0])
+                sock.setsockopt(SOL_SOCKET, SO_KEEPALIVE, 1)
+                sock.setsockopt(IPPROTO_TCP, TCP_NODELAY, 1)
+                await send_all(sock, handshake.start())
                 while handshake.agreed is None and handshake.fault is None:
-                    data = bytes(await stream.receive_some(RECEIVE_SIZE))
-                    if not data:
-                        return False
-                    await stream.send_all(handshake.feed(bytes(data)))
-            except (OSError, trio.BrokenResourceError):
-                return False
+                    if not (data := await receive(sock, RECEIVE_SIZE)):
+                        return None
+                    await send_all(sock, handshake.feed(data))
+            except OSError:
+                return None
         if handshake.agreed is not None and not timer.cancelled_caught:
             link.sealer, link.credential, link.secret = handshake.sealer, handshake.credential, handshake.proven_secret
             if handshake.unsealer is None:
                 link.reader = FrameReader()
             else:
                 link.reader = FrameReader(unseal=handshake.unsealer.unseal, overhead=SEAL_OVERHEAD)
-            link.early = handshake.rest
-            return True
+            return handshake.rest
         self._garbage += handshake.garbage
         self._refused += not handshake.garbage and role is Role.ACCEPTOR
         self._warn("warning", link.peer_ip, handshake.fault or "the handshake timed out")
-        return False
+        return None
 
-    async def _serve(self, link: Link, stream: Stream) -> None:
+    async def _serve(self, link: Link, sock: Polled, early: bytes) -> None:
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._write, link, stream, nursery.cancel_scope)
-            link.fd = stream.socket.fileno() if isinstance(stream, trio.SocketStream) else -1
+            nursery.start_soon(self._write, link, sock, nursery.cancel_scope)
+            link.sock = sock
             try:
-                await self._read(link, stream)
+                if self._take_in(link, early):
+                    await read_until(sock.fileno(), partial(self._read, link, sock))
             finally:
-                link.fd = -1
+                link.sock = None
             nursery.cancel_scope.cancel()
 
-    async def _read(self, link: Link, stream: Stream) -> None:
-        assert link.reader is not None
-        reader, data = link.reader, link.early
-        while True:
-            skipped = reader.skipped
-            for message in reader.feed(data):
-                if self._links.get(link.number) is not link:
-                    return  # the machine closed it because of the message before
-                link.node = message.header.sender
-                self._received[COUNTER_NAMES[type(message)]] += 1
-                self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
-            self._skipped += reader.skipped - skipped
-            if reader.fault is not None:
-                self._garbage += 1
-                self._warn("warning", link.peer_ip, reader.fault)
-                return
-            try:
-                data = await _receive(link.fd) if link.fd >= 0 else bytes(await stream.receive_some(RECEIVE_SIZE))
-            except (OSError, trio.BrokenResourceError):
-                return
-            if not data:
-                return
-            self._bytes_received += len(data)
+    def _read(self, link: Link, sock: Polled) -> bool:
+        """Read once. Returns whether the link has ended."""
+        try:
+            data = sock.recv(RECEIVE_SIZE)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+        self._bytes_received += len(data)
+        return not (data and self._take_in(link, data))
 
-    async def _write(self, link: Link, stream: Stream, scope: trio.CancelScope) -> None:
+    def _take_in(self, link: Link, data: bytes) -> bool:
+        """Deliver the messages that these bytes complete. Returns whether the link may go on."""
+        reader = link.reader
+        assert reader is not None
+        skipped = reader.skipped
+        for message in reader.feed(data):
+            if self._links.get(link.number) is not link:
+                return False  # the machine closed it because of the message before
+            link.node = message.header.sender
+            self._received[COUNTER_NAMES[type(message)]] += 1
+            self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
+        self._skipped += reader.skipped - skipped
+        if reader.fault is not None:
+            self._garbage += 1
+            self._warn("warning", link.peer_ip, reader.fault)
+        return reader.fault is None
+
+    async def _write(self, link: Link, sock: Polled, scope: trio.CancelScope) -> None:
         while True:
             await link.wake.wait()
             link.wake = trio.Event()
             while link.queue:
                 data = link.next()
                 try:
-                    await stream.send_all(data)
-                except trio.BrokenResourceError:
+                    await send_all(sock, data)
+                except OSError:
                     scope.cancel()
                     return
                 link.queued -= len(data)
                 self._bytes_sent += len(data)
+                await trio.lowlevel.checkpoint()
 
     def _warn(self, level: Level, ip: str, why: str) -> None:
         """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""
@@ -345,16 +352,6 @@ class Bus:
         self._tellings.pop(line, None)
         self._tellings[line] = now
         self._log(level, line)
-
-
-async def _receive(fd: int) -> bytes:
-    """Wait, then read. Trio's streams try to read first, which nearly always fails on a bus link."""
-    while True:
-        await trio.lowlevel.wait_readable(fd)
-        try:
-            return os.read(fd, RECEIVE_SIZE)
-        except BlockingIOError:
-            continue
 
 
 def _plain_ip(ip: str) -> str:

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 import trio
 
 from shardkv.cluster.bus.handshake import Sealer
 from shardkv.cluster.bus.wire import FrameReader
 from shardkv.cluster.events import Credential, LinkId
+
+if TYPE_CHECKING:
+    from ..clients.polled import Polled
 
 # The limit in bytes when cluster-link-sendbuf-limit is 0, so that one peer cannot exhaust memory. The largest
 # publishable message fits.
@@ -85,8 +89,8 @@ class Link:
     created: float
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
     ready: bool = False
-    fd: int = -1  # while it is served, and not by TLS: where a message may be written without the writing task
-    written_at: float = 0.0  # when that was last done
+    sock: Polled | None = None  # while it is served
+    burst_until: float = 0.0  # each message that is written without the writing task moves this on
     dropped: bool = False  # closed by the machine, so no LinkLost is reported
     sealer: Sealer | None = None
     credential: Credential = Credential.NOT_NEEDED
@@ -95,7 +99,6 @@ class Link:
     queued: int = 0  # bytes in the queue and in the send under way
     wake: trio.Event = field(default_factory=trio.Event)
     reader: FrameReader | None = None
-    early: bytes = b""  # bytes received right after the handshake
     peer_ip: str = ""
     local_ip: str = ""
 

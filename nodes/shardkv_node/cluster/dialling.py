@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
     from shardkv.config import Config
 
-    from ..clients.tls import SecureSocket, Stream, Tls
+    from ..clients.polled import Polled
+    from ..clients.tls import Stream, Tls
 
 
 async def dial(source: str | None, host: str, port: int) -> trio.SocketStream:
@@ -65,7 +66,7 @@ class Dialler:
         stream = await self._dial(node)
         return self._tls.dialled(stream) if self.is_secure(node) else stream
 
-    async def polled(self, node: Node) -> socket.socket | SecureSocket:
+    async def polled(self, node: Node) -> Polled:
         """A connection for the reactor. Raises OSError and ValueError."""
         sock = unwrapped(await self._dial(node))
         return await self._tls.enter(sock) if self.is_secure(node) else sock

@@ -6,7 +6,6 @@ clients share one pipelined connection per node; a blocking client gets its own.
 
 from __future__ import annotations
 
-import socket
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -21,8 +20,8 @@ from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
 
+    from ..clients.polled import Polled
     from ..clients.reactor import Reactor
-    from ..clients.tls import SecureSocket
     from .dialling import Dialler
 
 RECEIVE: Final = 256 * 1024
@@ -71,7 +70,7 @@ class Link:
         self.used = trio.current_time()
         self.refusal = b""  #: why the peer refused the connection
         self._reactor = reactor
-        self._sock: socket.socket | SecureSocket | None = None
+        self._sock: Polled | None = None
         self._cutter = ReplyCutter()
         self._greetings = 0  #: handshake replies outstanding; requests wait for them
         self._awaited: deque[Delivery] = deque()
@@ -200,7 +199,7 @@ class Link:
         self.protocol = protocol
         self._greet(self._sock, [[b"HELLO", b"3" if protocol.resp3 else b"2"], [b"SELECT", b"%d" % protocol.database]])
 
-    def _greet(self, sock: socket.socket | SecureSocket, greetings: Sequence[Sequence[bytes]]) -> None:
+    def _greet(self, sock: Polled, greetings: Sequence[Sequence[bytes]]) -> None:
         self._greetings = len(greetings)
         try:
             sock.send(b"".join([pack_command(tuple(words)) for words in greetings]))  # type: ignore[arg-type]  # as above

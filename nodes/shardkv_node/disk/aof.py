@@ -281,7 +281,7 @@ class AppendOnly:
         if self.writer.is_open:
             self.writer.note_offset()
             self.writer.commit()
-            if not self.state.syncing:
+            if self.writer.needs_sync:
                 nursery.start_soon(self.writer.sync_in_background)
         self._rewriter.start_if_due()
 

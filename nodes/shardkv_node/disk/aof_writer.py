@@ -244,6 +244,17 @@ class AofWriter:
         self.flushing.synced_all(clock.stopwatch())
         return not self.unwritten
 
+    @property
+    def needs_sync(self) -> bool:
+        """Whether ``sync_in_background`` has work, and is not at it."""
+        return not self.state.syncing and (bool(self._retired) or self._sync_is_due(clock.stopwatch()))
+
+    def _sync_is_due(self, now: float) -> bool:
+        policy = self._config.appendfsync
+        due = policy == EVERYSEC and self.flushing.sync(policy, now, paused=self._paused) is Sync.ASIDE
+        # After an error writes are refused, so there may be no new data. Retry anyway to clear the error.
+        return due or bool(self.state.sync_fault)
+
     async def sync_in_background(self) -> None:
         """Fsync in a thread if that is due, and close retired files."""
         retired, self._retired = self._retired, []
@@ -251,13 +262,8 @@ class AofWriter:
             fault = await _in_thread(self._retire, left)
             if fault:
                 self._synced(fault)
-        flushing = self.flushing
-        now = clock.stopwatch()
-        policy = self._config.appendfsync
-        descriptor = self.descriptor
-        due = policy == EVERYSEC and flushing.sync(policy, now, paused=self._paused) is Sync.ASIDE
-        # After an error writes are refused, so there may be no new data. Retry anyway to clear the error.
-        if descriptor is None or not (due or self.state.sync_fault):
+        flushing, descriptor, now = self.flushing, self.descriptor, clock.stopwatch()
+        if descriptor is None or not self._sync_is_due(now):
             return
         flushing.began(now)
         self.state.syncing = True

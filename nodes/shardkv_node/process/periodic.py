@@ -21,29 +21,44 @@ _TOLERANCE: Final = 0.0005
 
 
 @dataclass(slots=True)
-class _Job:
+class Job:
+    """A call that is repeated on behalf of a waiting task."""
+
     call: Callable[[], object]
     interval: float  #: infinite for an alarm
     due: float = 0.0
     error: BaseException | None = None
 
     def schedule(self, now: float, shortest: float) -> None:
+        """Set ``due`` to the next multiple of the interval."""
         interval = max(self.interval, shortest)
         self.due = inf if interval == inf else ((now + 2 * _TOLERANCE) // interval + 1) * interval
 
     def finishes(self) -> bool:
+        """Make one call. If that was the last, the caller reschedules the task."""
         try:
             return bool(self.call())
         except FAULTS as error:
-            self.error = error  # raised in the task that waits
+            self.error = error
             return True
+
+    async def wait(self, cancelled: Callable[[], object]) -> None:
+        """Wait for the last call, and raise what it raised. ``cancelled`` must prevent further calls."""
+
+        def abort(_: object) -> Abort:
+            cancelled()
+            return Abort.SUCCEEDED
+
+        await trio.lowlevel.wait_task_rescheduled(abort)
+        if self.error is not None:
+            raise self.error
 
 
 class Alarm:
     """A job with a deadline of its own, which is kept however idle the node is."""
 
     def __init__(self, call: Callable[[], None]) -> None:
-        self._job = _Job(call, inf, inf)
+        self._job = Job(call, inf, inf)
         self._scheduler: _Scheduler | None = None
 
     def set(self, seconds: float) -> None:
@@ -63,8 +78,8 @@ class _Scheduler:
     """The jobs of one trio run, by the task that waits for each."""
 
     def __init__(self) -> None:
-        self._jobs: dict[Task, _Job] = {}
-        self._alarms: dict[Task, _Job] = {}
+        self._jobs: dict[Task, Job] = {}
+        self._alarms: dict[Task, Job] = {}
         self._jobs_due = inf
         self._sleep: trio.CancelScope | None = None
         self.shortest = 0.0
@@ -77,7 +92,7 @@ class _Scheduler:
             for job in self._jobs.values():
                 self._schedule(job)
 
-    def _schedule(self, job: _Job) -> None:
+    def _schedule(self, job: Job) -> None:
         if job.interval < inf:
             job.schedule(trio.current_time(), self.shortest)
             self._jobs_due = min(self._jobs_due, job.due)
@@ -90,40 +105,34 @@ class _Scheduler:
     def _next_due(self) -> float:
         return min([self._jobs_due, *[alarm.due for alarm in self._alarms.values()]])
 
-    async def wait_for(self, job: _Job) -> None:
+    async def wait_for(self, job: Job) -> None:
         task = trio.lowlevel.current_task()
         jobs = self._jobs if job.interval < inf else self._alarms
         jobs[task] = job
         self._schedule(job)
-
-        def abort(_: object) -> Abort:
-            del jobs[task]
-            return Abort.SUCCEEDED
-
-        await trio.lowlevel.wait_task_rescheduled(abort)
-        if job.error is not None:
-            raise job.error
+        await job.wait(lambda: jobs.pop(task))
 
     async def _run(self) -> None:
         while True:
             with trio.CancelScope(deadline=self._next_due()) as self._sleep:
                 await trio.sleep_forever()
             self._sleep = None
-            now = trio.current_time()
-            self._call(self._alarms, now, now)
-            # Slowed jobs run early along with an alarm, which saves them a wake-up of their own.
-            self.call_jobs(now, now + max(self.shortest - 4 * _TOLERANCE, _TOLERANCE))
+            self.call_due()
 
-    def call_jobs(self, now: float, horizon: float) -> bool:
-        """Call the jobs that are due by ``horizon``. Returns whether there were any."""
-        if self._jobs_due > horizon:
+    def call_due(self) -> bool:
+        now = trio.current_time()
+        if self._next_due() > now + _TOLERANCE:
             return False
-        self._call(self._jobs, now, horizon)
-        self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
+        self._call(self._alarms, now, now)
+        # Slowed jobs run early along with an alarm, which saves them a wake-up of their own.
+        horizon = now + max(self.shortest - 4 * _TOLERANCE, _TOLERANCE)
+        if self._jobs_due <= horizon:
+            self._call(self._jobs, now, horizon)
+            self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
         self.set_deadline()
         return True
 
-    def _call(self, jobs: dict[Task, _Job], now: float, horizon: float) -> None:
+    def _call(self, jobs: dict[Task, Job], now: float, horizon: float) -> None:
         for task, job in list(jobs.items()):
             if job.due <= horizon and task in jobs:  # a job may cancel tasks
                 job.schedule(max(now, job.due), self.shortest)
@@ -162,14 +171,13 @@ def still_idle() -> bool:
 
 
 def call_due_jobs() -> bool:
-    """Call the jobs that are due from the current task, which is awake anyway. Returns whether there were any."""
-    now = trio.current_time()
-    return _current().call_jobs(now, now + _TOLERANCE)
+    """Call the jobs and alarms that are due from the current task, which is awake anyway. Returns whether any were."""
+    return _current().call_due()
 
 
 async def poll(seconds: float, condition: Callable[[], object]) -> None:
     """Call ``condition`` at each multiple of ``seconds`` until it is true. Raises what it raises."""
-    await _current().wait_for(_Job(condition, seconds))
+    await _current().wait_for(Job(condition, seconds))
 
 
 async def repeat(seconds: float, work: Callable[[], None]) -> None:
