@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import pytest
+from hypothesis import given
+from hypothesis import strategies as st
 
+from shardkv.engine.lane.replication import aof_marks
 from shardkv.engine.replication.primary_stream import PrimaryFeed
+from shardkv.persist.aof.marks import MarkWriter
 from shardkv.resp.request_bytes import pack_request
 from tests.support.engine_client import EngineClient, LaneClient
 
@@ -14,6 +18,7 @@ WRITES = (
     "EVAL redis.set_repl(redis.REPL_AOF)redis.call('set','n',1) 0;DEL n;"
     "MULTI;GET a;EXEC;MULTI;DEL h;FLUSHDB;SET b 1;EXEC"
 )
+SELECTING = (b"SELECT", b"3"), (b"SET", b"k", b"v")
 
 
 def requests(text: str) -> list[list[bytes]]:
@@ -65,3 +70,27 @@ def test_a_replica_logs_a_transaction_as_one() -> None:
         feed.feed(stream_of(EngineClient())[0])
     assert logs[0] == logs[1]
     assert [b"EXEC"] in logs[0]
+
+
+@given(st.lists(st.sampled_from([*WRITES.split(";"), "backlog", "end", "follow", "stream", "promote", "loaded"])))
+def test_the_marks_of_the_aof_are_the_same(steps: list[str]) -> None:
+    client, compiled, plain = EngineClient(), MarkWriter(), MarkWriter()
+    replication = client.engine.replication
+    for step in steps:
+        if step == "backlog":
+            replication.history.keep(1 << 20)
+            replication.downstream.listen()
+        elif step == "end":
+            replication.history.end(replication.downstream.new_id())
+            replication.downstream.listen()
+        elif step == "follow":
+            replication.replicate_from("primary", 1)
+        elif step == "stream" and replication.feed_in is not None:
+            PrimaryFeed(client.engine, replication.feed_in).feed(b"".join(map(pack_request, SELECTING)))
+        elif step == "promote":
+            replication.promote()
+        elif step == "loaded":
+            replication.loaded = 7
+        else:
+            client.pipeline(*requests(step))
+        assert aof_marks(replication, compiled) == plain.marks(replication.written(), replication.point())

@@ -33,6 +33,7 @@ from .system cimport (
     EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
 )
 
+from shardkv.engine.lane.replication import aof_marks
 from shardkv.persist.aof.flushing import ALWAYS
 from shardkv.replication.replica import ReplicaLink
 from shardkv.state.replication.upstream import Upstream

@@ -244,3 +244,27 @@ cdef class LaneReplication:
         if end:
             field_set(<PyObject *>self.history, WRITTEN, field_int(<PyObject *>self.history, OFFSET) - len(data) + end)
         return 0
+
+
+def aof_marks(replication, marks):
+    """``marks.marks(replication.written(), replication.point())``."""
+    cdef char[32] text
+    cdef char *end
+    cdef bytes data = b""
+    history, upstream = replication.history, replication.feed_in
+    written = replication.written() if replication.loaded is not None or history.stream.pieces else history.written
+    stream = ()
+    is_copy = history.backlog is not None if replication.address is None else history.known
+    if is_copy and not replication.propagation.diverges:
+        stream = history.id, max(<long>history.stream.database, 0) if upstream is None else upstream.session.db.index
+    if stream != marks.stream:
+        marks.stream = stream
+        data = b"#R:%b:%d:%d\r\n" % (history.id.encode(), history.offset, stream[1]) if stream else b"#R:\r\n"
+    if written != marks.written:
+        marks.written = written
+        if written:
+            memcpy(text, b"#W:0", 4)
+            end = digits(text + 4, written)
+            memcpy(end, b"\r\n", 2)
+            data += text[: end + 2 - text]
+    return data

@@ -36,7 +36,9 @@ cdef int select(Lane lane, Request *request) except -1:
     cdef list databases = <list>lane.databases
     if not integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
         return FALLBACK
-    if field_get(<PyObject *>lane.context, IN_SCRIPT) == Py_True or (index and (lane.clustered or lane.whole)):
+    if field_get(<PyObject *>lane.context, IN_SCRIPT) == Py_True:
+        return FALLBACK
+    if index and (lane.clustered or lane.whole) and not lane.applying_stream:
         return FALLBACK
     field_set(lane.session, DB, databases[index])
     field_set(<PyObject *>lane.context, CALL_DB, databases[index])

@@ -33,7 +33,7 @@ def written_mark(offset: int) -> bytes:
 
 
 class MarkWriter:
-    """What one file has been told. The compiled rounds write ``#W:`` themselves while the rest is unchanged."""
+    """What one file has been told. The compiled rounds use ``aof_marks`` of the lane instead of ``marks``."""
 
     __slots__ = ("stream", "written")
 

@@ -35,24 +35,6 @@ cdef bint send_stream(Rounds rounds) except -1:
     return True
 
 
-cdef bytes marks_of(object replication, object writer):
-    """``AofWriter.mark``."""
-    cdef char[32] mark
-    history, marks, upstream = replication.history, writer.marks, replication.feed_in
-    stream = ()
-    if (history.backlog is not None if upstream is None else history.known) and not replication.propagation.diverges:
-        stream = history.id, max(<long>history.stream.database, 0) if upstream is None else upstream.session.db.index
-    if stream != marks.stream or replication.loaded is not None or not history.written:
-        return writer.mark()
-    if history.written == marks.written:
-        return EMPTY
-    marks.written = history.written
-    memcpy(mark, b"#W:0", 4)
-    cdef char *end = digits(mark + 4, marks.written)
-    memcpy(end, b"\r\n", 2)
-    return mark[: end + 2 - mark]
-
-
 cdef bint write_aof(Rounds rounds) except -1:
     """``AofWriter.commit``, if that only has to append the records."""
     cdef Py_ssize_t written = 0
@@ -65,7 +47,7 @@ cdef bint write_aof(Rounds rounds) except -1:
     if flushing.syncing and config.durability != "quorum":
         return False
     if writer.position is not None:
-        rounds.records.append(marks_of(rounds.replication, writer))
+        rounds.records.append(aof_marks(rounds.replication, writer.marks))
     cdef bytes data = b"".join(rounds.records)
     del rounds.records[:]
     cdef double began = clock_seconds(CLOCK_MONOTONIC)
