@@ -93,4 +93,5 @@ def test_the_marks_of_the_aof_are_the_same(steps: list[str]) -> None:
             replication.loaded = 7
         else:
             client.pipeline(*requests(step))
-        assert aof_marks(replication, compiled) == plain.marks(replication.written(), replication.point())
+        found = aof_marks(replication, replication.history, replication.propagation, compiled)
+        assert found == plain.marks(replication.written(), replication.point())

@@ -34,13 +34,16 @@ from .system cimport (
 )
 
 from shardkv.engine.lane.replication import aof_marks
-from shardkv.persist.aof.flushing import ALWAYS
+from shardkv.persist.aof.flushing import ALWAYS, Flushing
+from shardkv.persist.aof.state import AofState
 from shardkv.replication.replica import ReplicaLink
 from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
+from shardkv.state.sharding.locks import Locks
 from shardkv.state.statistics.stats import Stats
 from shardkv.resp.parser import RequestParser
 
+from ..disk.aof_writer import AofWriter
 from .connection import Connection
 from .poller import ROUND_MAX
 from .tls import RECORD, SecureSocket, clear_openssl_errors
@@ -105,7 +108,7 @@ cdef class Rounds(ClientTable):
 
     cdef Lane lane
     cdef LaneQuorum quorum
-    cdef object engine, config, replication, reactor, connections, sender, stats, locks
+    cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks
     cdef list answered, stream
     cdef dict woken, postponed
     cdef public double wait  #: how long a round waits for a request, in seconds
@@ -140,6 +143,7 @@ cdef class Rounds(ClientTable):
         self.locks = engine.sharding.locks
         self.reactor = reactor
         self.engine, self.config, self.replication = engine, engine.config, engine.replication
+        self.history, self.propagation = engine.replication.history, engine.replication.propagation
         self.quorum = LaneQuorum(engine, sender.held)
         self.stats = engine.statistics.stats
         self.epoll = epoll
@@ -287,7 +291,7 @@ cdef class Rounds(ClientTable):
     cdef int send_sessions(self) except -1:
         """Send the output of the answered and woken sessions, if that is all that any of them needs."""
         sharding = self.engine.sharding
-        if sharding.locks.changed or self.reactor.has_forwarded:
+        if locks_changed(self) or self.reactor.has_forwarded:
             return 0
         if sharding.proxying and (sharding.own_ports.forwards or not sharding.whole):
             return 0

@@ -27,6 +27,11 @@ class AofWriter:
     since under ``always`` no unsynced write may be acknowledged. ``held_up`` receives latency events and their duration
     in seconds."""
 
+    __slots__ = (
+        "_changed", "_config", "_disk", "_held_up", "_log", "_on_fatal", "_retired", "child_is_working", "descriptor",
+        "flushing", "marks", "position", "recorder", "state", "unwritten",
+    )  # fmt: skip
+
     def __init__(
         self,
         config: Config,

@@ -13,6 +13,7 @@ from libc.string cimport memcmp, memcpy
 from ...cluster.quorum.in_sync import AwaitCopies
 from ...declaration.spec import Command
 from ...keyspace.database import Database
+from ...persist.aof.marks import MarkWriter
 from ...persist.aof.records import Recorder
 from ...replication.backlog import Backlog
 from ...replication.history import History
@@ -23,6 +24,7 @@ from ...state.call import Call
 from ...state.replication.downstream import Downstream
 from ...state.replication.propagation import AOF, EVERYBODY, REPLICAS, Propagation
 from ...state.replication.quorum_acks import QuorumAcks
+from ...state.replication.upstream import Upstream
 from ...state.session import Session
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, field_add, field_get, field_int,
@@ -46,7 +48,11 @@ cdef Py_ssize_t COMMAND = field_offset(Call, b"command"), ROAMS = field_offset(C
 cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order"), QUORUM_WRITTEN = field_offset(QuorumAcks, b"written")
 cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies"), ASKED = field_offset(Downstream, b"_asked")
 cdef Py_ssize_t REPLICA_ID = field_offset(Replica, b"id"), PHASE = field_offset(Replica, b"phase")
-cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack")
+cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack"), DIVERGES = field_offset(Propagation, b"diverges")
+cdef Py_ssize_t HISTORY_ID = field_offset(History, b"id"), KNOWN = field_offset(History, b"known")
+cdef Py_ssize_t STREAM = field_offset(History, b"stream"), PIECES = field_offset(Stream, b"pieces")
+cdef Py_ssize_t LINK_SESSION = field_offset(Upstream, b"session"), SESSION_DB = field_offset(Session, b"db")
+cdef Py_ssize_t MARKED_STREAM = field_offset(MarkWriter, b"stream"), MARKED_WRITTEN = field_offset(MarkWriter, b"written")
 
 cdef bytes MULTI = pack_request((b"MULTI",)), EXEC = pack_request((b"EXEC",)), ASKS = GETACK, PINGS = PING
 cdef list SELECTS = [select(index) for index in range(16)]
@@ -246,22 +252,24 @@ cdef class LaneReplication:
         return 0
 
 
-def aof_marks(replication, marks):
-    """``marks.marks(replication.written(), replication.point())``."""
+def aof_marks(replication, history, propagation, marks):
+    """``marks.marks(replication.written(), replication.point())``, given two parts of ``replication``."""
     cdef char[32] text
     cdef char *end
     cdef bytes data = b""
-    history, upstream = replication.history, replication.feed_in
-    written = replication.written() if replication.loaded is not None or history.stream.pieces else history.written
-    stream = ()
-    is_copy = history.backlog is not None if replication.address is None else history.known
-    if is_copy and not replication.propagation.diverges:
-        stream = history.id, max(<long>history.stream.database, 0) if upstream is None else upstream.session.db.index
-    if stream != marks.stream:
-        marks.stream = stream
-        data = b"#R:%b:%d:%d\r\n" % (history.id.encode(), history.offset, stream[1]) if stream else b"#R:\r\n"
-    if written != marks.written:
-        marks.written = written
+    upstream, encoder, stream = replication.feed_in, field(history, STREAM), ()
+    is_settled = replication.loaded is None and not <list>field(encoder, PIECES)
+    cdef long long written = field(history, WRITTEN) if is_settled else replication.written()
+    if field(propagation, DIVERGES) is not True:
+        if upstream is None and field(history, BACKLOG) is not None:
+            stream = field(history, HISTORY_ID), max(field_int(<PyObject *>encoder, SELECTED), 0)
+        elif upstream is not None and field(history, KNOWN) is True:
+            stream = field(history, HISTORY_ID), field(field(field(upstream, LINK_SESSION), SESSION_DB), INDEX)
+    if stream != field(marks, MARKED_STREAM):
+        field_set(<PyObject *>marks, MARKED_STREAM, stream)
+        data = b"#R:%b:%d:%d\r\n" % (stream[0].encode(), field(history, OFFSET), stream[1]) if stream else b"#R:\r\n"
+    if written != field_int(<PyObject *>marks, MARKED_WRITTEN):
+        field_set(<PyObject *>marks, MARKED_WRITTEN, written)
         if written:
             memcpy(text, b"#W:0", 4)
             end = digits(text + 4, written)

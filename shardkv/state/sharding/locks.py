@@ -69,6 +69,8 @@ _RESERVED: Final = Hold(b"", 0, 0, 0, 0, logged=False)
 class Locks:
     """The lock table of one node."""
 
+    __slots__ = ("_fences", "_readiness", "_world", "changed", "holds", "keys", "queue", "stepping", "turns", "whole")
+
     def __init__(self, world: World, readiness: Readiness) -> None:
         self._world = world
         self._readiness = readiness

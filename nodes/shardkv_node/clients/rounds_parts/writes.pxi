@@ -3,7 +3,18 @@
 
 cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out")
 cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply")
+cdef Py_ssize_t LOCKS_CHANGED = field_offset(Locks, b"changed"), MARKS = field_offset(AofWriter, b"marks")
+cdef Py_ssize_t UNWRITTEN = field_offset(AofWriter, b"unwritten"), DESCRIPTOR = field_offset(AofWriter, b"descriptor")
+cdef Py_ssize_t FLUSHING = field_offset(AofWriter, b"flushing"), POSITION = field_offset(AofWriter, b"position")
+cdef Py_ssize_t AOF_STATE = field_offset(AofWriter, b"state"), AOF_SIZE = field_offset(AofState, b"size")
+cdef Py_ssize_t SYNCING = field_offset(Flushing, b"syncing"), FILE_SIZE = field_offset(Flushing, b"size")
+cdef object OS = os, MARKS_OF = aof_marks
+cdef str SYNCS_ALWAYS = ALWAYS
 cdef double NOTABLE_SECONDS = 0.001  #: the least that ``latency-monitor-threshold`` can be
+
+
+cdef inline bint locks_changed(Rounds rounds) noexcept:
+    return field_get(<PyObject *>rounds.locks, LOCKS_CHANGED) == Py_True
 
 
 cdef bint send_stream(Rounds rounds) except -1:
@@ -14,7 +25,7 @@ cdef bint send_stream(Rounds rounds) except -1:
     if not rounds.stream:
         return True
     cdef list replicas = rounds.lane.propagation.streaming_sessions()
-    if replicas is None or rounds.locks.changed:
+    if replicas is None or locks_changed(rounds):
         return False
     for replica in replicas:
         session, fd = <PyObject *>replica, field_int(<PyObject *>replica, FD)
@@ -40,25 +51,27 @@ cdef bint write_aof(Rounds rounds) except -1:
     cdef Py_ssize_t written = 0
     if not rounds.records:
         return True
-    writer, config = rounds.aof, rounds.config
-    flushing = writer.flushing
-    if writer.unwritten or writer.descriptor is None or config.appendfsync == ALWAYS or rounds.locks.changed:
+    cdef PyObject *writer = <PyObject *>rounds.aof
+    descriptor = <object>field_get(writer, DESCRIPTOR)
+    if PyList_GET_SIZE(field_get(writer, UNWRITTEN)) or descriptor is None or locks_changed(rounds):
         return False
-    if flushing.syncing and config.durability != "quorum":
+    if <str>rounds.config.appendfsync == SYNCS_ALWAYS:
         return False
-    if writer.position is not None:
-        rounds.records.append(aof_marks(rounds.replication, writer.marks))
+    if field_get(field_get(writer, FLUSHING), SYNCING) == Py_True and rounds.config.durability != "quorum":
+        return False
+    if field_get(writer, POSITION) != Py_None:
+        rounds.records.append(MARKS_OF(rounds.replication, rounds.history, rounds.propagation, <object>field_get(writer, MARKS)))
     cdef bytes data = b"".join(rounds.records)
     del rounds.records[:]
     cdef double began = clock_seconds(CLOCK_MONOTONIC)
     try:
-        written = os.write(writer.descriptor, data)
+        written = OS.write(descriptor, data)
     except OSError:
         pass  # the writer tries again
     if written < len(data) or clock_seconds(CLOCK_MONOTONIC) - began >= NOTABLE_SECONDS:
         rounds.lane.called_python = True
-        writer.append(data, began, written)
+        rounds.aof.append(data, began, written)
     else:
-        flushing.size += written
-        writer.state.size += written
+        field_add(field_get(writer, FLUSHING), FILE_SIZE, written)
+        field_add(field_get(writer, AOF_STATE), AOF_SIZE, written)
     return True
