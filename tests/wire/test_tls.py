@@ -7,6 +7,7 @@ import ssl
 import struct
 import subprocess
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -361,6 +362,6 @@ def test_a_cluster_speaks_tls_everywhere(cluster_nodes: Callable[..., list[Node]
     with socket.create_connection(("127.0.0.1", ports[0] + 10000)) as stranger:
         stranger.settimeout(20)
         stranger.sendall(b"plain text on the bus" * 10)
-        stranger.shutdown(socket.SHUT_WR)
-        while stranger.recv(1000):
-            pass  # an alert, and then the end
+        with suppress(ConnectionResetError):  # the node closes it with input unread
+            while stranger.recv(1000):
+                pass  # an alert, and then the end
