@@ -1,7 +1,8 @@
 """Clients that read and write registers in a cluster, and record a history for the linearizability check.
 
 They follow MOVED and ASK by themselves and never send a write twice, so that each value is written once at most: that
-is what ``contradiction`` needs. Each set of registers is used for a limited time.
+is what ``contradiction`` needs. A register is the last element of a list, which keeps the order of its writes. Each set
+of registers is used for a limited time.
 """
 
 from __future__ import annotations
@@ -10,13 +11,13 @@ import itertools
 import random
 import threading
 import time
-from collections import defaultdict
 from collections.abc import Sequence
-from contextlib import nullcontext
+from contextlib import closing, nullcontext, suppress
 from types import TracebackType
 from typing import Self
 
-from tests.sim.linearizability import Operation, contradiction
+from tests.support.anomalies import contradiction
+from tests.support.history import Operation
 from tests.support.namespaces import Network, Side
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal, Reply
@@ -129,36 +130,38 @@ class Registers:
                 time.sleep(PAUSE)
             caller.close()
 
-    def _operate(self, caller: Caller, key: int, reads: bool) -> bool:
-        """Whether there was an answer, other than a refusal."""
+    def _operate(self, caller: Caller, key: int, reads: bool) -> None:
         operation = Operation(key, None if reads else next(self._values), time.monotonic(), reads=reads)
         try:
             if reads:
-                reply = caller.ask(self._tag(key), "GET", self._name(key))
+                reply = caller.ask(self._tag(key), "LINDEX", self._name(key), -1)
             else:
-                reply = caller.ask(self._tag(key), "SET", self._name(key), operation.value or 0)
+                reply = caller.ask(self._tag(key), "RPUSH", self._name(key), operation.value or 0)
         except OSError:
             self.operations.append(operation)
-            return False
+            return
         if isinstance(reply, Refusal):
-            return False
+            return
         operation.ended = time.monotonic()
         if reads:
             operation.value = int(reply) if isinstance(reply, bytes) else None
         self.operations.append(operation)
-        return True
 
     def judge(self) -> tuple[int, list[str]]:
         """The number of registers, and the violations in their histories.
 
         All are read once more, by a client that can reach every node.
         """
-        by_key: dict[int, list[Operation]] = defaultdict(list)
-        caller = Caller(self._addresses, self._addresses[0], random.Random(0))
-        for key in sorted({operation.key for operation in self.operations}):
-            while not self._operate(caller, key, reads=True):
-                time.sleep(PAUSE)
-        caller.close()
-        for operation in self.operations:
-            by_key[operation.key].append(operation)
-        return len(by_key), [f"{self._name(key)}: {why}" for key in by_key if (why := contradiction(by_key[key]))]
+        keys, wrong = sorted({operation.key for operation in self.operations}), []
+        with closing(Caller(self._addresses, self._addresses[0], random.Random(0))) as caller:
+            for key in keys:
+                if why := contradiction(self.operations, key, self._final(caller, key)):
+                    wrong.append(f"{self._name(key)}: {why[:1000]}")
+        return len(keys), wrong
+
+    def _final(self, caller: Caller, key: int) -> list[int]:
+        while True:
+            with suppress(OSError):
+                if isinstance(reply := caller.ask(self._tag(key), "LRANGE", self._name(key), 0, -1), list):
+                    return [*map(int, reply)]
+            time.sleep(PAUSE)

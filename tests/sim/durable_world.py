@@ -1,5 +1,5 @@
 """A simulated cluster with quorum durability, faulty links, disks and clocks, and clients that use keys as registers.
-Their replies are recorded as a history for ``linearizability.py``.
+Their replies are recorded as a history for ``tests/support/anomalies.py``.
 
 Each node's data is a list of writes, whose length is the offset. A replica resyncs partially if it can; a full sync
 takes some time, and so does the rewrite of the AOF after it. A restarted node has its disk's data, which may be old.
@@ -21,7 +21,7 @@ from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.cluster.slot_state import SlotState
 from shardkv.state.replication.held_replies import HeldReplies
 from shardkv.state.replication.quorum_acks import QuorumAcks
-from tests.sim.linearizability import Operation
+from tests.support.history import Operation
 
 STEP = 0.02
 """Seconds between two looks at the replication links."""

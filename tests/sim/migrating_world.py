@@ -29,7 +29,7 @@ from shardkv.cluster.orders import (
 from shardkv.cluster.routing import RequestTraits, route
 from shardkv.errors import ReplyError
 from tests.sim.durable_world import STATE, STEP, DurableWorld
-from tests.sim.linearizability import Operation
+from tests.support.history import Operation
 
 Task: TypeAlias = Generator[Callable[[], bool], None, None]
 

@@ -17,9 +17,9 @@ from shardkv.cluster.orders import AddSlots, DelSlots, Failover
 from shardkv.resp.replies import OK
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
-from tests.sim.linearizability import contradiction
 from tests.sim.liveness import expect_service
 from tests.sim.mutations import OBVIOUS, SUBTLE, Mutation
+from tests.support.anomalies import contradiction
 
 STEPS = 20
 KEYS = (0, 6000, 12000)
@@ -85,17 +85,7 @@ def live_through(seed: int, replicas: int = 1, steps: int = STEPS) -> DurableWor
 
 def faults(world: DurableWorld) -> list[str]:
     """The violated guarantees."""
-    found = list(world.overlaps)
-    for key in KEYS:
-        history = [operation for operation in world.operations if operation.key == key]
-        final = set(world.final(key))
-        for operation in history:
-            if not operation.reads and operation.ended < float("inf") and operation.value not in final:
-                found.append(f"lost: {operation}")
-        reason = contradiction(history)
-        if reason:
-            found.append(f"key {key}: {reason}")
-    return found
+    return [*world.overlaps, *filter(None, (contradiction(world.operations, key, world.final(key)) for key in KEYS))]
 
 
 @pytest.mark.parametrize("number", range(int(os.environ.get("HISTORIES", "12"))))

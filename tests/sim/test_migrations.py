@@ -16,9 +16,9 @@ import pytest
 from shardkv.cluster.nodes import SLOTS
 from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotStable
 from tests.sim import mutations
-from tests.sim.linearizability import contradiction
 from tests.sim.migrating_world import MigratingWorld
 from tests.sim.mutations import Mutation
+from tests.support.anomalies import contradiction
 
 NODE_TIMEOUT = 1.0
 SLOT = 7
@@ -103,13 +103,7 @@ class History:
         world.until(lambda: not world.is_running(self.task), 30, "the migration ends")
         world.until(self.finish, 60, "the slot has one owner, which has all of its keys", 0.5)
         assert sum(each.ended < float("inf") for each in world.operations) >= len(OLD)
-        found = []
-        for key in OLD + NEW:
-            history, final = [each for each in self.world.operations if each.key == key], self.world.final(key)
-            written = [each for each in history if not each.reads and each.ended < float("inf")]
-            found += [f"lost: {each}" for each in written if each.value not in final]
-            found += filter(None, [contradiction(history)])
-        return found
+        return [why for key in OLD + NEW if (why := contradiction(world.operations, key, world.final(key)))]
 
 
 def live_through(seed: int) -> list[str]:

@@ -10,8 +10,6 @@ from __future__ import annotations
 import re
 from collections.abc import Generator
 from dataclasses import dataclass, field
-from graphlib import CycleError, TopologicalSorter
-from itertools import pairwise
 from math import inf
 from random import Random
 from typing import Any
@@ -20,6 +18,8 @@ from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
 from shardkv.resp.reply_parser import parse_reply
 from tests.sim.transaction_world import Connection, TransactionWorld, Words
+from tests.support.anomalies import anomalies, in_words
+from tests.support.history import Key, Outcome, Step, Transaction
 
 #: Two of each shard.
 KEYS = [b"b", b"f", b"c", b"g", b"a", b"d"]
@@ -47,6 +47,8 @@ redis.register_function('append', function(keys, args)
   return calls
 end)"""
 
+#: Stands for what a read has counted beyond the end of a final list.
+_LOST = -1
 _UNAVAILABLE = re.compile("CLUSTERDOWN|TRYAGAIN|(EXECABORT .*: )?NOREPLICAS")
 
 Client = Generator[list[Words], list[Any], None]
@@ -213,36 +215,18 @@ class History:
     def _wrong_data(self) -> str:
         if sorted(element for key in QUEUES for element in self._final(key)) != ELEMENTS:
             return "a moved element is lost or doubled"
-        lists = {key: self._final(key) for key in LISTS}
-        happened = []
-        for operation in self.operations:
-            appended = sum(operation.name in names for names in lists.values())
-            answered = operation.ended < inf
-            if appended not in (
-                (0 if operation.refused else operation.appends,) if answered else (0, operation.appends)
-            ):
+        lists = {Key(key.decode()): [int(name[1:]) for name in self._final(key)] for key in LISTS}
+        history = []
+        for number, operation in enumerate(self.operations):
+            # Scripts choose their keys themselves, so only the lists tell where an operation has appended.
+            steps = [Step(key, number) for key, numbers in lists.items() if number in numbers]
+            outcome = (
+                Outcome.REFUSED if operation.refused else Outcome.DONE if operation.ended < inf else Outcome.UNKNOWN
+            )
+            if (steps or outcome is Outcome.DONE) and len(steps) != operation.appends:
                 return f"{operation.name.decode()} is partial"
-            if appended or (answered and not operation.refused):
-                happened.append(operation)
-        return _disorder(happened, lists)
-
-
-def _disorder(operations: list[Operation], lists: dict[bytes, list[bytes]]) -> str:
-    """Empty if one order explains all lists and all reads, and has each operation after those that had ended."""
-    order: TopologicalSorter[bytes] = TopologicalSorter()
-    for names in lists.values():
-        for before, after in pairwise(names):
-            order.add(after, before)
-    for operation in operations:
-        order.add(operation.name, *(other.name for other in operations if other.ended < operation.began))
-        for key, length in operation.lengths.items():
-            if length > len(lists[key]):
-                return f"{operation.name.decode()} has read what is lost"
-            order.add(operation.name, *lists[key][:length][-1:])
-            for later in lists[key][length:][:1]:
-                order.add(later, operation.name)
-    try:
-        order.prepare()
-    except CycleError as cycle:
-        return f"no serial order: {cycle.args[1]}"
-    return ""
+            for name, length in operation.lengths.items():
+                key = Key(name.decode())
+                steps.append(Step(key, seen=[*lists[key], _LOST][:length]))
+            history.append(Transaction(steps, operation.began, operation.ended, outcome, operation.name.decode()))
+        return in_words(anomalies(history, lists))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.faults.histories.checking import anomalies
-from tests.faults.histories.history import Key, Outcome, Step, Transaction
+from tests.support.anomalies import anomalies
+from tests.support.history import Key, Outcome, Step, Transaction
 
 A, B = Key("a"), Key("b")
 
@@ -32,6 +32,7 @@ RIGHT = {
     "an overlapping read may come first": ([both(), at(1, 2, read(A), read(B))], [1], [2]),
     "an unknown outcome that has not happened": ([both(Outcome.UNKNOWN)], [], []),
     "an unknown outcome that happens late": ([both(Outcome.UNKNOWN), at(10, 11, read(A))], [1], [2]),
+    "a read without a reply": ([at(0, 9, Step(B), Step(A, 1), outcome=Outcome.UNKNOWN)], [1], []),
     "a refusal": ([both(Outcome.REFUSED)], [], []),
 }
 WRONG = [
@@ -49,6 +50,7 @@ WRONG = [
     ("a cycle", [both(), at(1, 2, read(A, 1)), at(3, 4, read(B))], [1], [2]),  # time runs backwards
     ("a cycle", [both(), at(0, 9, Step(A, 3), Step(B, 4))], [1, 3], [4, 2]),  # interleaved writes
     ("a cycle", [at(0, 9, read(A), Step(B, 2)), at(0, 9, read(B), Step(A, 1))], [1], [2]),  # write skew
+    ("a cycle", [at(0, 9, read(A), Step(B, 2), outcome=Outcome.UNKNOWN), at(-2, -1, Step(A, 1))], [1], [2]),  # WATCH
     ("a cycle", [FIRST, at(0, 9, Step(A, 2), follows=FIRST)], [2, 1], []),  # a pipeline out of order
 ]
 

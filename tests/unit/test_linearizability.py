@@ -1,10 +1,13 @@
-"""The linearizability checker, on valid and invalid histories."""
+"""The check of registers, on valid and invalid histories."""
 
 from __future__ import annotations
 
+from itertools import permutations
+
 import pytest
 
-from tests.sim.linearizability import Operation, contradiction
+from tests.support.anomalies import contradiction
+from tests.support.history import Operation
 
 
 def write(value: int, began: float, ended: float = float("inf")) -> Operation:
@@ -15,6 +18,12 @@ def write(value: int, began: float, ended: float = float("inf")) -> Operation:
 def read(value: int | None, began: float, ended: float) -> Operation:
     """An answered read."""
     return Operation(0, value, began, ended, reads=True)
+
+
+def is_linearizable(history: list[Operation]) -> bool:
+    """Whether it passes with any final list."""
+    finals = (list(order) for length in range(3) for order in permutations((1, 2), length))
+    return any(not contradiction(history, 0, final) for final in finals)
 
 
 @pytest.mark.parametrize(
@@ -29,7 +38,7 @@ def read(value: int | None, began: float, ended: float) -> Operation:
     ],
 )
 def test_the_checker_accepts_linearizable_histories(history: list[Operation]) -> None:
-    assert not contradiction(history)
+    assert is_linearizable(history)
 
 
 @pytest.mark.parametrize(
@@ -43,4 +52,4 @@ def test_the_checker_accepts_linearizable_histories(history: list[Operation]) ->
     ],
 )
 def test_the_checker_refuses_other_histories(history: list[Operation]) -> None:
-    assert contradiction(history)
+    assert not is_linearizable(history)

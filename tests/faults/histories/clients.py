@@ -13,11 +13,11 @@ from typing import Final
 
 from tests.faults.registers import Caller
 from tests.faults.world import TAGS
+from tests.support.history import TAKEN, Form, Key, Outcome, Step, Transaction
 from tests.support.wire import Client, Word
 from tests.support.wire_replies import NULL_ARRAY, Refusal, Reply
 
 from .deployments import Deployed
-from .history import TAKEN, Form, Key, Outcome, Step, Transaction
 
 PATIENCE: Final = 5.0  #: seconds without a reply
 PAUSE: Final = 0.05  #: between a client's transactions, on average

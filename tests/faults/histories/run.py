@@ -14,15 +14,15 @@ from typing import Final
 
 from tests.faults.slot_moves import close_slots
 from tests.faults.storm import Storm
+from tests.support.anomalies import anomalies
+from tests.support.history import Key
 from tests.support.namespaces import Network, why_not
 from tests.support.processes import Server, shows_crash, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
-from .checking import anomalies
 from .clients import LIBRARY, Workload
 from .deployments import Deployed, Deployment
-from .history import Key
 
 BOUT: Final = 6.0  #: seconds
 RECOVERY: Final = 90.0  #: seconds that a healed cluster has for each sign of health

@@ -1,14 +1,20 @@
-"""Finds the anomalies of a history."""
+"""Finds the anomalies of a history in which clients append unique numbers to lists, and read them.
+
+A list's final value is the order of its writes, so each read shows which transactions came before it and which after.
+The history is strictly serializable if these dependencies and real time together have no cycle. This is the list-append
+check of Jepsen's Elle.
+"""
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections import Counter, defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from graphlib import CycleError, TopologicalSorter
 from itertools import pairwise
+from math import inf
 
-from .history import Key, Outcome, Step, Transaction
+from .history import Key, Operation, Outcome, Step, Transaction
 
 
 def anomalies(history: Sequence[Transaction], final: Mapping[Key, list[int]]) -> dict[str, list[str]]:
@@ -18,11 +24,30 @@ def anomalies(history: Sequence[Transaction], final: Mapping[Key, list[int]]) ->
         check.order_writes(key)
     happened = [transaction for transaction in history if check.has_happened(transaction)]
     for transaction in happened:
-        if transaction.outcome is Outcome.DONE:
-            check.order_steps(transaction)
+        check.order_steps(transaction)
     check.order_in_time(happened)
     check.find_cycle()
     return dict(check.found)
+
+
+def in_words(found: Mapping[str, list[str]]) -> str:
+    """The first case of each kind of anomaly; empty if there is none."""
+    return "\n".join(f"{kind}: {cases[0]}" for kind, cases in found.items())
+
+
+def contradiction(operations: Iterable[Operation], key: int, final: list[int]) -> str:
+    """Why the operations on one key, whose list ends as ``final``, are not linearizable; empty if they are."""
+    name, history = Key(f"key {key}"), []
+    lengths = {value: length for length, value in enumerate([None, *final])}
+    for each in (each for each in operations if each.key == key):
+        if each.reads:
+            step = Step(name, seen=final[: lengths[each.value]] if each.value in lengths else [each.value])
+        else:
+            step = Step(name, each.value)
+        history.append(
+            Transaction([step], each.began, each.ended, Outcome.DONE if each.ended < inf else Outcome.UNKNOWN)
+        )
+    return in_words(anomalies(history, {name: final}))
 
 
 class _Check:
@@ -64,7 +89,9 @@ class _Check:
         lengths: dict[Key, int] = {}  # as its earlier steps have left them
         for step in transaction.steps:
             key, numbers = step.key, self._final[step.key]
-            if step.seen is None:
+            if step.number is None and step.seen is None:  # its reply never came
+                continue
+            if step.number is not None:
                 before = self._places[key, step.number]
                 after = before + 1
                 if step.length not in (None, after):

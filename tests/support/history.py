@@ -7,8 +7,8 @@ from enum import Enum
 from math import inf
 from typing import Final
 
-from tests.support.wire import Word
-from tests.support.wire_replies import Reply
+from .wire import Word
+from .wire_replies import Reply
 
 WIDTH: Final = 8  #: of a number in a string
 
@@ -93,3 +93,15 @@ class Transaction:
     def __str__(self) -> str:
         steps = ", ".join(map(str, self.steps))
         return f"[{self.origin} {self.began:.3f} to {self.ended:.3f}, {self.outcome.value}: {steps}]"
+
+
+@dataclass(eq=False, slots=True)
+class Operation:
+    """A transaction of one step, in short: it appends ``value`` to a list, or ``reads`` the last one, as if the list
+    were a register. ``ended`` stays infinite without a reply."""
+
+    key: int
+    value: int | None
+    began: float
+    ended: float = inf
+    reads: bool = False
