@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import threading
 import time
-from collections.abc import Callable
-from contextlib import suppress
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from itertools import count, islice
 from random import Random
 from typing import Final
 
 from tests.support.processes import wait_for
 from tests.support.production import Host, Production
 from tests.support.replication import replication
+from tests.support.wire import Client
+from tests.support.writers import Writer
 
 from .large_data import WRITES_A_SECOND, megabyte
 
@@ -31,24 +30,9 @@ class Outcome:
     digests: int  #: how many different ones
 
 
-class _Application(threading.Thread):
-    """Sets new keys at a steady rate, and keeps those that were acknowledged."""
-
-    def __init__(self, cluster: Production) -> None:
-        super().__init__()
-        self._cluster = cluster
-        self.acknowledged: list[str] = []
-        self.stopping = threading.Event()
-
-    def run(self) -> None:
-        keys, due = (f"new:{number}" for number in count()), time.monotonic()
-        while not self.stopping.wait(0.01):
-            with suppress(OSError, AssertionError), self._cluster.client() as client:
-                while not self.stopping.wait(max(0.0, due - time.monotonic())):
-                    due += _BATCH / WRITES_A_SECOND
-                    batch = list(islice(keys, _BATCH))
-                    replies = client.pipeline(("SET", key, "x" * 100) for key in batch)
-                    self.acknowledged += (key for key, reply in zip(batch, replies, strict=True) if reply == "OK")
+def _set_keys(client: Client, numbers: range) -> Iterator[int]:
+    replies = client.pipeline(("SET", f"new:{number}", "x" * 100) for number in numbers)
+    return (number for number, reply in zip(numbers, replies, strict=True) if reply == "OK")
 
 
 def _field(host: Host, section: str, name: str) -> int:
@@ -85,9 +69,8 @@ def measure(megabytes: int, progress: Callable[[str], None]) -> Outcome:
         cluster.wait_until_healthy(_PATIENCE)
         primary, synced, seconds = cluster.primary(), _full_syncs(cluster), []
         used_memory = _field(primary, "memory", "used_memory")
-        application, started = _Application(cluster), time.monotonic()
-        application.start()
-        try:
+        started = time.monotonic()
+        with Writer(cluster.client, _set_keys, batch=_BATCH, pause=_BATCH / WRITES_A_SECOND, steady=True) as writer:
             for host in sorted(cluster.hosts, key=lambda host: host is primary):
                 progress(f"restarting {host.place}")
                 began = time.monotonic()
@@ -95,10 +78,7 @@ def measure(megabytes: int, progress: Callable[[str], None]) -> Outcome:
                 host.start(_PATIENCE)
                 cluster.wait_until_healthy(_PATIENCE)
                 seconds.append(time.monotonic() - began)
-        finally:
-            application.stopping.set()
-            application.join()
-        keys = application.acknowledged
+        keys = [f"new:{number}" for number in writer.numbers]
         rate, snapshots = len(keys) / (time.monotonic() - started), _full_syncs(cluster) - synced
         with cluster.client() as client:
             found = client.pipeline(("EXISTS", *keys[at : at + 1000]) for at in range(0, len(keys), 1000))

@@ -6,13 +6,9 @@ the slot by then.
 
 from __future__ import annotations
 
-import itertools
-import threading
-import time
-from collections.abc import Sequence
-from contextlib import nullcontext
-from dataclasses import dataclass, field
-from types import TracebackType
+from collections.abc import Iterable, Sequence
+from contextlib import ExitStack
+from functools import partial
 from typing import Self
 
 from redis.backoff import ConstantBackoff, NoBackoff
@@ -21,8 +17,9 @@ from redis.exceptions import RedisClusterException, RedisError
 from redis.retry import Retry
 
 from tests.support.namespaces import Network, Side
+from tests.support.writers import Writer
 
-PAUSE = 0.002  # seconds between two writes, and before a failed one is tried again
+PAUSE = 0.002  # seconds between two writes
 READ_BACK = 500
 
 
@@ -33,79 +30,48 @@ def connect(addresses: Sequence[tuple[str, int]], retry: Retry | None = None) ->
     for host, port in addresses:
         try:
             return RedisCluster(host=host, port=port, socket_timeout=0.5, socket_connect_timeout=0.5, retry=retry)
-        except (RedisError, RedisClusterException, OSError) as error:
+        except (RedisError, RedisClusterException, OSError, IndexError, KeyError, AttributeError) as error:
             last = error
     raise AssertionError(f"no node answers: {last}")
 
 
-@dataclass
-class Shard:
-    """One shard's writes from one place. ``acknowledged``: (number, when) in order."""
+class Shard(Writer):
+    """One shard's writes from one side."""
 
-    tag: str
-    side: Side = "right"
-    acknowledged: list[tuple[int, float]] = field(default_factory=list)
-    refused: int = 0
+    def __init__(self, addresses: Sequence[tuple[str, int]], tag: str, side: Side, network: Network | None) -> None:
+        super().__init__(partial(connect, addresses), self._set, pause=PAUSE, place=network and network.inside(side))
+        self.tag, self.side = tag, side
 
     def key(self, number: int) -> str:
         """The key of a write."""
         return f"{{{self.tag}}}:{self.side}:{number}"
 
-    def longest_pause(self, since: float, until: float) -> float:
-        """Seconds of the longest time in which no write was acknowledged."""
-        stamps = [when for _, when in self.acknowledged if since <= when <= until]
-        edges = [since, *stamps, until]
-        return max(later - sooner for sooner, later in itertools.pairwise(edges))
+    def _set(self, client: RedisCluster, numbers: range) -> Iterable[int]:
+        try:
+            client.set(self.key(numbers[0]), numbers[0])
+        except (RedisError, RedisClusterException, OSError):
+            return ()  # the client recovers by itself
+        except (IndexError, KeyError, AttributeError) as error:
+            raise ConnectionError("redis-py's table of nodes is empty") from error
+        return numbers
 
 
-class Load:
+class Load(ExitStack):
     """One writer per shard during the ``with`` block; on a ``network`` one more for the first, on the left side."""
 
     def __init__(
         self, addresses: Sequence[tuple[str, int]], tags: Sequence[str], network: Network | None = None
     ) -> None:
-        self.shards = [Shard(tag) for tag in tags]
+        super().__init__()
+        self.shards = [Shard(addresses, tag, "right", network) for tag in tags]
         if network is not None:
-            self.shards.append(Shard(tags[0], "left"))
+            self.shards.append(Shard(addresses, tags[0], "left", network))
         self._addresses = list(addresses)
-        self._network = network
-        self._stopping = threading.Event()
-        self._threads = [threading.Thread(target=self._write, args=(shard,), daemon=True) for shard in self.shards]
 
     def __enter__(self) -> Self:
-        for thread in self._threads:
-            thread.start()
+        for shard in self.shards:
+            self.enter_context(shard)
         return self
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self.stop()
-
-    def stop(self) -> None:
-        """No more writes."""
-        self._stopping.set()
-        for thread in self._threads:
-            thread.join(30)
-
-    def _write(self, shard: Shard) -> None:
-        with self._network.inside(shard.side) if self._network is not None else nullcontext():
-            self._write_on(shard)
-
-    def _write_on(self, shard: Shard) -> None:
-        client: RedisCluster | None = None
-        number = 0
-        while not self._stopping.is_set():
-            try:
-                client = client or connect(self._addresses)
-                client.set(shard.key(number), number)
-                shard.acknowledged.append((number, time.monotonic()))
-            except (RedisError, RedisClusterException, OSError, AssertionError):
-                shard.refused += 1
-            except (IndexError, KeyError, AttributeError):  # redis-py, when its table of nodes is empty for a moment
-                client = None
-            number += 1
-            time.sleep(PAUSE)
-        if client is not None:
-            client.close()
 
     def wrote_on(self, cut_at: float, healed_at: float) -> float:
         """Seconds for which writes on the left side were acknowledged after that was cut off."""

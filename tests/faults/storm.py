@@ -146,7 +146,7 @@ def run(kind: str, seed: int, seconds: float) -> bool:
                 print(f"{kind:8} seed {seed}, {seconds:g} s: not judged, for it did not recover: {failure}", flush=True)
                 return False
             time.sleep(1.0)
-        load.stop()
+        load.close()
         done, lost = sum(len(shard.acknowledged) for shard in load.shards), sum(load.lost().values())
         count, wrong = registers.judge()
     answered = sum(operation.ended < float("inf") for operation in registers.operations)

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import random
 import threading
+from collections.abc import Iterable
 from typing import Any
 
 import pytest
@@ -14,6 +15,7 @@ from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
+from tests.support.writers import Writer
 
 pytestmark = pytest.mark.wire
 
@@ -22,46 +24,11 @@ PRIMARY = {**SETTINGS, "appendonly": "yes", "appendfsync": "always", "repl_diskl
 REPLICA = {**SETTINGS, "repl_diskless_sync_delay": 0, "repl_diskless_load": "swapdb"}
 
 
-class Writer:
-    """Counts up on the primary, two keys at a time in one transaction, whenever there is a primary."""
-
-    def __init__(self, primary: Node) -> None:
-        self._primary = primary
-        self._stopping = threading.Event()
-        self.sent = 0
-        self.acknowledged = 0
-        self._thread = threading.Thread(target=self._run, daemon=True)
-
-    def _run(self) -> None:
-        while not self._stopping.is_set():
-            try:
-                with self._primary.client(timeout=5) as client:
-                    while not self._stopping.is_set():
-                        self._write(client)
-            except OSError:
-                self._stopping.wait(0.02)
-
-    def _write(self, client: Client) -> None:
-        number = self.sent + 1
-        requests: list[list[Any]] = [
-            ["MULTI"],
-            ["SET", "one", number],
-            ["RPUSH", f"list{number % 50}", number],
-            ["SET", "two", number],
-            ["EXEC"],
-        ]
-        self.sent = number
-        if not isinstance(client.pipeline(requests)[-1], Refusal):
-            self.acknowledged = number
-
-    def __enter__(self) -> Writer:
-        self._thread.start()
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self._stopping.set()
-        self._thread.join(20)
-        assert not self._thread.is_alive()
+def _count(client: Client, numbers: range) -> Iterable[int]:
+    """Sets two keys to a number, in one transaction."""
+    (number,) = numbers
+    writes = [("SET", "one", number), ("RPUSH", f"list{number % 50}", number), ("SET", "two", number)]
+    return () if isinstance(client.pipeline([("MULTI",), *writes, ("EXEC",)])[-1], Refusal) else numbers
 
 
 def _look(replica: Node, writer: Writer) -> None:
@@ -82,13 +49,13 @@ def _look(replica: Node, writer: Writer) -> None:
 def _crash(rounds: int, seed: int) -> None:
     rng = random.Random(seed)
     with Node(**PRIMARY) as primary, Node(**REPLICA, replicaof=(primary.host, primary.port)) as replica:
-        with Writer(primary) as writer:
+        with Writer(lambda: primary.client(timeout=5), _count) as writer:
             for _ in range(rounds):
                 victim = rng.choice((primary, replica))
                 wait = rng.choice((0.0, 0.05, 0.3, 1.0))
                 threading.Event().wait(wait * rng.random())
                 _look(replica, writer)
-                kept = writer.acknowledged
+                kept = writer.latest
                 victim.kill()
                 if victim is primary:
                     _look(replica, writer)
@@ -102,7 +69,7 @@ def _crash(rounds: int, seed: int) -> None:
             wait_for(lambda: link_is_up(two), 30)
             wait_for(lambda: digests_agree(one, two), 20)
             held = one("GET", "one")
-            assert writer.acknowledged <= int(held or 0) <= writer.sent
+            assert writer.latest <= int(held or 0) <= writer.sent
         for node in (primary, replica):
             assert "BUG" not in node.log()
             assert "Traceback" not in node.log()

@@ -5,7 +5,6 @@ from __future__ import annotations
 import random
 import resource
 import sys
-import threading
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -19,6 +18,7 @@ from tests.support import dying_node
 from tests.support.processes import Node, OptionValue, wait_for, wait_for_data
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal, Verbatim
+from tests.support.writers import Writer
 
 pytestmark = pytest.mark.wire
 
@@ -117,29 +117,13 @@ def test_a_power_cut_at_any_step_leaves_the_old_file_or_the_new_one(
     assert crash_at_every_step(way, range(1, 60), 100 * turn + seed, tmp_path, started) >= 9
 
 
-class Writer(threading.Thread):
-    """Writes ``seq:1``, ``seq:2`` ... in their order, and asks for snapshots in between, until the node is gone."""
-
-    def __init__(self, node: Node) -> None:
-        super().__init__()
-        self._client = node.client()
-        self.promised = 0  #: the keys that were there before the last SAVE that was answered
-
-    def run(self) -> None:
-        """See the class."""
-        number = 0
-        try:
-            while True:
-                self._client.pipeline([("SET", f"seq:{number + step + 1}", "x" * 50) for step in range(200)])
-                number += 200
-                if number % 1000 == 0:
-                    self._client("BGSAVE")
-                if number % 7000 == 0 and self._client("SAVE") == "OK":
-                    self.promised = number
-        except ConnectionError:
-            pass
-        finally:
-            self._client.close()
+def write_and_save(client: Client, numbers: range) -> list[int]:
+    """Writes ``seq:1``, ``seq:2`` ... and asks for snapshots in between. Only a SAVE acknowledges them."""
+    client.pipeline([("SET", f"seq:{number}", "x" * 50) for number in numbers])
+    last = numbers[-1]
+    if last % 1000 == 0:
+        client("BGSAVE")
+    return [last] if last % 7000 == 0 and client("SAVE") == "OK" else []
 
 
 def kill_at_random(times: int, seed: int, folder: Path, start_node: Start) -> None:
@@ -149,17 +133,15 @@ def kill_at_random(times: int, seed: int, folder: Path, start_node: Start) -> No
     for _ in range(times):
         file.unlink(missing_ok=True)
         node = start_node(dir=str(folder), save="")
-        writer = Writer(node)
-        writer.start()
-        time.sleep(rng.uniform(0.0, 0.6))  # the moment of the crash is what is random here
-        node.kill()
-        writer.join()
+        with Writer(node.client, write_and_save, batch=200) as writer:
+            time.sleep(rng.uniform(0.0, 0.6))  # the moment of the crash is what is random here
+            node.kill()
         if file.exists():
             numbers = {int(key[4:]) for key in held_by(file)}
             assert numbers == set(range(1, len(numbers) + 1))
-            assert len(numbers) >= writer.promised
+            assert len(numbers) >= writer.latest
         else:
-            assert writer.promised == 0
+            assert writer.latest == 0
         for path in folder.glob("temp-*"):
             path.unlink(missing_ok=True)
 

@@ -3,48 +3,25 @@
 from __future__ import annotations
 
 import shutil
-import threading
 import time
-from dataclasses import dataclass, field
+from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 from random import Random
 
 from .oracle import SETTINGS
 from .processes import Node, wait_for
 from .wire import Client, request
+from .writers import Writer
 
 #: With everysec a power cut may lose this many seconds of writes; a killed process loses less.
 EVERYSEC_SECONDS = 2.0
 
 
-@dataclass
-class Writer:
-    """Increments its own key with pipelining, and records the acknowledgements."""
-
-    name: str
-    depth: int
-    sent: int = 0
-    acknowledged: int = 0
-    moments: list[tuple[float, int]] = field(default_factory=list)
-
-    def run(self, node: Node, stop: threading.Event) -> None:
-        """Write until the node is gone."""
-        try:
-            with Client(node.host, node.port, timeout=30.0) as client:
-                while not stop.is_set():
-                    batch = range(self.sent + 1, self.sent + self.depth + 1)
-                    client.send_bytes(b"".join(request("RPUSH", self.name, number) for number in batch))
-                    self.sent = batch[-1]
-                    for number in batch:
-                        if client.read() == number:
-                            self.acknowledged = number
-                    self.moments.append((time.monotonic(), self.acknowledged))
-        except OSError:
-            return  # it was killed
-
-    def acknowledged_before(self, moment: float) -> int:
-        """What was acknowledged by then."""
-        return max((count for at, count in self.moments if at <= moment), default=0)
+def _push(name: str, client: Client, numbers: range) -> Iterator[int]:
+    client.send_bytes(b"".join(request("RPUSH", name, number) for number in numbers))
+    return (number for number in numbers if client.read() == number)
 
 
 def crash_once(folder: Path, policy: str, rng: Random, *, rewrites: bool) -> None:
@@ -54,35 +31,32 @@ def crash_once(folder: Path, policy: str, rng: Random, *, rewrites: bool) -> Non
     """
     options = SETTINGS | {"appendonly": "yes", "appendfsync": policy, "dir": str(folder)}
     options |= {"auto_aof_rewrite_min_size": "16kb", "auto_aof_rewrite_percentage": 20} if rewrites else {}
-    writers = [Writer(f"list:{number}", depth) for number, depth in enumerate((1, 7, 40))]
     node = Node(**options).start()
-    stop = threading.Event()
-    threads = [threading.Thread(target=writer.run, args=(node, stop)) for writer in writers]
-    try:
+    connect = partial(node.client, timeout=30.0)
+    writers = {f"list:{depth}": Writer(connect, partial(_push, f"list:{depth}"), batch=depth) for depth in (1, 7, 40)}
+    with ExitStack() as stack:
+        stack.callback(node.kill)
         with node.client() as client:
             client.must("FLUSHALL")
-        for thread in threads:
-            thread.start()
+        for writer in writers.values():
+            stack.enter_context(writer)
         target = rng.randint(1, 4000)
-        wait_for(lambda: sum(writer.acknowledged for writer in writers) >= target, 60.0)
+        wait_for(lambda: sum(writer.latest for writer in writers.values()) >= target, 60.0)
         node.kill()
         killed = time.monotonic()
-    finally:
-        stop.set()
-        node.kill()
-        for thread in threads:
-            thread.join()
     node.start()
     try:
         with node.client() as client:
-            for writer in writers:
-                found = [int(number) for number in client.must("LRANGE", writer.name, 0, -1)]
-                assert found == list(range(1, len(found) + 1)), f"{writer.name} has a gap"
+            for name, writer in writers.items():
+                found = [int(number) for number in client.must("LRANGE", name, 0, -1)]
+                assert found == list(range(1, len(found) + 1)), f"{name} has a gap"
                 # The kernel keeps a killed process's writes, and every policy writes before it replies.
-                promised = writer.acknowledged
+                promised = writer.latest
                 if policy == "everysec":
-                    promised = writer.acknowledged_before(killed - EVERYSEC_SECONDS)
-                assert promised <= len(found) <= writer.sent, f"{writer.name}: {len(found)}, promised {promised}"
+                    promised = max(
+                        (number for number, at in writer.acknowledged if at <= killed - EVERYSEC_SECONDS), default=0
+                    )
+                assert promised <= len(found) <= writer.sent, f"{name}: {len(found)}, promised {promised}"
     finally:
         node.kill()
         shutil.rmtree(folder / "appendonlydir", ignore_errors=True)

@@ -1,143 +1,102 @@
-"""Clients that continuously write all data types, as load for replication and import tests."""
+"""The client that writes through a fault, and remembers what was acknowledged when."""
 
 from __future__ import annotations
 
-import contextlib
 import threading
-from collections.abc import Callable, Sequence
-from random import Random
-from types import TracebackType
-from typing import Final, Self
+import time
+from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager, nullcontext
+from itertools import pairwise
+from typing import Any, Final, Self
 
-from .processes import Server
-from .wire import Word
+from .processes import wait_for
 
-BATCH: Final = 20
-#: Seconds between batches, which leaves CPU time for the follower on a small machine.
-PAUSE: Final = 0.03
-#: Keys per type. There are few, so that most writes hit an existing value.
-NAMES: Final = 300
-TAGS: Final = 40
-_LONG: Final = "x" * 200
-
-Requests = list[tuple[Word, ...]]
+#: Seconds before a new connection.
+RETRY: Final = 0.01
 
 
-def _strings(dice: Random, key: str, other: str) -> Requests:
-    return [
-        dice.choice(
-            [
-                ("SET", f"s:{key}", dice.randrange(1000)),
-                ("SET", f"s:{key}", dice.randrange(1000), "PX", dice.randrange(50, 3000)),
-                ("INCR", f"n:{key}"),
-                ("APPEND", f"a:{key}", "more"),
-                ("GETEX", f"s:{key}", "EX", 1000),
-                ("MSET", f"s:{key}", 1, f"s:{other}", 2),
-                ("DEL", f"s:{key}", f"s:{other}", f"a:{key}"),
-                ("BITOP", "OR", f"b:{key}", f"s:{other}", f"s:{key}"),
-            ]
-        )
-    ]
+class Writer:
+    """Makes writes number 1, 2, 3 ... in a thread during a ``with`` block, and never repeats one.
 
-
-def _collections(dice: Random, key: str, other: str) -> Requests:
-    field, number = f"f{dice.randrange(20)}", dice.randrange(100)
-    return [
-        dice.choice(
-            [
-                ("HSET", f"h:{key}", field, number),
-                ("HINCRBY", f"h:{key}", "count", 1),
-                ("HDEL", f"h:{key}", field),
-                ("RPUSH", f"l:{key}", number, _LONG),
-                ("LPOP", f"l:{key}", 3),
-                ("LMOVE", f"l:{key}", f"l:{other}", "LEFT", "RIGHT"),
-                ("SADD", f"m:{key}", number, field),
-                ("SPOP", f"m:{key}"),
-                ("SUNIONSTORE", f"m:{key}", f"m:{key}", f"m:{other}"),
-                ("ZADD", f"z:{key}", number, field),
-                ("ZINCRBY", f"z:{key}", 1.5, field),
-                ("ZPOPMIN", f"z:{key}"),
-                ("XADD", f"x:{key}", "MAXLEN", "~", 50, "*", field, number),
-                ("PFADD", f"p:{key}", number),
-            ]
-        )
-    ]
-
-
-def _sessions(dice: Random, key: str, other: str) -> Requests:
-    """Keys with short TTLs that are refreshed."""
-    name = f"session:{key}"
-    return dice.choice(
-        [
-            [("HSET", name, f"f{dice.randrange(9)}", dice.randrange(9)), ("PEXPIRE", name, dice.randrange(20, 4000))],
-            [("PEXPIRE", name, dice.randrange(20, 4000))],
-            [("PERSIST", name)],
-            [("RENAME", name, f"session:{other}")],
-            [("COPY", name, f"session:{other}", "REPLACE")],
-        ]
-    )
-
-
-def _together(dice: Random, key: str, other: str) -> Requests:
-    script = "redis.call('INCR', KEYS[1]); redis.call('RPUSH', KEYS[2], ARGV[1]); redis.call('LTRIM', KEYS[2], -9, -1)"
-    return dice.choice(
-        [
-            [("MULTI",), ("INCR", f"n:{key}"), ("LPUSH", f"l:{key}", 1), ("SREM", f"m:{other}", 1), ("EXEC",)],
-            [("EVAL", script, 2, f"n:{key}", f"t:{key}", dice.randrange(9))],
-        ]
-    )
-
-
-KINDS: Final[Sequence[Callable[[Random, str, str], Requests]]] = (_strings, _collections, _sessions, _together)
-
-
-class Writers:
-    """Runs one writer thread per server during a ``with`` block.
-
-    ``slots``: the keys of a command share a hash tag. Errors are ignored.
+    ``write`` gets a connection and the next ``batch`` numbers, and yields those that are acknowledged. If it or
+    ``connect`` raises OSError or AssertionError, the writer connects again; with ``reconnects``, after every batch.
+    ``pause`` is the seconds between two batches. A ``steady`` writer keeps that pace on average, by catching up.
+    The thread runs within ``place``, such as a network namespace.
     """
 
-    def __init__(self, servers: Sequence[Server], seed: int, *, slots: bool = False) -> None:
-        self._servers = servers
-        self._seed = seed
-        self._slots = slots
-        self._over = threading.Event()
-        self._threads = [threading.Thread(target=self._write, args=(at,)) for at in range(len(servers))]
-        self.written = 0
+    def __init__(
+        self,
+        connect: Callable[[], AbstractContextManager[Any]],
+        write: Callable[[Any, range], Iterable[int]],
+        *,
+        batch: int = 1,
+        pause: float = 0.0,
+        steady: bool = False,
+        reconnects: bool = False,
+        place: AbstractContextManager[object] | None = None,
+    ) -> None:
+        self.connect = connect
+        self.sent = 0  #: the last number that may have left
+        self.acknowledged: list[tuple[int, float]] = []  #: each number with its time, in order
+        self.failures = 0  #: of connections
+        self._write, self._batch, self._pause, self._steady, self._reconnects = write, batch, pause, steady, reconnects
+        self._place = place or nullcontext()
+        self._due = 0.0
+        self._stopping = threading.Event()
+        self._thread = threading.Thread(target=self._run, daemon=True)
 
     def __enter__(self) -> Self:
-        for thread in self._threads:
-            thread.start()
+        self._due = time.monotonic()
+        self._thread.start()
         return self
 
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self._over.set()
-        for server in self._servers:
-            with contextlib.suppress(OSError), server.client() as client:
-                client("CLIENT", "UNPAUSE")  # otherwise a paused writer would block the exit
-        for thread in self._threads:
-            thread.join()
+    def __exit__(self, *_: object) -> None:
+        self.ask_to_stop()
+        self._thread.join(150)
+        assert not self._thread.is_alive(), "the writer hangs"
 
-    def _write(self, at: int) -> None:
-        dice = Random(f"{self._seed}/{at}")
-        while not self._over.is_set():
-            try:
-                with self._servers[at].client(timeout=120) as client:
-                    while not self._over.is_set():
-                        batch = self.requests(dice)
-                        client.pipeline(batch)
-                        self.written += len(batch)
-                        self._over.wait(PAUSE)
-            except OSError:
-                self._over.wait(0.05)  # it has died, or is not up yet
+    def ask_to_stop(self) -> None:
+        """Begin no further batch."""
+        self._stopping.set()
 
-    def requests(self, dice: Random) -> Requests:
-        """The next batch of requests."""
-        batch: Requests = []
-        for _ in range(BATCH):
-            key, other = (str(dice.randrange(NAMES)) for _ in range(2))
-            if self._slots:
-                tag = dice.randrange(TAGS)
-                key, other = f"{{{tag}}}{key}", f"{{{tag}}}{other}"
-            batch += dice.choice(KINDS)(dice, key, other)
-        return batch
+    def _run(self) -> None:
+        with self._place:
+            while self._rest():
+                try:
+                    with self.connect() as client:
+                        self._write_batch(client)
+                        while not self._reconnects and self._rest():
+                            self._write_batch(client)
+                except (OSError, AssertionError):
+                    self.failures += 1
+                    self._stopping.wait(max(RETRY, self._pause))
+
+    def _rest(self) -> bool:
+        """Wait until the next batch is due. Returns whether to go on."""
+        return not self._stopping.wait(max(0.0, self._due - time.monotonic()))
+
+    def _write_batch(self, client: Any) -> None:
+        numbers = range(self.sent + 1, self.sent + self._batch + 1)
+        self.sent = numbers[-1]
+        for number in self._write(client, numbers):
+            self.acknowledged.append((number, time.monotonic()))
+        self._due = (self._due if self._steady else time.monotonic()) + self._pause
+
+    @property
+    def numbers(self) -> list[int]:
+        """Those that were acknowledged."""
+        return [number for number, _ in self.acknowledged]
+
+    @property
+    def latest(self) -> int:
+        """The last number that was acknowledged, or 0."""
+        return self.acknowledged[-1][0] if self.acknowledged else 0
+
+    def goes_on(self) -> None:
+        """Wait for a further acknowledgement."""
+        wait_for(lambda before=self.latest: self.latest > before, 60, "a further acknowledged write")
+
+    def longest_pause(self, since: float, until: float) -> float:
+        """Seconds of the longest time in which no write was acknowledged."""
+        edges = [since, *(when for _, when in self.acknowledged if since <= when <= until), until]
+        return max(later - sooner for sooner, later in pairwise(edges))

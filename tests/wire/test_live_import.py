@@ -16,10 +16,10 @@ from random import Random
 import pytest
 
 from tests.support.forks import run_admin
+from tests.support.mixed_writes import mixed_writes
 from tests.support.oracle import RedisOfWheel
 from tests.support.processes import Node, OptionValue, Server, wait_for
 from tests.support.wire import Client
-from tests.support.writers import Writers
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -108,13 +108,13 @@ def cluster(kind: type[Server], count: int, replicas: int = 0) -> Iterator[list[
 def test_an_import_under_writes_misses_nothing(
     old_kind: type[Server], new_kind: type[Server], tmp_path: Path, seed: int
 ) -> None:
-    with lone(old_kind) as old, lone(new_kind) as new, Writers([old, old], seed) as writers:
+    with lone(old_kind) as old, lone(new_kind) as new, mixed_writes([old, old], seed) as writers:
         with old.client() as client:
             fill(client)
             client.must("SELECT", 3)
             client.must("SET", "elsewhere", 1)
         done = bring(old, new, tmp_path / "position", "--hold", str(HOLD))
-        print(done.stdout, done.stderr, writers.written)
+        print(done.stdout, done.stderr, sum(writer.latest for writer in writers))
         assert done.returncode == 0, done.stderr
         assert "Nothing is missing" in done.stdout
         assert_same([old], [new])
@@ -123,11 +123,11 @@ def test_an_import_under_writes_misses_nothing(
 
 
 def test_a_server_goes_into_a_cluster(tmp_path: Path, seed: int) -> None:
-    with lone(RedisOfWheel) as old, cluster(Node, 3) as new, Writers([old, old], seed) as writers:
+    with lone(RedisOfWheel) as old, cluster(Node, 3) as new, mixed_writes([old, old], seed) as writers:
         with old.client() as client:
             fill(client)
         done = bring(old, new[1], tmp_path / "position", "--hold", str(HOLD))
-        print(done.stdout, done.stderr, writers.written)
+        print(done.stdout, done.stderr, sum(writer.latest for writer in writers))
         assert done.returncode == 0, done.stderr
         assert_same([old], new)
 
@@ -137,7 +137,7 @@ def test_a_cluster_goes_into_one_with_other_slots_and_fails_over_meanwhile(tmp_p
     with (
         cluster(RedisOfWheel, 3, replicas=1) as old,
         cluster(Node, 4) as new,
-        Writers(primaries := old[:3], seed, slots=True),
+        mixed_writes(primaries := old[:3], seed, slots=True),
     ):
         running = begin(old[1], new[0], tmp_path / "position")
         wait_for(lambda: keys_of(new), 60, "the first key")
@@ -153,7 +153,7 @@ def test_a_cluster_goes_into_one_with_other_slots_and_fails_over_meanwhile(tmp_p
 def test_an_import_that_is_killed_at_any_moment_resumes(tmp_path: Path, seed: int) -> None:
     """Counters and lists would show what is done twice."""
     dice = Random(seed)
-    with lone(RedisOfWheel) as old, lone(Node) as new, Writers([old], seed):
+    with lone(RedisOfWheel) as old, lone(Node) as new, mixed_writes([old], seed):
         with old.client() as client:
             fill(client)
         for _ in range(3):
@@ -226,7 +226,7 @@ def replica_of(servers: Sequence[Server], primary: Server) -> Server:
 
 def test_what_a_dead_node_of_the_target_had_confirmed_is_brought_again(tmp_path: Path, seed: int) -> None:
     """Its replica may lack it: all is compared once more."""
-    with lone(RedisOfWheel) as old, cluster(Node, 3, replicas=1) as new, Writers([old], seed):
+    with lone(RedisOfWheel) as old, cluster(Node, 3, replicas=1) as new, mixed_writes([old], seed):
         with old.client() as client:
             fill(client)
         running = begin(old, new[1], tmp_path / "position")

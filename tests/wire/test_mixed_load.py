@@ -5,10 +5,10 @@ from random import Random
 import pytest
 
 from tests.laws.path_requests import INDEPENDENT, fill
+from tests.support.mixed_writes import mixed_writes
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
-from tests.support.writers import Writers
 
 pytestmark = pytest.mark.wire
 
@@ -34,12 +34,12 @@ def test_a_node_under_mixed_load_keeps_its_replica_equal(rounds, seed):
         primary.client(timeout=120) as client,
         replica.client(timeout=120) as copy,
     ):
-        with Writers([primary] * 3, seed) as writers:
+        with mixed_writes([primary] * 3, seed) as writers:
             for number in range(rounds):
                 fill(client)
                 client.pipeline(rng.sample(INDEPENDENT, len(INDEPENDENT)))
                 client(*EVENTS[number % len(EVENTS)])
-            wait_for(lambda: writers.written)
+            wait_for(lambda: any(writer.latest for writer in writers))
             fill(client)
         wait_for(lambda: link_is_up(copy) and digests_agree(client, copy), 120)
         assert (replica.terminate(60), primary.terminate(60)) == (0, 0)

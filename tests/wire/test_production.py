@@ -8,9 +8,7 @@ from __future__ import annotations
 import os
 import shlex
 import signal
-import threading
 from contextlib import ExitStack, contextmanager
-from itertools import count
 
 import pytest
 
@@ -21,6 +19,7 @@ from tests.support.oracle import Redis88
 from tests.support.processes import wait_for, wait_for_data
 from tests.support.production import APP, Production
 from tests.support.replication import link_is_up
+from tests.support.writers import Writer
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
@@ -29,34 +28,14 @@ SLOW_SYNC = {"rdb_key_save_delay": 2000}
 BALLAST = 1000
 
 
-class Application(threading.Thread):
-    """Writes a new key on ever new connections. ``failures`` counts the writes that were not acknowledged."""
-
-    def __init__(self, connect):
-        super().__init__()
-        self.connect, self.acknowledged, self.failures, self.stopping = connect, [], 0, threading.Event()
-
-    def run(self):
-        keys = (f"key:{number}" for number in count())
-        while not self.stopping.wait(0.05):
-            try:
-                with self.connect() as client:
-                    for _ in range(5):
-                        client.must("SET", key := next(keys), key)
-                        self.acknowledged.append(key)
-            except (OSError, AssertionError):
-                self.failures += 1
-
-    def goes_on(self):
-        before = len(self.acknowledged)
-        wait_for(lambda: len(self.acknowledged) > before, 60, "a further acknowledged write")
+def set_keys(client, numbers):
+    return (number for number in numbers if client.must("SET", f"key:{number}", number))
 
 
 @contextmanager
 def writing(cluster, connect=None):
-    application = Application(connect or cluster.client)
-    application.start()
-    try:
+    """An application that writes new keys on ever new connections."""
+    with Writer(connect or cluster.client, set_keys, batch=5, pause=0.05, reconnects=True) as application:
         application.goes_on()
         yield application
         application.goes_on()
@@ -65,15 +44,12 @@ def writing(cluster, connect=None):
             host.signal(signal.SIGTERM)
         for host in running:
             assert host.process.wait(60) == 0
-    finally:
-        application.stopping.set()
-        application.join()
     for host in running:
         host.start()
     cluster.wait_until_healthy()
     with cluster.client() as client:
-        values = client.pipeline(("GET", key) for key in application.acknowledged)
-    assert values == [key.encode() for key in application.acknowledged]
+        values = client.pipeline(("GET", f"key:{number}") for number in application.numbers)
+    assert values == [b"%d" % number for number in application.numbers]
 
 
 def fill(cluster):

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import signal
-import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack
 from dataclasses import dataclass
-from itertools import count, cycle, pairwise
+from itertools import cycle
 from typing import Final
 
 from tests.faults.world import NODE_TIMEOUT_MS
+from tests.support.wire import Client
+from tests.support.writers import Writer
 
 from .deployments import HOSTS, NAME, Trio
 
@@ -21,32 +22,22 @@ OUTAGE: Final = 4 * NODE_TIMEOUT_MS / 1000
 PATIENCE: Final = 0.3
 
 
-class Writer(threading.Thread):
+def _writer(trio: Trio, host: int) -> Writer:
     """A Sentinel client on a host. It asks its own host first, and the next after each failure."""
+    sentinels = cycle(trio.sentinels[host:] + trio.sentinels[:host])
 
-    def __init__(self, trio: Trio, host: int) -> None:
-        super().__init__()
-        self._trio, self._host = trio, host
-        self.acknowledged: dict[bytes, float] = {}
-        self.stopping = threading.Event()
+    def connect() -> Client:
+        sentinel = next(sentinels)
+        with trio.connect(sentinel.host, sentinel.port, PATIENCE) as asking:
+            place = asking("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
+        assert isinstance(place, list)
+        return trio.connect(place[0].decode(), int(place[1]), PATIENCE)
 
-    def run(self) -> None:
-        members = (b"%d:%d" % (self._host, number) for number in count())
-        with self._trio.network.inside(HOSTS[self._host]):
-            for sentinel in cycle(self._trio.sentinels[self._host :] + self._trio.sentinels[: self._host]):
-                with suppress(OSError, AssertionError):  # the latter if a login is refused
-                    with self._trio.connect(sentinel.host, sentinel.port, PATIENCE) as asking:
-                        place = asking("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)
-                    if isinstance(place, list):
-                        with self._trio.connect(place[0].decode(), int(place[1]), PATIENCE) as client:
-                            while not self.stopping.wait(0.002) and client("SADD", "all", member := next(members)) == 1:
-                                self.acknowledged[member] = time.monotonic()
-                if self.stopping.wait(0.01):
-                    return
+    def add(client: Client, numbers: range) -> range:
+        assert client("SADD", "all", f"{host}:{numbers[0]}") == 1
+        return numbers
 
-    @property
-    def longest_pause(self) -> float:
-        return max(later - earlier for earlier, later in pairwise(self.acknowledged.values()))
+    return Writer(connect, add, pause=0.002, place=trio.network.inside(HOSTS[host]))
 
 
 def lose_host(trio: Trio, host: int) -> None:
@@ -113,21 +104,17 @@ def tell(trio: Trio, story: str) -> Outcome:
     """Play a story, and leave the deployment whole and empty."""
     fault, distance = STORIES[story]
     struck = (trio.primary() + distance) % len(HOSTS)
-    writers = [Writer(trio, host) for host in range(len(HOSTS))]
-    for writer in writers:
-        writer.start()
-    try:
+    with ExitStack() as stack:
+        writers = [stack.enter_context(_writer(trio, host)) for host in range(len(HOSTS))]
         time.sleep(WARM)
         fault(trio, struck)
         trio.primary()
         time.sleep(WARM)
-    finally:
-        for writer in writers:
-            writer.stopping.set()
-            writer.join()
+        ended = time.monotonic()
     with trio.servers[trio.primary()].client() as client:
         kept = set(client.must("SMEMBERS", "all"))
         client.must("DEL", "all")
-    done = {member for writer in writers for member in writer.acknowledged}
-    pause = max(writer.longest_pause for host, writer in enumerate(writers) if host != struck)
+    done = {b"%d:%d" % (host, number) for host, writer in enumerate(writers) for number in writer.numbers}
+    spared = (writer for host, writer in enumerate(writers) if host != struck)
+    pause = max(writer.longest_pause(writer.acknowledged[0][1], ended) for writer in spared)
     return Outcome(len(done), len(done - kept), pause)
