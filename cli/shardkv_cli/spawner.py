@@ -33,12 +33,13 @@ class SpawnFault(Exception):
 class Spawner:
     """The client side. Thread-safe."""
 
-    def __init__(self) -> None:
-        """Returns at once; the first node waits until the process is ready."""
+    def __init__(self, program: str = "shardkv_cli.node") -> None:
+        """Returns at once; the first node waits until the process is ready. ``program``: the module whose ``start``
+        gets a fork's arguments and returns its exit code."""
         ours, theirs = socket.socketpair()
         with theirs:
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-m", "shardkv_cli.spawner", str(theirs.fileno())],
+                [sys.executable, "-P", "-m", "shardkv_cli.spawner", str(theirs.fileno()), program],
                 pass_fds=[theirs.fileno()],
                 stdin=subprocess.DEVNULL,
                 env=os.environ | {"PYTHONPATH": os.pathsep.join(path for path in sys.path if path)},
@@ -59,6 +60,7 @@ class Spawner:
                 while True:
                     answer = self._next(None)
                     if "pid" in answer:
+                        self._codes.pop(answer["pid"], None)  # of an earlier process with this number
                         return int(answer["pid"])
                     if "error" in answer:
                         raise SpawnFault(answer["error"])
@@ -117,22 +119,21 @@ def _line(**message: object) -> bytes:
 # ---- the process
 
 
-def main(descriptor: int) -> NoReturn:
+def main(descriptor: int, program: str = "shardkv_cli.node") -> NoReturn:
     """Fork nodes until the client disconnects."""
     from shardkv_node.process.pinned_files import pin_installation
 
     from shardkv.engine.modules.tables import tables_with
 
-    from . import node
-
     # The slow part of a start is done once, before any fork.
     for name in ("shardkv_node.app", "shardkv_node.cluster.cluster", "shardkv_cli.node_options"):
         import_module(name)
+    start = import_module(program).start
     tables_with()
     pin_installation()
     gc.collect()
     gc.freeze()  # a collection in a node would copy every page
-    parent = _Parent(socket.socket(fileno=descriptor), node.start)
+    parent = _Parent(socket.socket(fileno=descriptor), start)
     try:
         parent.serve()
     except OSError:
@@ -238,4 +239,4 @@ def _run_node(start: Callable[[list[str]], int], order: dict[str, Any], parent: 
 
 
 if __name__ == "__main__":
-    main(int(sys.argv[1]))
+    main(int(sys.argv[1]), *sys.argv[2:])

@@ -1,23 +1,37 @@
-"""Imported only by the fork server of ``forks.py``: does the slow part of a start once."""
+"""The program of the spawner in ``forks.py``, which alone imports this module."""
 
-import gc
+from __future__ import annotations
+
+import json
+import os
 import sys
-from importlib import import_module
+import warnings
 
-from shardkv.engine.modules.tables import tables_with
+from shardkv_cli import admin, node
 
-for _name in (
-    "shardkv_cli.admin",
-    "shardkv_cli.node",
-    "shardkv_cli.node_options",
-    "shardkv_node.app",
-    "shardkv_node.cluster.cluster",
-    "tests.support.forks",
-):
-    import_module(_name)
-tables_with()
 # The first call finds the command line from the address of the environment, so it must precede a fork's changes to it.
 if sys.platform != "darwin":
-    import_module("setproctitle").getproctitle()
-gc.collect()
-gc.freeze()  # a collection in a fork would copy every page
+    import setproctitle
+
+    setproctitle.getproctitle()
+
+
+def start(words: list[str]) -> int:
+    """Runs in the fork. The first word has the program and its surroundings, as JSON."""
+    program, folder, variables, errors = json.loads(words[0])
+    os.chdir(folder)
+    os.environ.clear()
+    os.environ.update(variables)
+    with open(errors, "ab") as file:
+        os.dup2(file.fileno(), 2)
+    if variables.get("PYTHONWARNINGS") == "error":
+        warnings.simplefilter("error")
+    sys.argv = [program, *words[1:]]
+    try:
+        {"shardkv-admin": admin, "shardkv-node": node}[program].main()
+    except SystemExit as leave:
+        if not isinstance(leave.code, str):
+            return leave.code or 0
+        print(leave.code, file=sys.stderr)
+        return 1
+    return 0

@@ -234,10 +234,14 @@ class Node(Server):
 
     def _launch(self) -> subprocess.Popen[bytes] | ForkedProgram:
         if self.forked and tuple(self.program[:3]) == Node.program and can_fork():
-            return ForkedProgram(
-                "shardkv_cli.node", self.command_line[3:], self.directory, self.log_path, self.log_path
-            )
+            return ForkedProgram("shardkv-node", self.command_line[3:], self.directory, self.log_path, self.log_path)
         return super()._launch()
+
+
+class FileNode(Server):
+    """A node that is started with the file ``node.conf`` of its folder."""
+
+    program = (*Node.program, "node.conf")
 
 
 def start_nodes(count: int, **options: OptionValue) -> list[Node]:

@@ -10,19 +10,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.ports import free_port
-from tests.support.processes import Node, Server
+from tests.support.processes import FileNode, Node
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
 pytestmark = pytest.mark.wire
 
 Start = Callable[..., Node]
-
-
-class FileNode(Server):
-    """A node that is started with the file ``node.conf`` of its folder."""
-
-    program = (*Node.program, "node.conf")
 
 
 def failed(option: str, reason: str) -> Refusal:

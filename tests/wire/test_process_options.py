@@ -11,19 +11,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.ports import free_port
-from tests.support.processes import Node, Server, wait_for
+from tests.support.processes import FileNode, Node, wait_for
 from tests.support.wire_replies import Refusal
 
 pytestmark = [pytest.mark.wire, pytest.mark.unforked]
 
 Start = Callable[..., Node]
 Cluster = Callable[..., list[Node]]
-
-
-class FileNode(Server):
-    """A node that is started with the file ``node.conf`` of its folder."""
-
-    program = (*Node.program, "node.conf")
 
 
 def title(pid: int) -> str:

@@ -10,19 +10,13 @@ from pathlib import Path
 import pytest
 
 from tests.support.forks import run_admin
-from tests.support.processes import Node, Server, wait_for
+from tests.support.processes import FileNode, Node, wait_for
 from tests.support.wire_replies import Refusal
 
 pytestmark = pytest.mark.wire
 
 Start = Callable[..., Node]
 NODE = (sys.executable, "-m", "shardkv_cli.node")
-
-
-class FileNode(Server):
-    """A node that is started with the file ``node.conf`` of its folder."""
-
-    program = (*NODE, "node.conf")
 
 
 def said(folder: Path, *words: object) -> str:
