@@ -12,18 +12,12 @@ import click
 from . import admin
 from .address import HIGHEST_PORT
 from .exits import PROBLEM, Failure
+from .keeping.keeping_options import folder_option
 from .launcher.processes import read_record
 from .render import show
 
 _NONE = "No local cluster is running."
-_folder_option = click.option(
-    "--dir",
-    "folder",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("cluster"),
-    show_default=True,
-    help="Its files.",
-)
+_folder_option = folder_option("Its files.")
 
 
 def _admin(*words: object) -> None:

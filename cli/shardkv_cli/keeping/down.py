@@ -11,17 +11,11 @@ from ..access import json_option, wait_option
 from ..exits import Failure
 from ..launcher.processes import read_record, remove_record
 from ..render import emit, errors_as_json, show
+from .keeping_options import folder_option
 
 
 @click.command("down")
-@click.option(
-    "--dir",
-    "folder",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("cluster"),
-    show_default=True,
-    help="The folder that up was given.",
-)
+@folder_option("The folder that up was given.")
 @wait_option(60.0, "How long the nodes may take to save their data and exit.")
 @click.option("--force", is_flag=True, help="Kill the nodes that still run after that; unsaved writes are lost.")
 @json_option

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import wraps
+from pathlib import Path
 from typing import Any, TypeVar
 
 import click
@@ -68,3 +69,9 @@ def keeping_options(command: Callable[..., R]) -> Callable[..., R]:
         return command(*args, keeping=Keeping(keep, Limits(rate, pause, gone_after), threshold / 100), **options)
 
     return with_keeping
+
+
+def folder_option(text: str) -> Callable[[Callable[..., R]], Callable[..., R]]:
+    """``--dir``, the folder of a local cluster, with this help text."""
+    kind = click.Path(file_okay=False, path_type=Path)
+    return click.option("--dir", "folder", type=kind, default=Path("cluster"), show_default=True, help=text)

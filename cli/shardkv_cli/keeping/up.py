@@ -25,7 +25,7 @@ from .dry_run import show_dry_run
 from .gathering import gather
 from .home import COUNTING, Shape, create_files, options_of, plan_home
 from .keeper import Keeper, default_goal
-from .keeping_options import Keeping, keeping_options
+from .keeping_options import Keeping, folder_option, keeping_options
 
 
 @click.command(
@@ -67,14 +67,7 @@ from .keeping_options import Keeping, keeping_options
 )
 @wait_option(600.0, "How long to wait for the other hosts.")
 @click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
-@click.option(
-    "--dir",
-    "folder",
-    type=click.Path(file_okay=False, path_type=Path),
-    default=Path("cluster"),
-    show_default=True,
-    help="Holds a folder for each node, and the cluster secret that they share.",
-)
+@folder_option("Holds a folder for each node, and the cluster secret that they share.")
 @endpoint_port_option
 @single_endpoint_option
 @keeping_options
