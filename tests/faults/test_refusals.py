@@ -340,7 +340,7 @@ class Trial:
 #: Never failed: the test client's own calls, reads of a file that was just read in full, and internal pipes.
 SPARED: Final = (
     r" in clients\.(connections|reading|sending|accepting)\.|^pipe.write in cluster.nodes_file"
-    r"|^file.read in \S+ < replication.replica_intake.FileIntake._load"
+    r"|^file.read in \S+ < replication.replica_intake.Intake._load"
 )
 #: Each of these log lines starts a new attempt, which may fail again.
 TRIES: Final = (

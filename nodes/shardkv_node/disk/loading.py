@@ -44,7 +44,7 @@ def size_of(file: BinaryIO) -> int:
     return size
 
 
-def feed_steps(file: BinaryIO, loader: RdbLoader, step: int = STEP_BYTES) -> Iterator[int]:
+def feed_steps(file: BinaryIO, loader: RdbLoader | RdbProof, step: int = STEP_BYTES) -> Iterator[int]:
     """Feed a file to the loader until its snapshot ends, yielding the bytes loaded. Raises RdbFault and OSError."""
     while not loader.done:
         chunk = file.read(step)

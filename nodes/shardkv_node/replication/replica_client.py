@@ -37,10 +37,11 @@ from ..clients.tls import SecureSocket, Tls
 from ..cluster.dialling import dial, unwrapped
 from ..disk.snapshots import number
 from ..process import clock
-from .replica_intake import DirectIntake, FileIntake, IntakeFault, intake_for
+from .replica_intake import Intake, IntakeFault
 
-#: Bytes per read.
+#: Bytes per read, of the stream and of a snapshot.
 RECEIVE: Final = 1 << 17
+_RECEIVE_SNAPSHOT: Final = 1 << 19
 
 
 class ReplicaClient:
@@ -61,7 +62,7 @@ class ReplicaClient:
         self._wait = trio.CancelScope()
         self._ended = False  #: the primary has ended the connection
         self._sock: socket.socket | SecureSocket | None = None
-        self._intake: DirectIntake | FileIntake | None = None
+        self._intake: Intake | None = None
         self._full_sync = FullSync("", 0)
         self._same_history = False
         self._read_fault = ""  #: the last read error
@@ -233,7 +234,7 @@ class ReplicaClient:
     def _read(self, sock: socket.socket | SecureSocket) -> bytes | None:
         """The received bytes; None for an incomplete TLS record."""
         try:
-            data = sock.recv(RECEIVE)
+            data = sock.recv(RECEIVE if self._intake is None else _RECEIVE_SNAPSHOT)
         except BlockingIOError:
             return None
         except OSError as error:
@@ -367,7 +368,7 @@ class ReplicaClient:
 
     def _begin_intake(self, link: ReplicaLink, size: int | None) -> None:
         try:
-            self._intake = intake_for(self._engine, size, same_history=self._same_history, log=self._log)
+            self._intake = Intake(self._engine, size, self._log, same_history=self._same_history)
         except OSError as error:
             self._fail(link, f"Opening the temp file needed for MASTER <-> REPLICA synchronization: {error.strerror}")
 
@@ -375,6 +376,7 @@ class ReplicaClient:
         if self._intake is not None:
             try:
                 self._intake.take(data)
+                link.last_io = clock.stopwatch()  # the time for a large value is not the primary's silence
             except IntakeFault as fault:
                 self._fail(link, f"Failed trying to load the MASTER synchronization DB: {fault}")
 

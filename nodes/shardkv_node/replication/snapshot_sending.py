@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import secrets
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Final
@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 import trio
 
 from shardkv.engine.engine import Engine
+from shardkv.persist.rdb.writer import CHUNK, have_field_times
 from shardkv.persist.rdb.writer import Snapshot as RdbSnapshot
-from shardkv.persist.rdb.writer import have_field_times
 from shardkv.replication.primary import Replica, Snapshot
 
+from .. import platforms
 from ..clients.reactor import Reactor
 from ..disk.durable_files import close, discard
 from ..disk.saving_child import Outcome, Report
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from ..disk.saving_child import Children
 
 #: Bytes that are read from the file or the pipe at a time.
-PORTION: Final = 1 << 18
+PORTION: Final = 1 << 19
 #: The polling interval until the reactor has sent the data that precedes the snapshot.
 _SHORT: Final = 0.001
 
@@ -199,6 +200,7 @@ class SnapshotSender:
     def _begin_pipe(self, order: Snapshot) -> None:
         reading, writing = os.pipe()
         os.set_blocking(reading, False)
+        platforms.widen_pipe(reading, 2 * PORTION)
         snapshot = self._content(order)
         delay = self._engine.config.rdb_key_save_delay
         ended = _Ending()
@@ -328,4 +330,18 @@ class _Ending:
 
 def _write_pipe(descriptor: int, snapshot: RdbSnapshot, delay: int, report: Report) -> None:
     """Write the snapshot to the pipe, in the child."""
-    write_descriptor(descriptor, paced(snapshot, delay, report))
+    chunks = paced(snapshot, delay, report)
+    write_descriptor(descriptor, chunks if delay else _portions(chunks))
+
+
+def _portions(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    """The chunks joined into fewer, since each write wakes the parent and the replicas."""
+    held: list[bytes] = []
+    size = 0
+    for chunk in chunks:
+        held.append(chunk)
+        size += len(chunk)
+        if size >= PORTION - CHUNK * 2:
+            yield b"".join(held)
+            held, size = [], 0
+    yield b"".join(held)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ...extensions import is_compiled
-from .events import Aux, Library, ModuleAux, Select
+from .events import Aux, Ended, Library, ModuleAux, Select
 from .faults import RdbFault, missing_database
 from .reader import RdbReader
 
@@ -20,28 +20,29 @@ if TYPE_CHECKING:
 
 class RdbProof:
     """Parses a file like ``RdbLoader`` but stores nothing. ``databases``: the number configured. ``checked``: the
-    checksum is known to be valid, so packed values need not be inspected. Raises RdbFault."""
+    file is expected to have a checksum, so streams need not be inspected. Raises RdbFault."""
 
     def __init__(self, config: Config, databases: int, size: int | None = None, *, checked: bool = False) -> None:
         self._config = config
         self._databases = databases
-        self._reader = RdbReader(config, size, keep=checked, take=None if check_keys is None else self._take)
+        self.reader = RdbReader(config, size, keep=checked, take=None if check_keys is None else self._take)
         self.libraries: list[bytes] = []  #: sources of functions
         self.module_data: list[ModuleAux] = []
+        self.has_skipped = False  #: it had no checksum after all, so its streams are not proven
 
     @property
     def offset(self) -> int:
         """Bytes read so far."""
-        return self._reader.offset
+        return self.reader.offset
 
     @property
     def done(self) -> bool:
         """Whether the end of the file was reached."""
-        return self._reader.done
+        return self.reader.done
 
     def feed(self, chunk: bytes) -> None:
         """Check a chunk. An empty one marks the end."""
-        for event in self._reader.feed(chunk) if chunk else self._reader.finish():
+        for event in self.reader.feed(chunk) if chunk else self.reader.finish():
             match event:
                 case Select(index):
                     self._demand(index)
@@ -51,9 +52,15 @@ class RdbProof:
                     self.module_data.append(event)
                 case Library(code):
                     self.libraries.append(code)
+                case Ended(checked):
+                    self.has_skipped = self.reader.keeps and not checked
+
+    def finish(self) -> None:
+        """No more chunks will come."""
+        self.feed(b"")
 
     def _take(self, data: bytes, at: int) -> int:
-        return check_keys(data, at, self._config, self._reader.keeps)
+        return check_keys(data, at, self._config, self.reader.keeps)
 
     def _demand(self, index: int) -> None:
         if index >= self._databases:

@@ -54,6 +54,7 @@ class RdbReader:
         self._keep = keep
         self._take = take
         self.keep_importing = keep_importing
+        self.verifies = config.rdbchecksum  #: whether a checksum is compared
         self._valkey = False
         self._size = size
         self._pending: list[bytes] = []  #: chunks that are not read yet
@@ -247,7 +248,7 @@ class RdbReader:
         if self.version < _CHECKSUM_SINCE:
             return Ended(False), at
         there, end = read_uint64(data, at)
-        if not there or not self._config.rdbchecksum:
+        if not there or not self.verifies:
             return Ended(False), end
         if crc64(memoryview(data)[:at], self._crc) != there:
             raise RdbFault(self.offset + at, "RDB CRC error, the checksum of the file is wrong")
