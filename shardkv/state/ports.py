@@ -219,7 +219,6 @@ class DataPlane(Protocol):
 
     calm: bool
     begun: int  #: ``BatchTime.horizon``
-    replaying: bool
 
     def configure(self) -> None:
         """Read the cached flags and options again."""
@@ -236,12 +235,12 @@ class DataPlane(Protocol):
     def follow_primary(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
     ) -> tuple[int, int, int | None]:
-        """``apply_stream`` for a primary's stream, which is passed on; also the offset before its last GETACK."""
+        """``Lane.apply_stream`` for a primary's stream, which is passed on; also the offset before its last GETACK."""
 
-    def apply_stream(
+    def replay(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
-    ) -> tuple[int, int]:
-        """Apply the bytes of a replication stream or an AOF; see ``Lane.apply_stream``."""
+    ) -> tuple[int, int, int]:
+        """Apply the bytes of an AOF; see ``Lane.replay``."""
 
     def give_way(self) -> None:
         """Hand the current round back to Python."""

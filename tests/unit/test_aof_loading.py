@@ -6,6 +6,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from shardkv_node.disk import aof_loading
 from shardkv_node.disk.aof_files import AofFolder
 from shardkv_node.disk.aof_loading import AofLoader
 from shardkv_node.disk.durable_files import Disk
@@ -13,6 +14,7 @@ from shardkv_node.disk.loading import LoadFault
 
 from shardkv.config import Config
 from shardkv.engine.lane import make_lane
+from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import encode
 from tests.support.engine_client import EngineClient
 
@@ -46,8 +48,8 @@ class Log:
         files = AofFolder(self.folder, NAME, Disk(), lambda level, text: self.told.append(text))
         files.read()
         lane = make_lane(kv.engine, None, kv.engine.time.stopwatch) if self.compiled else None
-        loader = AofLoader(kv.engine, files, Disk(), lambda level, text: self.told.append(text), lane=lane)
-        for _ in loader.steps():
+        self.loader = AofLoader(kv.engine, files, Disk(), lambda level, text: self.told.append(text), lane=lane)
+        for _ in self.loader.steps():
             pass
         return kv
 
@@ -242,3 +244,36 @@ def test_a_flipped_bit_is_refused_or_leaves_every_command_there(tmp_path: Path, 
             # Every command was executed. A key or value may differ, since the AOF has no checksum.
             assert kv("DBSIZE") >= 30 or "refused" in " ".join(log.told)
         (log.folder / f"{NAME}.1.incr.aof").write_bytes(whole)
+
+
+@pytest.mark.parametrize("step", [29, 1 << 18])
+def test_a_cut_file_has_the_offset_of_its_last_whole_round(tmp_path: Path, monkeypatch, step: int) -> None:
+    """The compiled data plane leaves some of these rounds to the reader. One value looks like annotations."""
+    monkeypatch.setattr(aof_loading, "STEP_BYTES", step)
+    count = encode([[b"INCR", b"n"]])
+    rounds = [
+        count,
+        MULTI + SET_A + count + EXEC,
+        count,
+        MULTI + encode([[b"SWAPDB", b"1", b"2"]]) + count + EXEC,
+        encode([[b"SET", b"a", b"\nEXEC\r\n#W:0999\r\n#W:0999"]]) + count,
+        encode([[b"RPUSH", b"list", *[b"#"] * 600]]) + count,
+        MULTI + encode([[b"SELECT", b"1"]]) + SET_B + encode([[b"SELECT", b"0"]]) + count + EXEC,
+    ]
+    data, writer = b"", MarkWriter()
+    for number, (commands, following) in enumerate(zip(rounds, [*rounds[1:], count], strict=True), 1):
+        point = ResumePoint("a" * 40, number, 0)
+        data += commands + writer.marks(number, point)
+        for tail in (b"", following[:9], MULTI + count, SET_B):
+            log = Log(tmp_path, b"", data + tail)
+            assert log.load()("GET", "n") == str(number)
+            assert log.loader.marks.written == number
+            assert log.loader.is_intact == (tail in (b"", SET_B))
+            if log.loader.is_intact:
+                assert log.loader.marks.point == (None if tail else point)
+
+
+def test_a_command_may_have_as_many_words_as_a_request(tmp_path: Path) -> None:
+    log = Log(tmp_path, b"", SET_A + b"*1100000\r\n$3\r\nDEL\r\n" + b"$1\r\na\r\n" * 1000)
+    assert log.load()("GET", "a") == "1"
+    assert log.file(1) == SET_A  # the rest is an incomplete command, not a damaged one

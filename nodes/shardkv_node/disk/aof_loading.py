@@ -7,6 +7,7 @@ it is within the last ``aof-load-corrupt-tail-max-size`` bytes.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -34,6 +35,8 @@ _MAGICS: Final = (b"REDIS", b"VALKEY")
 _MAGIC_BYTES: Final = 6
 #: The largest incomplete command that is buffered for the compiled data plane. Larger ones go to the reader.
 _HALF_MOST: Final = 1 << 16
+#: Where the compiled data plane can probably take over from the reader: after a transaction, or before an annotation.
+_PAUSE: Final = re.compile(rb"\n(?:EXEC\r\n|(?=#))")
 
 
 class AofLoader:
@@ -128,14 +131,14 @@ class AofLoader:
     def carry_out_fast(self, replay: Replay, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """The same for bytes from ``begin`` on, as far as the compiled data plane can; see ``Replay.feed_bytes``."""
         with self._time_of_the_aof():
-            while True:
-                done, end = replay.feed_bytes(lane, data, begin)
-                if done > begin:
-                    self.marks.commands()
-                if (mark := MARK.match(data, done)) is None:
-                    return done, end
-                self.marks.mark(mark)
-                begin = mark.end()
+            done, end, marked = replay.feed_bytes(lane, data, begin)
+        if marked >= 0 and (mark := MARK.match(data, marked)):
+            self.marks.commands()
+            self.marks.mark(mark)
+            begin = mark.end()
+        if done > begin:
+            self.marks.commands()
+        return done, end
 
     @contextmanager
     def _time_of_the_aof(self) -> Iterator[None]:
@@ -249,24 +252,26 @@ class _Commands:
         reader, lane = self._reader, self._loader.lane
         data, self._half = self._half + data, b""
         at = 0
-        while lane is not None and at < len(data) and reader.stands_between and self._transaction_at is None:
-            try:
-                done, end = self._loader.carry_out_fast(self._replay, lane, data, at)
-            except ReplayFault as fault:
-                raise self._refusal(fault, f"after offset {reader.offset}") from None
-            reader.skip(done - at)
-            at = done
-            if data.startswith(b"#", done):
-                end = data.find(b"\n", done) + 1  # a timestamp annotation
-            if end == 0 and len(data) - done <= _HALF_MOST:
-                self._half = data[done:]
-                return
+        while at < len(data):
+            end = len(data) if lane is None else -1
+            if lane is not None and reader.stands_between and self._transaction_at is None:
+                try:
+                    done, end = self._loader.carry_out_fast(self._replay, lane, data, at)
+                except ReplayFault as fault:
+                    raise self._refusal(fault, f"after offset {reader.offset}") from None
+                reader.skip(done - at)
+                at = done
+                if data.startswith(b"#", at):
+                    end = data.find(b"\n", at) + 1
+                if end == 0 and len(data) - at <= _HALF_MOST:
+                    self._half = data[at:]
+                    return
             if end <= 0:
-                break
-            self._carry_out(reader.feed(data[done:end]))
+                # A value may be full of such lines, so the pieces double until its command is complete.
+                found = _PAUSE.search(data, at + reader.held)
+                end = len(data) if found is None else found.end()
+            self._carry_out(reader.feed(data[at:end]))
             at = end
-        if at < len(data):
-            self._carry_out(reader.feed(data[at:]))
 
     def _carry_out(self, runs: list[Run]) -> None:
         for run in runs:

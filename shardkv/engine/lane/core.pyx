@@ -637,6 +637,22 @@ cdef class Lane(Keyspace):
             return self.left - text, self.refused - text
         return self.left - text, 0 if self.partial or self.left == turn.end else -1
 
+    def replay(self, session, bytes data not None, Py_ssize_t begin, disagree):
+        """``apply_stream`` for an AOF, which goes on after each offset's annotation that follows commands. The third
+        result is where the last of these begins, or -1."""
+        cdef const char *text = data
+        cdef Py_ssize_t done, size, marked = -1
+        self.replaying = True
+        try:
+            while True:
+                done, end = self.apply_stream(session, data, begin, disagree)
+                size = offset_mark_size(text + done, text + len(data)) if done > begin else 0
+                if not size:
+                    return done, end, marked
+                marked, begin = done, done + size
+        finally:
+            self.replaying = False
+
     cpdef tuple follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
         """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on. The
         third result is the replication offset before the last GETACK among them, or None."""

@@ -60,16 +60,13 @@ class Replay:
         finally:
             restore_call(ctx, saved)
 
-    def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
-        """Let the lane replay raw bytes. Returns how far it got, and the end of the next command, which is for ``feed``
-        (see ``Lane.apply_stream``). No command may be running. Raises ReplayFault."""
-        lane.replaying = True
+    def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int, int]:
+        """Let the lane replay raw bytes. Returns how far it got, the end of the next command, which is for ``feed``,
+        and the last annotation that it has passed (``Lane.replay``). No command may be running. Raises ReplayFault."""
         try:
-            return lane.apply_stream(self._session, data, begin, self._count_failure)
+            return lane.replay(self._session, data, begin, self._count_failure)
         except LookupError as error:
             raise ReplayFault(0, *error.args) from None
-        finally:
-            lane.replaying = False
 
     def _count_failure(self, words: list[bytes], error: ReplyError) -> None:
         self._refuse(self._command(words), words, error)
@@ -82,7 +79,7 @@ class Replay:
                     if self._is(words, b"MULTI"):
                         self._queue = []
                         begun = index
-                    else:
+                    elif not self._is(words, b"EXEC"):  # the lane may have begun its transaction
                         self._execute(words)
                 elif self._is(words, b"EXEC"):
                     queue, self._queue, begun = self._queue, None, None

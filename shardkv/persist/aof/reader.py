@@ -23,8 +23,8 @@ from .records import TIMESTAMP, UNTIMED, encode
 
 #: A header line is no longer than this.
 HEADER_MAX: Final = 32
-#: The maximum number of words in a command.
-WORDS_MAX: Final = 1 << 20
+#: The maximum number of words in a command, as in a request.
+WORDS_MAX: Final = (1 << 31) - 1
 BULK_MAX: Final = 512 << 20
 
 _TIMESTAMP: Final = re.compile(TIMESTAMP + rb"(\d{1,19})\r?\n")
@@ -81,6 +81,11 @@ class AofReader:
         """Whether the reader is at a command boundary."""
         return not self._rest and self._fault is None
 
+    @property
+    def held(self) -> int:
+        """The bytes of an incomplete command."""
+        return len(self._rest)
+
     def skip(self, size: int) -> None:
         """Skip complete commands that were parsed elsewhere."""
         self.offset += size
@@ -97,7 +102,8 @@ class AofReader:
         runs: list[Run] = []
         at = 0
         while at < len(rest):
-            commands, size = _cut_fast(rest[at:] if at else rest)
+            annotation = rest.find(b"\n#", at) + 1  # hiredis stops there, and would copy the remainder each time
+            commands, size = _cut_fast(rest[at : annotation or None])
             if not commands:
                 try:
                     words, end = cut(rest, at)

@@ -17,7 +17,7 @@ cdef inline bint can_follow(Lane lane, Request *request) noexcept:
         return False
     if known.writes:
         return known.keyed and not known.scripted
-    return not lane.replaying and (known.command is SELECT or known.command is PUBLISH)
+    return known.command is SELECT or (known.command is PUBLISH and not lane.replaying)
 
 
 cdef Shape transaction_at(Lane lane, const char *start, const char *end) noexcept:
@@ -52,8 +52,10 @@ cdef int follow(Lane lane, Turn *turn, Request *request) except -1:
         if not lane.replaying and request.end - request.start == len(ASKS) and not memcmp(request.start, <char *>ASKS, len(ASKS)):
             lane.propagation.asked = request.start
             return 0
-        if known.command is MULTI and request.count == 1 and not lane.replaying:
+        if known.command is MULTI and request.count == 1:
             shape = transaction_at(lane, request.end, turn.end)
+        if lane.replaying and (shape == WHOLE or (known.command is EXEC and request.count == 1)):
+            return 0  # nobody sees the data between the commands of an AOF
         if shape == WHOLE:
             lane.record_call(turn, request, before)
             lane.ended, lane.stale = [], False  # nothing closes the lane until EXEC
@@ -71,3 +73,13 @@ cdef int follow(Lane lane, Turn *turn, Request *request) except -1:
         for error in failure if type(failure) is list else [failure]:
             lane.disagree(words, error)
     return 0
+
+
+cdef Py_ssize_t offset_mark_size(const char *at, const char *end) noexcept:
+    """The length of the ``written_mark`` that begins here (``persist/aof/marks.py``), or 0."""
+    cdef Py_ssize_t size = 4
+    if end - at < size or memcmp(at, b"#W:0", size):
+        return 0
+    while size < min(end - at, 21) and c"0" <= at[size] <= c"9":
+        size += 1
+    return size + 2 if end - at >= size + 2 and not memcmp(at + size, b"\r\n", 2) else 0
