@@ -123,16 +123,29 @@ cdef bint has_ordered_scores(uint8_t *pack) noexcept:
     return True
 
 
+cdef bint has_valid_times(uint8_t *pack) noexcept:
+    """Whether each row of a timed hash ends with a time of 48 bits, and one of these is not zero."""
+    cdef uint8_t *at = pack_first(pack)
+    while at[0] != PACK_END:
+        at = skip_elements(at, 2)
+        if holds_text(at) or not 0 <= element_integer(at) < <int64_t>1 << 48:
+            return False
+        at = next_element(at)
+    return soonest_time(pack) != 0
+
+
 cdef bint is_valid(int kind, uint8_t *start, Py_ssize_t size, Py_ssize_t most, Py_ssize_t longest) except -1:
     """Whether bytes from outside are a small form that may be used as it is: one with 1 to ``most`` rows and, unless it
     is a list or an intset, no member, field or value above ``longest`` bytes."""
     if not (is_intset(start, size) if kind == AS_INTSET else is_listpack(start, size)):
         return False
-    if kind == AS_TIMED_HASH or not 0 < small_rows(kind, start) <= most:
+    if not 0 < small_rows(kind, start) <= most:
         return False
     if kind == AS_INTSET or kind == AS_LIST:
         return True
     if pack_count(start) % width_of(kind) or not has_short_rows(start, kind, longest):
+        return False
+    if kind == AS_TIMED_HASH and not has_valid_times(start):
         return False
     return (kind != AS_ZSET or has_ordered_scores(start)) and has_distinct_rows(start, width_of(kind))
 

@@ -122,6 +122,13 @@ class Group:
         delivery.count = count
         return delivery
 
+    def deliver_loaded(self, consumer: Consumer, entries: dict[int, tuple[int, int]]) -> None:
+        """``deliver`` for many entries, each with its time and count. None of them may be pending yet."""
+        self.pending |= {id: Delivery(consumer, time, count) for id, (time, count) in entries.items()}
+        self.by_time = None
+        self.ids.update(entries)
+        consumer.ids.update(entries)
+
     def redeliver(self, id: int, delivery: Delivery, time: int) -> None:
         """Set a pending entry's last delivery time."""
         if time < delivery.time:

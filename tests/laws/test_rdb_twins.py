@@ -128,7 +128,7 @@ def proven(data: bytes, config: Config, step: int) -> Any:
 def restored(body: bytes, config: Config) -> Any:
     """The complete result of loading a payload."""
     try:
-        value = payload.load(body, opcodes.VERSION_WRITTEN, config)
+        value = payload.load(body, opcodes.VERSION_FIELD_TIMES, config)
     except RdbFault as found:
         return str(found)
     value.check()
@@ -249,6 +249,15 @@ def test_a_large_collection_is_loaded_the_same(
     found = restored(bytes(body), config), loaded(file, config, step)
     with python_only():
         assert (restored(bytes(body), config), loaded(file, config, step)) == found
+
+
+@given(st.lists(st.tuples(WORD, WORD, st.sampled_from([*COUNTERS, b"%d" % (1 << 48), b"%d" % NOW, b"07"])), max_size=3))
+def test_a_small_hash_with_field_times_is_loaded_the_same(fields: list[tuple[bytes, bytes, bytes]]) -> None:
+    packed = listpack.encode([word for row in fields for word in row])
+    body = bytes((opcodes.HASH_LISTPACK_TIMES,)) + bytes(8) + length_bytes(len(packed)) + packed
+    found = restored(body, ROOMY)
+    with patch.object(rows, "adopt", return_value=None):
+        assert restored(body, ROOMY) == found
 
 
 @given(WORDS, st.integers(1, 4), st.integers())

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ...values import listpack
 from ...values.corruption import Malformed
 from ...values.hashes import HashValue
-from ...values.packs import HASH, RECORD
+from ...values.packs import HASH, RECORD, TIMED_HASH
 from . import opcodes
 from .packing import Packing
 from .primitives import length_bytes, read_length, read_time
@@ -111,6 +111,9 @@ def decode_timed_hash(data: bytes, at: int, config: Config) -> tuple[HashValue, 
 def decode_timed_listpack(data: bytes, at: int, config: Config) -> tuple[HashValue, int]:
     """Type 25: one listpack of fields, values and times."""
     _, at = read_time(data, at)
+    pack, end = read_adopted(data, at, TIMED_HASH, config.hash_max_listpack_entries, config.hash_max_listpack_value)
+    if pack is not None:
+        return HashValue(pack), end
     triples, at = read_packed(data, at, listpack.decode)
     if len(triples) % 3:
         raise Malformed("a field without a value and a time")

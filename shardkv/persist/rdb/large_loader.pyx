@@ -44,11 +44,11 @@ cdef Source source_of(bytes data, Py_ssize_t start) noexcept:
 def measure_shortfall(int kind, bytes data not None, Py_ssize_t start):
     """How many bytes the rows or nodes of a collection lack at least. 0 if they are complete or invalid, or if ``kind``
     is another type."""
-    cdef Source source = source_of(data, start)
+    cdef Source source = source_of(data, start + 8 * (kind == TYPE_HASH_TIMES))  # after the earliest time
     cdef Extent extent
     cdef Py_ssize_t size = 0
     if kind not in (
-        TYPE_LIST, TYPE_SET, TYPE_HASH, TYPE_ZSET_2, TYPE_QUICKLIST_2,
+        TYPE_LIST, TYPE_SET, TYPE_HASH, TYPE_HASH_TIMES, TYPE_ZSET_2, TYPE_QUICKLIST_2,
         TYPE_STREAM_2, TYPE_STREAM_3, TYPE_STREAM_4, TYPE_STREAM_5,
     ) or skim(kind, &source, &extent):
         return 0

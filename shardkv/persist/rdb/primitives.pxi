@@ -20,6 +20,7 @@ cdef enum:
     TYPE_STREAM_2 = 19
     TYPE_SET_LISTPACK = 20
     TYPE_STREAM_3 = 21
+    TYPE_HASH_TIMES = 24
     TYPE_STREAM_4 = 26
     TYPE_STREAM_5 = 27
     IDLE = 248
@@ -185,7 +186,7 @@ cdef bint skim(int kind, Source *source, Extent *extent) noexcept:
     """Pass over the rows of a collection, or the nodes of a list or a stream. Returns whether all are there. If not,
     ``source`` is left at the part that is cut off or invalid."""
     cdef int strings = 2 if kind == TYPE_HASH or kind >= TYPE_STREAM_2 else 1
-    cdef Py_ssize_t container
+    cdef Py_ssize_t before  # the container of a node, or the time of a field
     cdef Source ahead = source[0]
     cdef Text text
     extent.longest = extent.total = 0
@@ -193,7 +194,7 @@ cdef bint skim(int kind, Source *source, Extent *extent) noexcept:
         return False
     for _ in range(extent.rows):
         source.at = ahead.at
-        if kind == TYPE_QUICKLIST_2 and not read_length(&ahead, &container):
+        if kind in (TYPE_QUICKLIST_2, TYPE_HASH_TIMES) and not read_length(&ahead, &before):
             return False
         for _ in range(strings):
             source.at = ahead.at

@@ -21,7 +21,7 @@ from ...values.stream_nodes import Node
 from ...values.stream_producers import DEFAULT_LIMITS, MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
 from . import opcodes
-from .faults import Repairable
+from .faults import Repairable, Short
 from .packing import Packing
 from .primitives import SHORT_HEADS, length_bytes, read_fixed, read_length, read_string, read_time
 from .rows import find_last_id
@@ -36,6 +36,8 @@ _ID_BYTES: Final = 16
 _FEW_NODES: Final = 2
 _INT64_END: Final = 1 << 63
 _TIME: Final = Struct("<q").pack
+#: The id and the time of a pending entry, which its count follows.
+_DELIVERY: Final = Struct("<16sq")
 
 # ---- writing
 
@@ -242,10 +244,11 @@ def _decode_group(data: bytes, at: int, version: int, value: StreamValue, wrong:
     group = Group(last_id, read)
     count, at = read_length(data, at)
     pending: dict[int, tuple[int, int]] = {}
+    if (least := at + count * (_DELIVERY.size + 1)) > len(data):
+        raise Short(least)  # or the entries would be decoded again as more of them arrive
     for _ in range(count):
-        raw, at = read_fixed(data, at, _ID_BYTES)
-        time, at = read_time(data, at)
-        times, at = read_length(data, at)
+        times, end = read_length(data, at + _DELIVERY.size)
+        (raw, time), at = _DELIVERY.unpack_from(data, at), end
         pending[int.from_bytes(raw)] = (time, times)
     if len(pending) != count:
         wrong.append("an entry is pending twice")
@@ -273,14 +276,17 @@ def _decode_pending(
 ) -> int:
     """Give a consumer its pending entries, or release them; they leave ``pending``. Returns the position after them."""
     count, at = read_length(data, at)
-    for _ in range(count):
-        raw, at = read_fixed(data, at, _ID_BYTES)
-        id = int.from_bytes(raw)
+    ids, at = read_fixed(data, at, count * _ID_BYTES)
+    owned: dict[int, tuple[int, int]] = {}
+    for start in range(0, len(ids), _ID_BYTES):
+        id = int.from_bytes(ids[start : start + _ID_BYTES])
         known = pending.pop(id, None)
         if known is None:
             wrong.append("a consumer has an entry that is not pending")
         elif consumer is None:
             group.release(id, known[1])
         else:
-            group.deliver(id, consumer, *known)
+            owned[id] = known
+    if consumer is not None:
+        group.deliver_loaded(consumer, owned)
     return at
