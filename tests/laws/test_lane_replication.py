@@ -5,7 +5,10 @@ from __future__ import annotations
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from shardkv_testing.clock import Clock
+from shardkv_testing.lone_cluster import LoneCluster
 
+from shardkv.config import Config
 from shardkv.engine.lane.replication import aof_marks
 from shardkv.engine.replication.primary_stream import PrimaryFeed
 from shardkv.persist.aof.marks import MarkWriter
@@ -16,7 +19,7 @@ WRITES = (
     "SET a 1 EX 9;MULTI;INCR a;SELECT 2;RPUSH l x y;PEXPIRE l 500;LINSERT l BEFORE y z;PUBLISH c m;EXEC;PUBLISH c m;"
     "MULTI;SADD s m;EXEC;SELECT 0;EVAL redis.call('incr','a')redis.call('hset','h','f',1) 0;"
     "EVAL redis.set_repl(redis.REPL_AOF)redis.call('set','n',1) 0;DEL n;"
-    "MULTI;GET a;EXEC;MULTI;DEL h;FLUSHDB;SET b 1;EXEC"
+    "MSET x 1 y 2;RPUSH p 1 2;RPOPLPUSH p q;DEL x y;MULTI;GET a;EXEC;MULTI;DEL h;FLUSHDB;SET b 1;EXEC"
 )
 SELECTING = (b"SELECT", b"3"), (b"SET", b"k", b"v")
 
@@ -33,8 +36,11 @@ def stream_of(primary: EngineClient) -> tuple[bytes, int]:
     return replication.history.stream.take(), primary.session.written
 
 
-def replica(kind: type[EngineClient]) -> tuple[EngineClient, PrimaryFeed]:
+def replica(kind: type[EngineClient], *, clustered: bool = False) -> tuple[EngineClient, PrimaryFeed]:
     client = kind()
+    if clustered:
+        client.engine.config.assign(Config.cluster_databases, 16)
+        LoneCluster(client.engine, Clock(), 0)
     client.engine.replication.replicate_from("primary", 1)
     assert client.engine.replication.feed_in is not None
     return client, PrimaryFeed(client.engine, client.engine.replication.feed_in)
@@ -50,11 +56,13 @@ def test_the_stream_is_the_same() -> None:
     assert stream_of(LaneClient()) == stream_of(EngineClient())
 
 
+@pytest.mark.parametrize("clustered", [False, True])
 @pytest.mark.parametrize("size", [1, 7, 60, 1 << 20])
-def test_a_transaction_is_applied_whole_however_the_stream_is_cut(size: int) -> None:
+def test_a_transaction_is_applied_whole_however_the_stream_is_cut(size: int, clustered: bool) -> None:
     failing = b"".join(pack_request(tuple(words)) for words in requests("MULTI;SADD b m;SET c 1;HSET b f v;EXEC"))
     stream = stream_of(EngineClient())[0] + failing
-    (lane, lane_feed), (plain, plain_feed) = replica(LaneClient), replica(EngineClient)
+    lane, lane_feed = replica(LaneClient, clustered=clustered)
+    plain, plain_feed = replica(EngineClient, clustered=clustered)
     for at in range(0, len(stream), size):
         lane_feed.feed(stream[at : at + size])
         plain_feed.feed(stream[at : at + size])

@@ -418,10 +418,12 @@ cdef class Lane(Keyspace):
         return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
 
     cdef int route_for(self, PyObject *session) except -1:
-        """Turn routing off for a client of the endpoint or replica port that ``stands_alone``, and on for any other.
-        Locks and remote watches are left to Python, which routed requests go to."""
+        """Turn routing off for a primary's stream and for a client of the endpoint or replica port that ``stands_alone``,
+        and on for any other. Locks and remote watches are left to Python, which routed requests go to."""
         cdef PyObject *mode
-        if self.whole:
+        if self.whole and self.applying_stream:
+            self.routing = self.clustered = has_locks(self)
+        elif self.whole:
             mode = field_get(session, SESSION.mode)
             self.routing = self.clustered = (
                 (mode != <PyObject *>ENDPOINT and mode != <PyObject *>REPLICA)
