@@ -32,6 +32,7 @@ from shardkv.replication.replica_effects import (
 )
 from shardkv.state.replication.replication import Replication
 
+from ..clients.polled import Polled, send_all
 from ..clients.reactor import Reactor
 from ..clients.tls import SecureSocket, Tls
 from ..cluster.dialling import dial, unwrapped
@@ -61,7 +62,7 @@ class ReplicaClient:
         self._scope = trio.CancelScope()
         self._wait = trio.CancelScope()
         self._ended = False  #: the primary has ended the connection
-        self._sock: socket.socket | SecureSocket | None = None
+        self._sock: Polled | None = None
         self._intake: Intake | None = None
         self._full_sync = FullSync("", 0)
         self._same_history = False
@@ -183,7 +184,7 @@ class ReplicaClient:
                     return data
         return b"" if self._ended else None
 
-    async def _stream(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
+    async def _stream(self, link: ReplicaLink, sock: Polled) -> None:
         """Let the reactor apply the stream until there is other work. Waking this task for each chunk would cost more
         than applying it."""
         fd = sock.fileno()
@@ -210,7 +211,7 @@ class ReplicaClient:
         if self._reactor.rounds is not None:
             self._reactor.rounds.follow(-1)
 
-    def _take_in(self, link: ReplicaLink, sock: socket.socket | SecureSocket) -> None:
+    def _take_in(self, link: ReplicaLink, sock: Polled) -> None:
         """Read and apply a chunk of the stream, after what the compiled rounds have left of the previous one."""
         replaced = link is not self._replication.link  # its task has been cancelled, but has not run yet
         if not (replaced or self._todo):
@@ -231,7 +232,7 @@ class ReplicaClient:
         self._reactor.yield_soon()
         self._wait.cancel()
 
-    def _read(self, sock: socket.socket | SecureSocket) -> bytes | None:
+    def _read(self, sock: Polled) -> bytes | None:
         """The received bytes; None for an incomplete TLS record."""
         try:
             data = sock.recv(RECEIVE if self._intake is None else _RECEIVE_SNAPSHOT)
@@ -312,14 +313,9 @@ class ReplicaClient:
     async def _send(self, link: ReplicaLink, data: bytes) -> None:
         if self._sock is None or self._partitioned:
             return
-        view = memoryview(data)
         try:
             with trio.fail_after(link.settings.timeout):
-                while view:
-                    try:
-                        view = view[self._sock.send(view) :]
-                    except BlockingIOError:
-                        await trio.lowlevel.wait_writable(self._sock)
+                await send_all(self._sock, data)
         except (OSError, trio.TooSlowError):
             self._todo.clear()
             self._disconnect()
