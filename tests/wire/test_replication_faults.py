@@ -192,6 +192,32 @@ def test_a_snapshot_that_arrives_with_the_promotion_is_not_loaded_after_it() -> 
                 wait_for(lambda: client("REPLICAOF", "NO", "ONE") == "OK")
 
 
+def test_writes_that_arrive_with_a_change_of_primary_are_not_applied_after_it() -> None:
+    links: queue.Queue[socket.socket] = queue.Queue()
+
+    def say(sock: socket.socket, number: int) -> None:
+        greet(sock)
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        sock.sendall(FULL + sized(SNAPSHOT))
+        links.put(sock)
+        until_closed(sock)
+
+    silent = FakePrimary(lambda sock, _: until_closed(sock))
+    with FakePrimary(say) as fake, silent, Node(**OPTIONS) as node, node.client() as client:
+        for _ in range(5):  # the node may read either socket first
+            client.must("REPLICAOF", "127.0.0.1", fake.port)
+            link = links.get(timeout=20)
+            link.sendall(b"*3\r\n$3\r\nSET\r\n$1\r\nn\r\n$1\r\n0\r\n")
+            wait_for(lambda: link_is_up(client) and client("GET", "n") == b"0")
+            node.signal(signal.SIGSTOP)
+            client.send_bytes(b"GET n\r\nREPLICAOF 127.0.0.1 %d\r\n" % silent.port)
+            link.sendall(b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n")
+            node.signal(signal.SIGCONT)
+            before, changed = client.reply(), client.reply()
+            wait_for(lambda link=link: link.fileno() == -1)  # the node has hung up
+            assert (changed, client("GET", "n")) == ("OK", before)
+
+
 def test_a_wrong_password_is_logged_once_and_the_right_one_works_when_set() -> None:
     with (
         Node(**OPTIONS, requirepass="secret") as primary,
