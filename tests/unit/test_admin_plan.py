@@ -116,15 +116,16 @@ def test_nodes_that_have_met_get_neither_epochs_nor_introductions() -> None:
 
 
 @pytest.mark.parametrize(("shards", "replicas"), [(1, 2), (2, 1), (3, 0), (3, 1), (5, 2)])
-def test_the_files_of_new_nodes_hold_the_cluster_that_create_cluster_would_make(shards: int, replicas: int) -> None:
+def test_the_files_of_new_nodes_have_the_planned_roles_and_the_released_slot_ranges(shards: int, replicas: int) -> None:
     places = [Place(f"{number:040x}", "127.0.0.1", 7000 + number) for number in range(shards * (1 + replicas))]
     made = plan([Member(at.id, Address(at.host, at.port), at.port + BUS_OFFSET) for at in places], replicas)
     for place, text in zip(places, newborn_files(places, shards), strict=True):
         view = nodesconf.load(text)
         assert view.myself == place.id
         assert set(view.voter_list.ids) == {voter.id for voter in made.voters}
-        for primary in made.primaries:
-            assert view.nodes[primary.member.id].slots == bitmap_of_range(primary.first, primary.last)
+        for number, primary in enumerate(made.primaries):
+            first, end = SLOTS * number // shards, SLOTS * (number + 1) // shards
+            assert view.nodes[primary.member.id].slots == bitmap_of_range(first, end - 1)
             assert {view.nodes[replica.id].primary for replica in primary.replicas} <= {primary.member.id}
 
 

@@ -31,7 +31,9 @@ def newborn_files(places: Sequence[Place], shards: int, spares: int = 0) -> list
     are the primaries, and the others their replicas in turns."""
     members = [Member(at.id, Address(at.host, at.port), at.bus_port or at.port + BUS_OFFSET) for at in places]
     working = len(places) - spares
-    design = ClusterPlan(arrange(members[:working], shards, working // shards - 1), spares=tuple(members[working:]))
+    # Released versions cut the slots so, and users' tests may rely on the ranges.
+    primaries = arrange(members[:working], shards, working // shards - 1, round_down=True)
+    design = ClusterPlan(primaries, spares=tuple(members[working:]))
     nodes = {
         at.id: Node(
             at.id,

@@ -183,21 +183,23 @@ def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] =
     return ClusterPlan(arrange(members, count, replicas), tuple(witnesses))
 
 
-def arrange(members: Sequence[Member], count: int, replicas: int) -> tuple[Primary, ...]:
+def arrange(members: Sequence[Member], count: int, replicas: int, *, round_down: bool = False) -> tuple[Primary, ...]:
     """``count`` primaries, with all other members as their replicas, at least ``replicas`` each."""
     chosen, rest = choose_primaries(members, count, replicas)
     copies = attach(chosen, rest, replicas)
     return tuple(
         Primary(member, first, last, epoch, tuple(copies[epoch - 1]))
-        for epoch, (member, (first, last)) in enumerate(zip(chosen, slot_ranges(count), strict=True), 1)
+        for epoch, (member, (first, last)) in enumerate(
+            zip(chosen, slot_ranges(count, round_down=round_down), strict=True), 1
+        )
     )
 
 
-def slot_ranges(count: int) -> Iterator[tuple[int, int]]:
-    """The slots in ``count`` inclusive ranges, cut where redis-cli cuts them: at the nearest whole slot."""
+def slot_ranges(count: int, *, round_down: bool = False) -> Iterator[tuple[int, int]]:
+    """The slots in ``count`` inclusive ranges, cut at the nearest whole slot as by redis-cli, unless ``round_down``."""
     first = 0
     for number in range(1, count + 1):
-        end = (2 * number * SLOTS + count) // (2 * count)
+        end = (2 * number * SLOTS + (0 if round_down else count)) // (2 * count)
         yield first, end - 1
         first = end
 
