@@ -18,7 +18,15 @@ from random import Random
 from typing import Any
 
 import pytest
+import trio
 from redis.cluster import RedisCluster
+from shardkv_cli.access import Access
+from shardkv_cli.address import Address
+from shardkv_cli.cluster import atomic_moves
+from shardkv_cli.cluster.moves import Move
+from shardkv_cli.cluster.moving import Mover
+from shardkv_cli.cluster.survey import survey
+from shardkv_cli.render import Progress
 
 from shardkv.keyspace.slots import key_slot
 from tests.support.oracle import Redis, Valkey
@@ -534,3 +542,43 @@ def test_slots_taken_in_quick_succession_survive_a_kill() -> None:
             node.kill()
         node.start()
         assert slots_of(node, id_of(node)) == 60
+
+
+@pytest.mark.extended
+def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(cluster_nodes: Start, monkeypatch) -> None:
+    """With quorum it then abandons its held replies, among them the one that tells of its new slots."""
+    source, target, *others = cluster_nodes(4, **OPTIONS | {"cluster_node_timeout": 30_000}, durability="quorum")
+    place = make([source, *others])[0]
+    admin("add-node", *addresses([target]), place, "--yes")
+    with source.client() as client:
+        keys = [f"key:{number}" for number in range(500) if key_slot(b"key:%d" % number) < 2 * atomic_moves.GROUP]
+        wait_for(lambda: all(client("SET", key, "value") == "OK" for key in keys), 20)
+    reports = {each.line.id: each for each in trio.run(survey, Address("127.0.0.1", source.port), Access()).nodes}
+    moves = [Move(slot, reports[id_of(source)], reports[id_of(target)]) for slot in range(2 * atomic_moves.GROUP)]
+    monkeypatch.setattr(atomic_moves, "GROUP_KEYS", -1)  # two groups
+
+    def refuses() -> bool:
+        with contextlib.suppress(ConnectionError), target.client() as client:
+            return b"durability_state:refusing" in client.must("INFO", "replication")
+        return False
+
+    def resume_the_others(done: threading.Event, wrong: list[Any]) -> None:
+        try:
+            wait_for(refuses, 20)
+            time.sleep(0.5)  # the next group begins meanwhile
+        except AssertionError as error:
+            wrong.append(error)
+        for node in others:
+            node.signal(signal.SIGCONT)
+
+    async def move() -> int:
+        async with Mover(list(reports.values()), Access()) as mover:
+            for node in others:
+                node.signal(signal.SIGSTOP)
+            await mover.carry_out(moves, Progress(quiet=True))
+            return mover.keys
+
+    with beside(resume_the_others):
+        assert trio.run(move) == len(keys) > 0
+    with target.client() as client:
+        wait_for_data(lambda: all(client("GET", key) == b"value" for key in keys))

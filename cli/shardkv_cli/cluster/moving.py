@@ -7,17 +7,18 @@ slot, which a rerun or ``fix`` resumes.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from functools import partial
+from typing import TypeVar
 
 import trio
 
 from shardkv.errors import ReplyError
 
 from ..access import Access
-from ..client import Client, connect, is_loading
+from ..client import Client, Closed, connect, is_loading
 from ..exits import Failure
 from ..render import Progress
 from .atomic_moves import groups, keys_by_slot, move_atomically, supports_atomic, wait_until
@@ -29,6 +30,8 @@ BATCH = 100
 #: The timeout of one MIGRATE, in milliseconds.
 MIGRATE_TIMEOUT_MS = 60_000
 AGREE_SECONDS = 20.0
+
+T = TypeVar("T")
 
 
 class Mover:
@@ -45,10 +48,8 @@ class Mover:
         self.keys = 0
 
     async def __aenter__(self) -> Mover:
-        patient = replace(self._access, timeout=self._access.timeout + MIGRATE_TIMEOUT_MS / 1000)
         for node in self._nodes:
-            client = await self._stack.enter_async_context(connect(node.address, patient))
-            self._clients[node.line.id] = client
+            await self._connect(node)
         reply = await next(iter(self._clients.values())).ask("CONFIG", "GET", "cluster-databases")
         if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], bytes):
             self._databases = int(reply[1])
@@ -56,6 +57,10 @@ class Mover:
 
     async def __aexit__(self, *exc: object) -> None:
         await self._stack.aclose()
+
+    async def _connect(self, node: NodeReport) -> None:
+        patient = replace(self._access, timeout=self._access.timeout + MIGRATE_TIMEOUT_MS / 1000)
+        self._clients[node.line.id] = await self._stack.enter_async_context(connect(node.address, patient))
 
     def client(self, node: NodeReport) -> Client:
         """The connection to a node. Raises Failure for one that can't be reached."""
@@ -67,20 +72,19 @@ class Mover:
     async def carry_out(self, moves: Sequence[Move], progress: Progress, phase: str = "Slots moved") -> None:
         """Perform the moves in order. A Failure names what remains to be done."""
         await self._load(moves, progress)
-        done = 0
-        for group in groups(moves, await self._keys_of(moves)):
-            if await self._can_be_atomic(group):
+        done, keys = 0, await self._keys_of(moves)
+        for group in groups(moves, keys):
+            if await self._again_if_closed(group[0].target, partial(self._can_be_atomic, group)):
                 progress.update(phase, done, len(moves))
                 try:
-                    self.keys += await move_atomically(
-                        group, self.client(group[0].source), self.client(group[0].target)
-                    )
+                    moved = await self._again_if_closed(group[0].target, partial(self._move_group, group))
                 except Failure as failure:
                     raise Failure(
                         f"{failure.message} ({done} of {len(moves)} slots were moved: run the same command again)"
                     ) from None
                 done += len(group)
                 self.moved += len(group)
+                self.keys += moved or sum(keys.get(move.slot, 0) for move in group)  # a second try finds them gone
                 continue
             for move in group:
                 progress.update(phase, done, len(moves))
@@ -94,6 +98,18 @@ class Mover:
                 done += 1
         await self._await_agreement(moves)
         progress.update(phase, len(moves), len(moves))
+
+    async def _again_if_closed(self, node: NodeReport, step: Callable[[], Awaitable[T]]) -> T:
+        """Run a step that can be repeated. With ``durability quorum``, a node that has got its first slots disconnects
+        the clients that wait for it if a majority is slow to accept it. The migration goes on meanwhile."""
+        try:
+            return await step()
+        except Closed:
+            await self._connect(node)
+            return await step()
+
+    async def _move_group(self, group: Sequence[Move]) -> int:
+        return await move_atomically(group, self.client(group[0].source), self.client(group[0].target))
 
     async def _load(self, moves: Sequence[Move], progress: Progress) -> None:
         """Wait for nodes that are loading, since they cannot migrate or report their capabilities."""
@@ -135,15 +151,14 @@ class Mover:
     async def _await_agreement(self, moves: Sequence[Move]) -> None:
         """Wait for all primaries to see the new owners. Any that do not in time will learn it by gossip."""
         owners = {move.slot: move.target.line.id for move in moves}
-        heads = [self._clients[node.line.id] for node in self._nodes if node.line.is_primary]
+        heads = [node for node in self._nodes if node.line.is_primary]
         with trio.move_on_after(AGREE_SECONDS):
-            for client in heads:
-                await wait_until(partial(self._knows, client, owners))
+            for node in heads:
+                await self._again_if_closed(node, partial(wait_until, partial(self._knows, node, owners)))
 
-    @staticmethod
-    async def _knows(client: Client, owners: dict[int, str]) -> bool:
+    async def _knows(self, node: NodeReport, owners: dict[int, str]) -> bool:
         # A node that lost its last slot may be loading its new primary's data.
-        text = await client.call("CLUSTER", "NODES")
+        text = await self.client(node).call("CLUSTER", "NODES")
         if not isinstance(text, bytes):
             return True
         reported = {
