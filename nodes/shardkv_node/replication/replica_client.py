@@ -316,10 +316,11 @@ class ReplicaClient:
         try:
             with trio.fail_after(link.settings.timeout):
                 await send_all(self._sock, data)
-        except (OSError, trio.TooSlowError):
+        except (OSError, trio.TooSlowError) as error:
+            reason = _error_text(error) if isinstance(error, OSError) else "timed out"
             self._todo.clear()
             self._disconnect()
-            self._todo += link.lost(clock.stopwatch(), "Connection with master lost: nothing can be sent.")
+            self._todo += link.lost(clock.stopwatch(), f"Connection with master lost: nothing can be sent: {reason}")
 
     def _fail(self, link: ReplicaLink, reason: str) -> None:
         """Abandon this connection and its pending effects."""
