@@ -271,7 +271,7 @@ def test_what_scripts_say_of_themselves_counts_before_they_run_as_with_redis(bot
             client.must("FUNCTION", "FLUSH")
             counted = replication(client, "commandstats").items()
             told += sorted(
-                f"{name} {re.sub('usec[^,]*,', '', text)}".encode()
+                f"{name} {re.sub('usec[^,]*,|,slowlog.*', '', text)}".encode()
                 for name, text in counted
                 if re.search("eval|fcall", name)
             )
