@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import re
@@ -53,9 +54,11 @@ def test_peers_form_a_cluster_once_and_only_when_all_answer(cluster_nodes):
 def manifests(monkeypatch):
     """The documents of the example. The validator, with its YAML parser, is large and is installed only for this."""
     folder = Path(sys.prefix) / "kubernetes-validate"
-    if not (folder / "kubernetes_validate").exists():
-        options = ("-q", "--no-compile", "--upgrade", f"--target={folder}")
-        debian_packages.run(sys.executable, "-m", "pip", "install", *options, "kubernetes-validate==1.37.0")
+    with folder.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # another worker may be installing it
+        if not (folder / "kubernetes_validate").exists():
+            options = ("-q", "--no-compile", "--upgrade", f"--target={folder}")
+            debian_packages.run(sys.executable, "-m", "pip", "install", *options, "kubernetes-validate==1.37.0")
     monkeypatch.setattr(sys, "path", [*sys.path, str(folder)])
     return list(import_module("yaml").safe_load_all((EXAMPLES / "kubernetes/shardkv.yaml").read_text()))
 
