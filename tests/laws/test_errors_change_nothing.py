@@ -160,6 +160,7 @@ def nodes() -> Nodes:
     return Nodes()
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("group", sorted({command.group for command in COMMANDS}))
 @given(seed=st.integers(0, 1 << 32))
 def test_a_command_that_is_refused_changes_nothing(nodes: Nodes, group: str, seed: int) -> None:

@@ -184,6 +184,7 @@ def twisted(rng: Random, command: Command) -> list[bytes]:
     return words
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("group", sorted({command.group for command in COMMANDS}))
 @given(seed=st.integers(0, 1 << 32))
 def test_no_command_reaches_a_key_that_is_not_allowed(limited: Limited, group: str, seed: int) -> None:

@@ -138,6 +138,7 @@ def move_about(seed: int) -> Cluster:
     return world
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", range(int(os.environ.get("MOVES", "40"))))
 def test_in_any_order_and_through_partitions_they_meet_again(seed: int, number: int) -> None:
     verify(move_about(seed * 1000 + number if "MOVES" not in os.environ else seed + number))

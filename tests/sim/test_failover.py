@@ -317,6 +317,7 @@ def test_no_replica_goes_that_its_own_primary_must_keep(seed: int) -> None:
     assert all(world.view(name).me.primary != world.id("n1") for name in world.up())
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", range(5))
 def test_replicas_of_several_dead_primaries_do_not_share_the_votes_for_ever(seed: int, number: int) -> None:
     """Three of eight primaries die at once, and each has three replicas that hold the same."""

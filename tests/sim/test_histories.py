@@ -77,6 +77,7 @@ def verify(world: Cluster) -> None:
         assert view.owners[slot] == world.id(name), f"slot {slot} is not with its last owner (seed {world.seed})"
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", range(int(os.environ.get("HISTORIES", "25"))))
 def test_a_random_history_ends_well(seed: int, number: int) -> None:
     verify(live_through(seed * 1000 + number if "HISTORIES" not in os.environ else seed + number))

@@ -54,6 +54,7 @@ def read_on(seed: int, steps: int = 20) -> tuple[int, list[str]]:
     return told, wrong
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize("number", range(4))
 def test_no_replica_serves_data_older_than_allowed(seed: int, number: int) -> None:
     told, wrong = read_on(seed * 1000 + number)

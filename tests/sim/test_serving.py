@@ -311,6 +311,7 @@ RULES = [
 ]
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(("history", "mutation"), RULES)
 def test_a_rule_holds_and_is_needed(seed, monkeypatch, history, mutation):
     history(seed)

@@ -89,6 +89,7 @@ def _breaks_then_works(broken: bytes) -> Callable[[socket.socket, int], None]:
     return say
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     ("fault", "load"), [*((fault, "swapdb") for fault in BROKEN), *((fault, "disabled") for fault in TO_FILE)]
 )

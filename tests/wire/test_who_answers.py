@@ -70,6 +70,7 @@ return reply
 """
 
 
+@pytest.mark.extended
 @pytest.mark.parametrize(
     "requests",
     [[SET, SLEEP], [("MULTI",), SET, SLEEP, ("EXEC",)], [("EVAL", SLOW_SET, 1, "order", LEASE_AND_MORE)]],
