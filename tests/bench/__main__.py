@@ -84,7 +84,7 @@ def _in_production(chosen: argparse.Namespace) -> list[str]:
     rounds, scale = chosen.rounds or (1 if chosen.quick else 3), 0.3 if chosen.quick or chosen.short else 1.0
     found = applications.compare_in_production(rounds, scale, _progress, chosen.cases)
     print(f"\n{applications.replicated_table(found)}")
-    return applications.missed_replicated(found, "in production")
+    return applications.missed_replicated(found, in_production=True)
 
 
 def _production(chosen: argparse.Namespace) -> list[str]:

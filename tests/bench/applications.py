@@ -31,6 +31,8 @@ CPU_MAX: Final = 1.25
 RATE_MIN: Final = 0.5
 #: The CPU time of a primary and its replicas together, as a multiple of that of as many Redis servers.
 REPLICATED_MAX: Final = 1.5
+#: The same with quorum, beside a Redis that waits for no replica.
+PRODUCTION_MAX: Final = 2.0
 REPLICAS: Final = 2
 #: The program of each application, and its number of jobs.
 APPLICATIONS: Final = {
@@ -174,12 +176,13 @@ def as_table(rows: Sequence[Row]) -> str:
     return "\n".join([head, "-" * len(head), *lines])
 
 
-def missed_replicated(found: dict[str, tuple[Sample, Sample]], how: str = "with replicas") -> list[str]:
+def missed_replicated(found: dict[str, tuple[Sample, Sample]], *, in_production: bool = False) -> list[str]:
     """One sentence for each missed target."""
+    how, most = ("in production", PRODUCTION_MAX) if in_production else ("with replicas", REPLICATED_MAX)
     return [
-        f"{name} {how}: {cpu:.2f} times Redis 8.8's CPU per job, promised {REPLICATED_MAX}"
+        f"{name} {how}: {cpu:.2f} times Redis 8.8's CPU per job, promised {most}"
         for name, (ours, theirs) in found.items()
-        if (cpu := ours.cpu_us / theirs.cpu_us) > REPLICATED_MAX
+        if (cpu := ours.cpu_us / theirs.cpu_us) > most
     ]
 
 

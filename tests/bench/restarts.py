@@ -89,7 +89,8 @@ def as_text(outcome: Outcome) -> str:
     return (
         f"a rolling restart with {outcome.used_memory / 1e6:.0f} MB and {outcome.rate:.0f} writes a second: "
         f"{', '.join(f'{seconds:.1f}' for seconds in outcome.seconds)} s for each node, "
-        f"{outcome.snapshots} snapshots, {outcome.lost} writes lost, {outcome.digests} different digests"
+        f"{outcome.snapshots} snapshots, {outcome.lost} writes lost, "
+        f"{'equal' if outcome.digests == 1 else 'different'} digests"
     )
 
 
