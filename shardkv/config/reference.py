@@ -61,7 +61,7 @@ def conf(config: Config) -> str:
         for option in rows:
             if option.hidden or option.no_effect or option.file_only:
                 continue
-            lines += ["", *wrap(option.doc, 100, initial_indent="# ", subsequent_indent="# ")]
+            lines += ["", *wrap(option.doc, 100, initial_indent="# ", subsequent_indent="# ", break_on_hyphens=False)]
             value = getattr(config, option.attribute)
             lines += [f"#{line}" for line, _ in option.kind.lines(option.name, value, option.default)]
     return "\n".join(lines) + "\n"
