@@ -17,7 +17,7 @@ from tests.support.replication import replication
 from .measure import memory_with_children
 
 #: Limit for seconds and added memory, as a multiple of redis-server's.
-MOST_RATIO: Final = 1.25
+MOST_RATIO: Final = 1.0
 #: Less added memory than this is not compared.
 NOTABLE_BYTES: Final = 100_000_000
 MEGABYTES: Final = 1000
