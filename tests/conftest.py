@@ -12,7 +12,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.support.oracle import SETTINGS, Additional, Redis, Redis88, Valkey, redis_servers
-from tests.support.processes import Node, OptionValue, Server, start_nodes
+from tests.support.processes import Node, OptionValue, start_nodes
 
 # A busy machine with two cores makes every deadline a coin toss, so none of the profiles has one.
 _common = settings(deadline=None, print_blob=True, suppress_health_check=[HealthCheck.too_slow])
@@ -143,28 +143,28 @@ def _node_process() -> Iterator[Node]:
 @pytest.fixture
 def oracle(redis_process: Redis) -> Redis:
     """A redis-server with no keys in it, shared by all tests: leave its options as they are."""
-    _empty(redis_process)
+    redis_process.wipe()
     return redis_process
 
 
 @pytest.fixture
 def valkey(_valkey_process: Valkey) -> Valkey:
     """A valkey-server 9.1 with no keys in it, shared by all tests: leave its options as they are."""
-    _empty(_valkey_process)
+    _valkey_process.wipe()
     return _valkey_process
 
 
 @pytest.fixture
 def redis88(_redis88_process: Redis88) -> Redis88:
     """A redis-server 8.8 with no keys in it, shared by all tests: leave its options as they are."""
-    _empty(_redis88_process)
+    _redis88_process.wipe()
     return _redis88_process
 
 
 @pytest.fixture
 def node(_node_process: Node) -> Node:
     """A standalone shardkv-node with no keys in it, shared by the tests of a module."""
-    _empty(_node_process)
+    _node_process.wipe()
     return _node_process
 
 
@@ -197,13 +197,3 @@ def cluster_nodes() -> Iterator[Callable[..., list[Node]]]:
     yield start
     for node in started:
         node.stop()
-
-
-def _empty(server: Server) -> None:
-    """Brings a shared server back to life if a test has ended it, and removes every key and added user."""
-    if server.process_ended():
-        server.start()
-    with server.client() as client:
-        client.must("FLUSHALL")
-        for user in set(client.must("ACL", "USERS")) - {b"default"}:
-            client.must("ACL", "DELUSER", user)

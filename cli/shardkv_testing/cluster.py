@@ -15,7 +15,8 @@ from shardkv.keyspace.slots import SLOT_COUNT
 
 from .keys import slot_of
 from .ports import free_port
-from .server import START_SECONDS, TRIES, Server, ServerFault, Started, wait_for
+from .process import START_SECONDS, TRIES, ServerFault, Started, wait_for
+from .server import Server
 
 if TYPE_CHECKING:
     from redis.asyncio.cluster import RedisCluster as AsyncRedisCluster

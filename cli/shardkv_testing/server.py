@@ -4,15 +4,10 @@ from __future__ import annotations
 
 import atexit
 import os
-import shutil
-import signal
 import sys
-import tempfile
 import time
-from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterator, MutableMapping
-from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final, Self
+from collections.abc import Iterator, MutableMapping
+from typing import TYPE_CHECKING, Any, Final
 
 from shardkv_cli.platforms import NO_NODES
 from shardkv_cli.spawner import Spawner, SpawnFault
@@ -20,30 +15,25 @@ from shardkv_cli.spawner import Spawner, SpawnFault
 from shardkv.errors import ReplyError
 
 from .options import node_options, words_of
-from .platforms import monotonic
-from .ports import NODE_ADDRESSES, free_port
+from .ports import NODE_ADDRESSES
+from .process import START_SECONDS, STOP_SECONDS, TRIES, Forked, ServerFault, ServerProcess, Started, wait_for
 from .requests import Requests
 
 if TYPE_CHECKING:
-    from types import TracebackType
-
     import redis
     import redis.asyncio
 
-#: How many ports are tried if another process takes them first.
-TRIES: Final = 20
-START_SECONDS: Final = 30.0
+__all__ = [
+    "DEFAULTS", "START_SECONDS", "STOP_SECONDS", "TRIES", "Server", "ServerFault", "Started", "close_spawner",
+    "spawner", "wait_for",
+]  # fmt: skip
+
 #: How long a node may keep serving before a change to its client handling takes effect.
 ROUNDS_SECONDS: Final = 0.01
-STOP_SECONDS: Final = 10.0
 #: Option defaults that differ from a node's. A test can override them.
 DEFAULTS: Final[dict[str, object]] = {"save": "", "enable-debug-command": "local", "repl-diskless-sync-delay": 0}
 
 _spawners: Final[list[Spawner]] = []
-
-
-class ServerFault(Exception):
-    """An operation on a node failed. The message includes the end of its log."""
 
 
 def spawner() -> Spawner:
@@ -68,87 +58,24 @@ def close_spawner() -> None:
         _spawners.pop().close()
 
 
-def wait_for(condition: Callable[[], object], seconds: float, what: str) -> None:
-    """Poll until the condition holds. Raises TimeoutError."""
-    until = monotonic() + seconds
-    pause = 0.001
-    while not condition():
-        if monotonic() > until:
-            raise TimeoutError(f"not within {seconds:g} s: {what}")
-        time.sleep(pause)
-        pause = min(pause * 1.3, 0.05)
-
-
-class Started(ABC):
-    """A server or cluster that runs for the duration of a ``with`` block."""
-
-    @abstractmethod
-    def start(self) -> Self:
-        """Start it, and return once it serves. Raises ServerFault."""
-
-    @abstractmethod
-    def stop(self) -> None:
-        """Stop it gracefully and remove its files."""
-
-    @abstractmethod
-    def wipe(self) -> bool:
-        """Delete all keys, scripts and functions; False if more than those may have changed, and it should not be used
-        for another test."""
-
-    def __enter__(self) -> Self:
-        try:
-            return self.start()
-        except BaseException:
-            self.stop()
-            raise
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self.stop()
-
-
-class Server(Started):
+class Server(ServerProcess):
     """One ``shardkv-node`` on this machine, in a folder of its own. Options are the node's, as keywords:
     ``Server(appendonly=True, maxmemory="10mb")``. Without ``port`` it takes a free one."""
-
-    host = "127.0.0.1"
 
     def __init__(self, *, port: int | None = None, **options: object) -> None:
         if NO_NODES:
             raise ServerFault(NO_NODES)
         self.options: dict[str, object] = DEFAULTS | node_options(options)
-        self.port = port or free_port()
-        self._port_is_ours = port is None
-        self.folder = Path(tempfile.mkdtemp(prefix="shardkv-"))
-        self.pid: int | None = None
+        super().__init__(port or None)
         self.request = Requests(self.host, self.port, self.password)  #: ``server.request("INFO", "memory")``
-        self.tampered = False  #: a fault was injected, so later tests must not reuse it
 
     # ---- start and end
 
-    def start(self) -> Self:
-        """Start the node and return once it serves clients. Raises ServerFault."""
-        reason = "it has ended"
-        for _ in range(TRIES):
-            self.begin()
-            try:
-                wait_for(lambda: self.ended or self.answers(), START_SECONDS, "an answer to PING")
-            except TimeoutError as fault:
-                reason = str(fault)
-                break
-            if not self.ended:
-                return self
-            if not self._port_is_ours or "Address already in use" not in self.log:
-                break
-            self.move(free_port())
-        self.kill()
-        raise ServerFault(f"the node on port {self.port} did not start: {reason}\n{self.log}")
-
-    def begin(self) -> None:
-        """Start the node and return at once. Raises ServerFault."""
+    def _launch(self) -> Forked:
         words = words_of({"port": self.port, "dir": self.folder, **self.options})
         NODE_ADDRESSES.add(f"{self.host}:{self.port}")
         try:
-            self.pid = spawner().spawn(words, str(self.folder / "node.log"), [*map(os.path.abspath, sys.path)])
+            return Forked(spawner, words, self.log_path, [*map(os.path.abspath, sys.path)])
         except SpawnFault as fault:
             raise ServerFault(str(fault)) from None
 
@@ -158,33 +85,11 @@ class Server(Started):
         NODE_ADDRESSES.discard(f"{self.host}:{self.port}")
         self.port, self.request = port, Requests(self.host, port, self.password)
 
-    def ask_to_end(self) -> None:
-        """Request a graceful shutdown without waiting."""
-        self._signal(signal.SIGTERM)
-        self._signal(signal.SIGCONT)
-
     def stop(self) -> None:
         """Stop the node gracefully and remove its folder."""
         self.request.close()
-        self.terminate()
+        super().stop()
         NODE_ADDRESSES.discard(f"{self.host}:{self.port}")
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-    def terminate(self) -> int | None:
-        """Stop the node gracefully, keep its files, and return its exit code."""
-        if self.pid is None:
-            return None
-        self.ask_to_end()
-        code = spawner().ended(self.pid, STOP_SECONDS)
-        if code is None:
-            self.kill()
-        self.pid = None
-        return code
-
-    @property
-    def ended(self) -> bool:
-        """Whether the process is gone, or was never started."""
-        return self.pid is None or spawner().ended(self.pid) is not None
 
     def answers(self) -> bool:
         """Whether this process, rather than another on its port, is serving clients."""
@@ -229,38 +134,12 @@ class Server(Started):
         """Its options: ``server.config["maxmemory"] = "10mb"`` is CONFIG SET."""
         return _Options(self)
 
-    @property
-    def log(self) -> str:
-        """All that it has written to its log so far."""
-        try:
-            return (self.folder / "node.log").read_text("utf-8", "replace")
-        except OSError:
-            return ""
-
     # ---- faults
 
     def kill(self) -> None:
         """End the process at once, as a crash would (SIGKILL)."""
-        self.tampered = True
         self.request.close()
-        if self.pid is not None:
-            self._signal(signal.SIGKILL)
-            spawner().ended(self.pid, STOP_SECONDS)
-
-    def restart(self) -> Self:
-        """Restart it with the same files and port. A running node is stopped gracefully first."""
-        self.tampered = True
-        self.terminate()
-        return self.start()
-
-    def pause(self) -> None:
-        """Freeze the process: connections stay, nothing is answered (SIGSTOP)."""
-        self.tampered = True
-        self._signal(signal.SIGSTOP)
-
-    def resume(self) -> None:
-        """Resume a paused process."""
-        self._signal(signal.SIGCONT)
+        super().kill()
 
     def slow(self, milliseconds: int) -> None:
         """Delay each reply by this time; 0 ends the delay."""
@@ -291,10 +170,6 @@ class Server(Started):
             ("CONFIG", "RESETSTAT"),
         ])  # fmt: skip
         return not any(f"cmdstat_{name}" in asked for name in _CHANGES)
-
-    def _signal(self, number: signal.Signals) -> None:
-        if self.pid is not None:
-            spawner().signal(self.pid, number)
 
 
 _MEMORY: Final = {"maxmemory": "0", "maxmemory-policy": "noeviction"}

@@ -253,7 +253,7 @@ def _migrate_once(source: Server, target: Server) -> float:
 
 def _waits(nodes: Sequence[Server]) -> list[float]:
     """The write pauses reported in the sources' logs, in milliseconds."""
-    lines = [line for node in nodes for line in node.log().splitlines() if "writes to its slots waited for" in line]
+    lines = [line for node in nodes for line in node.log.splitlines() if "writes to its slots waited for" in line]
     return [float(line.split()[-2]) for line in lines]
 
 

@@ -56,7 +56,7 @@ class HAProxy(Server):
         super().__init__()
         timeouts = "".join(f"  timeout {kind} 60s\n" for kind in ("connect", "client", "server"))
         listen = f"listen redis\n  mode tcp\n  bind {self.host}:{self.port}\n  server front {self.host}:{target}\n"
-        (self.directory / "haproxy.cfg").write_text(f"global\n  nbthread 1\n  maxconn 200\n{listen}{timeouts}")
+        (self.folder / "haproxy.cfg").write_text(f"global\n  nbthread 1\n  maxconn 200\n{listen}{timeouts}")
 
     @property
     def command_line(self) -> list[str]:

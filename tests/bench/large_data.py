@@ -96,7 +96,7 @@ def _cost(server: Server, filled: int, begin: Callable[[], object], section: str
     highest = filled
     while not _says(server, section, **done):
         if (now := time.monotonic()) > began + _PATIENCE:
-            raise TimeoutError(f"INFO never said {done}:\n{server.log()}")
+            raise TimeoutError(f"INFO never said {done}:\n{server.log}")
         if now >= due:
             highest, due = max(highest, memory_with_children(server.pid)), now + _SAMPLE_SECONDS
         time.sleep(_POLL_SECONDS)

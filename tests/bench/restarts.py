@@ -41,7 +41,7 @@ def _field(host: Host, section: str, name: str) -> int:
 
 
 def _full_syncs(cluster: Production) -> int:
-    return sum(host.log().count("Full resync from master") for host in cluster.hosts)
+    return sum(host.log.count("Full resync from master") for host in cluster.hosts)
 
 
 def _digests(cluster: Production) -> int:

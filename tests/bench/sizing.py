@@ -34,7 +34,7 @@ def _writes(rng: Random, size: int, count: int, keys: int) -> Iterator[tuple[byt
 
 def _disk(node: Node) -> int:
     total = 0
-    for path in node.directory.rglob("*"):
+    for path in node.folder.rglob("*"):
         with contextlib.suppress(OSError):
             total += path.stat().st_size
     return total
@@ -73,7 +73,7 @@ def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: N
                 peak = int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{replica.pid}/status").read_text())[0]) * 1024
                 note(f"memory: a replica's second full sync, repl-diskless-load {mode}", peak - before)
         progress("sizing: the AOF")
-        (node.directory / "dump.rdb").unlink()
+        (node.folder / "dump.rdb").unlink()
         client.must("CONFIG", "SET", "appendonly", "yes")
         rewrites = 0
         while rewrites < 2:

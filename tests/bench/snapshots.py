@@ -117,7 +117,7 @@ def compare_large(count: int, rounds: int, progress: Callable[[str], None]) -> I
             progress(f"large {name} into redis")
             _send(theirs, commands)
             _save(theirs)
-            shutil.copy(theirs.directory / _DUMP, ours.directory / _DUMP)
+            shutil.copy(theirs.folder / _DUMP, ours.folder / _DUMP)
             loaded = [statistics.median(_load(server, progress) for _ in range(rounds)) for server in (ours, theirs)]
         yield Work(f"load large {name}", *loaded)
 
@@ -131,7 +131,7 @@ def compare(count: int, rounds: int, progress: Callable[[str], None]) -> list[Wo
             progress("saving")
             saved[server] = statistics.median(_save(server) for _ in range(rounds))
         # Both load Redis's file, whose keys are not ordered by slot.
-        shutil.copy(theirs.directory / _DUMP, ours.directory / _DUMP)
+        shutil.copy(theirs.folder / _DUMP, ours.folder / _DUMP)
         loaded = {
             server: statistics.median(_load(server, progress) for _ in range(rounds)) for server in (theirs, ours)
         }
@@ -147,8 +147,8 @@ def compare_logs(count: int, rounds: int, progress: Callable[[str], None]) -> Wo
     """Let both servers load the AOF that redis-server has written of the same keys; the medians."""
     with Redis(**_LOGGING) as theirs, Node(**_LOGGING) as ours:
         _fill(theirs, count, progress)
-        shutil.rmtree(ours.directory / _LOG)
-        shutil.copytree(theirs.directory / _LOG, ours.directory / _LOG)
+        shutil.rmtree(ours.folder / _LOG)
+        shutil.copytree(theirs.folder / _LOG, ours.folder / _LOG)
         loaded = [statistics.median(_load(server, progress, _LOG) for _ in range(rounds)) for server in (ours, theirs)]
         return Work("load a log", *loaded)
 
@@ -162,7 +162,7 @@ def compare_marked_logs(count: int, rounds: int, progress: Callable[[str], None]
             while data := b"".join(islice(commands, size)):
                 parts += data if size == 1 else request("MULTI") + data + request("EXEC"), written_mark(len(parts) + 1)
             for server in (ours, theirs):
-                next((server.directory / _LOG).glob("*.incr.aof")).write_bytes(b"".join(parts))
+                next((server.folder / _LOG).glob("*.incr.aof")).write_bytes(b"".join(parts))
             loaded = [statistics.median(_load(each, progress, _LOG) for _ in range(rounds)) for each in (ours, theirs)]
         yield Work(f"load marked {name}", *loaded)
 
@@ -193,7 +193,7 @@ def _save(server: Server) -> float:
 def _load(server: Server, progress: Callable[[str], None], name: str = _DUMP) -> float:
     """CPU seconds of a start with the file, or an AOF directory, minus those of one without."""
     progress(f"{type(server).__name__.lower()} loads")
-    file, aside = server.directory / name, server.directory / "aside"
+    file, aside = server.folder / name, server.folder / "aside"
     server.kill()
     file.rename(aside)
     server.start()

@@ -206,7 +206,7 @@ def test_what_is_evicted_is_logged_alike(redis_kind: type[Redis], lazy: str) -> 
                 assert client("DBSIZE") == 0
                 client("CONFIG", "SET", "maxmemory", 0)
                 client("SET", "end", 1)
-        [log] = server.directory.glob("appendonlydir/*.incr.aof")
+        [log] = server.folder.glob("appendonlydir/*.incr.aof")
         wait_for(lambda: log.read_bytes().endswith(request("SET", "end", 1)))
         reader = hiredis.Reader()
         reader.feed(log.read_bytes())

@@ -68,7 +68,7 @@ class Logging(Process):
         self._from = self._log().stat().st_size
 
     def _log(self) -> Path:
-        [log] = self.server.directory.glob("appendonlydir/*.incr.aof")
+        [log] = self.server.folder.glob("appendonlydir/*.incr.aof")
         return log
 
     @property

@@ -240,7 +240,7 @@ def saved(server: Server) -> tuple[Path, str]:
     """Let a server save; its file and its digest."""
     with server.client() as client:
         client.must("SAVE")
-        return server.directory / "test.rdb", str(client.must("DEBUG", "DIGEST"))
+        return server.folder / "test.rdb", str(client.must("DEBUG", "DIGEST"))
 
 
 def test_files_go_from_redis_to_us_and_back(redis: Redis, tmp_path: Path) -> None:

@@ -220,7 +220,7 @@ def test_a_replica_that_asks_for_answers_is_cut_off_as_by_redis(both: tuple[Serv
             follower.client.send(*question.split())
             assert follower.client.hung_up(), question
             follower.client.close()
-        assert "Replica generated a reply to command 'ping', disconnecting it: " in server.log()
+        assert "Replica generated a reply to command 'ping', disconnecting it: " in server.log
 
 
 def test_wait_behind_a_write_in_a_pipeline_waits_for_that_write(both: tuple[Server, Server]) -> None:

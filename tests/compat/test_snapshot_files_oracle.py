@@ -123,7 +123,7 @@ def old_files() -> dict[str, bytes]:
 @pytest.mark.parametrize("name", list(old_files()))
 def test_a_file_of_old_is_loaded_as_redis_loads_it(name: str, servers: tuple[Redis, Node]) -> None:
     redis, node = servers
-    (redis.directory / "dump.rdb").write_bytes(old_files()[name])
+    (redis.folder / "dump.rdb").write_bytes(old_files()[name])
     expected = digest(redis)
     assert expected != "0" * 40
     redis.kill()

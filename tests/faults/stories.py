@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import signal
 import time
 from collections.abc import Callable
 
@@ -28,10 +27,10 @@ def kill_a_primary(world: World, load: Load) -> None:
 def stop_a_primary(world: World, load: Load) -> None:
     """SIGSTOP of a primary for three node timeouts: it is alive and silent, and then believes that nothing happened."""
     primary, replica = world.shard_of(TAGS[0])
-    primary.signal(signal.SIGSTOP)
+    primary.pause()
     wait_for(lambda: world.is_primary(replica), 30, "the replica takes over")
     time.sleep(WARM)
-    primary.signal(signal.SIGCONT)
+    primary.resume()
 
 
 def cut_a_primary_off(world: World, load: Load) -> None:
@@ -56,7 +55,7 @@ def restart_empty(world: World, load: Load) -> None:
     """A primary is killed, loses all files except nodes.conf, and restarts before its failure is detected."""
     primary, _ = world.shard_of(TAGS[0])
     primary.kill()
-    shutil.rmtree(primary.directory / "appendonlydir", ignore_errors=True)
+    shutil.rmtree(primary.folder / "appendonlydir", ignore_errors=True)
     primary.start()
 
 

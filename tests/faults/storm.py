@@ -11,7 +11,6 @@ from __future__ import annotations
 import argparse
 import heapq
 import random
-import signal
 import sys
 import threading
 import time
@@ -86,7 +85,7 @@ class Storm:
         faults: dict[str, tuple[Undo, Undo]] = {
             "killed": (server.kill, lambda: self._world.start(server)),
             "ended in good order": (server.terminate, lambda: self._world.start(server)),
-            "frozen": (lambda: server.signal(signal.SIGSTOP), lambda: server.signal(signal.SIGCONT)),
+            "frozen": (server.pause, server.resume),
             "told to take over": (lambda: self._tell(server, "CLUSTER", "FAILOVER"), lambda: None),
             "told to rewrite its AOF": (lambda: self._tell(server, "BGREWRITEAOF"), lambda: None),
         }

@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Final
 
 import pytest
+from shardkv_testing import ServerFault
 
 from tests.support import failing_node
 from tests.support.failing_node import PLAN_BYTES, SHORT
@@ -160,7 +161,7 @@ def move_the_log(node: Node, client: Client) -> bool:
     """Change ``dir`` and back, which moves the AOF."""
     done = True
     for name in ("elsewhere", ""):
-        done &= client("CONFIG", "SET", "dir", str(node.directory / name)) == "OK"
+        done &= client("CONFIG", "SET", "dir", str(node.folder / name)) == "OK"
         done &= ended(client, "aof_rewrite_in_progress", "aof_last_bgrewrite_status")
     return done
 
@@ -299,7 +300,7 @@ class Trial:
         """Run with the failure injected, then without it."""
         node = self.node
         what = f"{errno.errorcode.get(error, 'short')} of {plan.get('site') or plan}"
-        said = len(node.log())
+        said = len(node.log)
         with node.refusing(error, **plan):
             try:
                 done = self.works()
@@ -307,13 +308,13 @@ class Trial:
                 self.wrong.append(f"{what}: {type(failure).__name__} {failure}")
                 done = False
         if not self.lives():
-            self.wrong.append(f"{what}: the node has exited\n{node.log()[said:][-3000:]}")
+            self.wrong.append(f"{what}: the node has exited\n{node.log[said:][-3000:]}")
             self.client.close()
             node.kill()
             node.start()
             self.client = node.client()
             self.client.must("SET", "k", "v")
-        told = node.log()[said:]
+        told = node.log[said:]
         if "Traceback" in told or "BUG" in told:
             self.wrong.append(f"{what}: {told}")
         lines = [line.split(" ", 6)[-1] for line in told.splitlines() if error != SHORT and os.strerror(error) in line]
@@ -323,7 +324,7 @@ class Trial:
         try:
             wait_for(self.works)
         except (OSError, AssertionError) as failure:
-            self.wrong.append(f"{what}: it does not recover: {failure} {node.log()[said:]}")
+            self.wrong.append(f"{what}: it does not recover: {failure} {node.log[said:]}")
         try:
             wait_for(lambda: names(node) == self.files)
         except AssertionError:
@@ -332,7 +333,7 @@ class Trial:
     def lives(self) -> bool:
         """Whether the node serves, with its data."""
         try:
-            return not self.node.process_ended() and self.client("GET", "k") == b"v"
+            return not self.node.ended and self.client("GET", "k") == b"v"
         except OSError:
             return False
 
@@ -357,7 +358,7 @@ def names(node: Node) -> list[str]:
     """The files in its folder, ignoring sequence numbers and the base's format. Those change in an AOF rewrite, which
     also follows a failed write."""
     varying = re.compile(r"\d+|(?<=\.base)\.(aof|rdb)")
-    return sorted(varying.sub("#", str(path.relative_to(node.directory))) for path in node.directory.rglob("*"))
+    return sorted(varying.sub("#", str(path.relative_to(node.folder))) for path in node.folder.rglob("*"))
 
 
 def settled_names(node: Node) -> list[str]:
@@ -470,16 +471,16 @@ def test_a_node_that_cannot_start_says_why_and_leaves_its_files_for_the_next_sta
         errors = ERRORS[site.partition(" ")[0]]
         error = errors[turn % len(errors)]
         what = f"{errno.errorcode.get(error, 'short')} of {site}"
-        said = len(node.log())
+        said = len(node.log)
         try:
             with node.refusing(error, site=site):
                 if not serves():
                     wrong.append(f"{what}: it serves without its data")
-        except RuntimeError:
-            if os.strerror(error) not in node.log()[said:]:
-                wrong.append(f"{what}: it does not say why: {node.log()[said:]}")
-        if "Traceback" in node.log()[said:]:
-            wrong.append(f"{what}: {node.log()[said:]}")
+        except ServerFault:
+            if os.strerror(error) not in node.log[said:]:
+                wrong.append(f"{what}: it does not say why: {node.log[said:]}")
+        if "Traceback" in node.log[said:]:
+            wrong.append(f"{what}: {node.log[said:]}")
         if not serves():
             wrong.append(f"{what}: the data are gone")
     assert not wrong, "\n\n".join(wrong)

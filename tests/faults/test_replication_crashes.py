@@ -71,8 +71,8 @@ def _crash(rounds: int, seed: int) -> None:
             held = one("GET", "one")
             assert writer.latest <= int(held or 0) <= writer.sent
         for node in (primary, replica):
-            assert "BUG" not in node.log()
-            assert "Traceback" not in node.log()
+            assert "BUG" not in node.log
+            assert "Traceback" not in node.log
 
 
 def test_a_pair_survives_kills_of_either_side() -> None:

@@ -75,7 +75,7 @@ def die_at(step: int, seed: int, way: str, folder: Path, started: list[Node]) ->
             wait_for(lambda: saved(client))
         except ConnectionError:
             pass
-    died = node.process_ended() or not node.answers()
+    died = node.ended or not node.answers()
     node.kill()
     return held_by(folder / "dump.rdb") if died else None
 
@@ -180,7 +180,7 @@ def test_a_full_disk_stops_writes_until_there_is_room_again(tmp_path: Path, star
         assert client.must("SET", "a", "b") == "OK"
     assert len(held_by(file)) == KEYS + 1
     assert not list(tmp_path.glob("temp-*"))
-    assert "File too large" in node.log()
+    assert "File too large" in node.log
 
 
 def test_an_orphan_replaces_nothing(tmp_path: Path, start_node: Start) -> None:

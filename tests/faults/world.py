@@ -133,7 +133,7 @@ class World:
 
     def _alive(self) -> Client:
         for server in self.servers:
-            if not server.process_ended():
+            if not server.ended:
                 return server.client(timeout=5.0)
         raise AssertionError("no server runs")
 

@@ -51,7 +51,7 @@ def test_a_node_saves_with_full_syncs_and_reports_its_current_memory(calls: Path
             wait_for(lambda: info(client, f"{kind}_in_progress") == "0")  # noqa: B023  it is called at once
         assert info(client, "rdb_last_bgsave_status") == info(client, "aof_last_bgrewrite_status") == "ok"
     assert {line.split()[0] for line in calls.read_text().splitlines()} == {"F_FULLFSYNC"}
-    assert f"F_FULLFSYNC {node.directory}\n" in calls.read_text()
+    assert f"F_FULLFSYNC {node.folder}\n" in calls.read_text()
 
 
 def test_the_kqueue_poller_and_keepalive_work_on_sockets() -> None:

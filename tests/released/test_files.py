@@ -40,7 +40,7 @@ def open_folder(release: str, tmp_path: Path) -> Iterator[Open]:
             if prepare is not None:
                 prepare(folder)
             node = stack.enter_context(Node(dir=str(folder), **options))
-            complaints = [line for line in node.log().splitlines() if " # " in line and "cluster bus" not in line]
+            complaints = [line for line in node.log.splitlines() if " # " in line and "cluster bus" not in line]
             assert complaints == []
             return node
 

@@ -104,9 +104,9 @@ def write() -> None:
         for node in (low, high):
             node.kill()
             folder = FOLDER / str(node.port)
-            shutil.copytree(node.directory / "appendonlydir", folder / "appendonlydir")
+            shutil.copytree(node.folder / "appendonlydir", folder / "appendonlydir")
             for name in ("nodes.conf", "dump.rdb"):
-                shutil.copy(node.directory / name, folder)
+                shutil.copy(node.folder / name, folder)
 
 
 if __name__ == "__main__":

@@ -49,7 +49,7 @@ def keep(release: Release, node: ReleasedNode, name: str, *files: str) -> None:
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     for file in files:
-        left = node.directory / file
+        left = node.folder / file
         if left.is_dir():
             shutil.copytree(left, folder / file)
         else:

@@ -51,7 +51,7 @@ class Front(Node):
         nodes = [self, *self.replicas]
         places = [Place(secrets.token_hex(20), node.host, node.port) for node in nodes]
         for node, text in zip(nodes, newborn_files(places, shards=1), strict=True):
-            (node.directory / "nodes.conf").write_text(text)
+            (node.folder / "nodes.conf").write_text(text)
         super().start()
         try:
             for replica in self.replicas:

@@ -10,12 +10,12 @@ import signal
 import subprocess
 import sys
 import threading
-import time
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from shardkv_cli.spawner import Spawner
+from shardkv_testing.process import Forked
 
 _starting = threading.Lock()
 
@@ -42,41 +42,11 @@ def can_fork() -> bool:
     return _inherited() == _AT_START
 
 
-class ForkedProgram:
-    """A running ``shardkv-node`` or ``shardkv-admin``, with the part of ``Popen``'s interface that tests use."""
-
-    def __init__(self, program: str, words: list[str], folder: Path, output: Path, errors: Path, **variables: str):
-        surroundings = json.dumps([program, str(folder.absolute()), os.environ | variables, str(errors.absolute())])
-        with _starting:
-            self.pid = _spawner().spawn([surroundings, *words], str(output.absolute()))
-        self._code: int | None = None
-
-    @property
-    def returncode(self) -> int | None:
-        if self._code is None:
-            self._code = _spawner().ended(self.pid)
-        return self._code
-
-    def poll(self) -> int | None:
-        return self.returncode
-
-    def wait(self, timeout: float | None = None) -> int:
-        began = time.monotonic()
-        while (code := self.poll()) is None:  # waiting in the spawner would hold up the other threads
-            if timeout is not None and time.monotonic() - began > timeout:
-                raise subprocess.TimeoutExpired(str(self.pid), timeout)
-            time.sleep(0.005)
-        return code
-
-    def send_signal(self, number: int) -> None:
-        if self.poll() is None:
-            _spawner().signal(self.pid, number)
-
-    def terminate(self) -> None:
-        self.send_signal(signal.SIGTERM)
-
-    def kill(self) -> None:
-        self.send_signal(signal.SIGKILL)
+def fork(program: str, words: list[str], folder: Path, output: Path, errors: Path, **variables: str) -> Forked:
+    """Start ``shardkv-node`` or ``shardkv-admin``."""
+    surroundings = json.dumps([program, str(folder.absolute()), os.environ | variables, str(errors.absolute())])
+    with _starting:
+        return Forked(_spawner, [surroundings, *words], output)
 
 
 def run_admin(
@@ -91,9 +61,9 @@ def run_admin(
         return subprocess.run(command, capture_output=True, text=True, check=False, **options)
     with TemporaryDirectory() as scratch:
         output, errors = Path(scratch, "output"), Path(scratch, "errors")
-        program = ForkedProgram("shardkv-admin", arguments, folder or Path.cwd(), output, errors, **variables)
+        program = fork("shardkv-admin", arguments, folder or Path.cwd(), output, errors, **variables)
         try:
             code = program.wait(timeout)
         finally:
-            program.kill()
+            program.send_signal(signal.SIGKILL)
         return subprocess.CompletedProcess(arguments, code, output.read_text(), errors.read_text())

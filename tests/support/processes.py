@@ -1,29 +1,24 @@
-"""Runs real server processes in their own directories, waits until they are ready, and always stops them."""
+"""The servers of the tests: nodes, older releases, Redis and other programs, each a ``ServerProcess``."""
 
 from __future__ import annotations
 
 import os
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from types import TracebackType
-from typing import Self, TypeAlias
+from typing import TypeAlias
 
-from shardkv_testing.ports import BUS_OFFSET
+from shardkv_testing.process import Forked, ServerProcess
 
-from .forks import ForkedProgram, can_fork
+from .forks import can_fork, fork
 from .ports import free_port
 from .wire import Client
 from .wire_replies import Refusal
 
 OptionValue: TypeAlias = str | int | Sequence[str | int]
-
-READY_WITHIN = 30.0  # seconds; a machine with every core busy starts Python slowly
 
 #: The logs of servers that were found crashed during the current test.
 crash_logs: list[str] = []
@@ -80,28 +75,27 @@ def wait_for_data(comparison: Callable[[], object], timeout: float = 10.0, what:
     wait_for(compared, timeout, what or "the comparison")
 
 
-class Server:
-    """One server process on 127.0.0.1.
+class Server(ServerProcess):
+    """A ``program`` that takes options like redis-server, with connections that show the replies as they are sent.
 
     Options are given as keywords, ``_`` for ``-``, a tuple for several values: ``cluster_enabled="yes"``, ``save=""``.
-    Without a ``port`` it takes a free one; without a ``dir`` it has a temporary directory.
     """
 
     program: Sequence[str] = ()
-    host = "127.0.0.1"
+    _free_port = staticmethod(free_port)
 
     def __init__(self, **options: OptionValue) -> None:
-        self._may_move = "port" not in options
-        self._own_directory = "dir" not in options
-        self.directory = Path(tempfile.mkdtemp(prefix="shardkv-") if self._own_directory else str(options["dir"]))
+        port, folder = options.get("port"), options.get("dir")
+        super().__init__(None if port is None else int(port), None if folder is None else Path(folder))
         self.options: dict[str, OptionValue] = {name.replace("_", "-"): value for name, value in options.items()}
-        self._take_port(free_port() if self._may_move else int(str(options["port"])))
-        self.options["dir"] = str(self.directory)
-        self.process: subprocess.Popen[bytes] | ForkedProgram | None = None
+        self.options |= {"port": self.port, "dir": str(self.folder)}
 
-    def _take_port(self, port: int) -> None:
+    def move(self, port: int) -> None:
         self.port = self.options["port"] = port
-        self.log_path = self.directory / f"{port}.log"
+
+    @property
+    def log_path(self) -> Path:
+        return self.folder / f"{self.port}.log"  # servers may share a folder
 
     @property
     def command_line(self) -> list[str]:
@@ -112,29 +106,11 @@ class Server:
             words += [f"--{name}", *map(str, values)]
         return words
 
-    def start(self, within: float = READY_WITHIN) -> Self:
-        """Starts the process and returns once it answers PING. Raises RuntimeError with its log if it doesn't."""
-        may_move, self._may_move = self._may_move, False
-        self.process = self._launch()
-        try:
-            wait_for(lambda: self.process_ended() or self.answers(), within, "an answer to PING")
-        except AssertionError as failure:
-            self.stop()
-            raise RuntimeError(f"{self.program} never answered:\n{self.log()}") from failure
-        if self.process_ended():
-            # Any program on the machine can take a free port before its first use.
-            if may_move and any(f"Failed listening on port {self.port + up} " in self.log() for up in (0, BUS_OFFSET)):
-                self._take_port(free_port())
-                return self.start()
-            self._note_crash()
-            raise RuntimeError(f"{self.program} ended with {self.process.returncode}:\n{self.log()}")
-        return self
-
-    def _launch(self) -> subprocess.Popen[bytes] | ForkedProgram:
+    def _launch(self) -> subprocess.Popen[bytes] | Forked:
         with self.log_path.open("ab") as log:
             return subprocess.Popen(
                 self.command_line,
-                cwd=self.directory,
+                cwd=self.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=subprocess.STDOUT,
@@ -150,24 +126,9 @@ class Server:
             return False
         return reply == "PONG" or (isinstance(reply, Refusal) and reply.code == "NOAUTH")
 
-    def process_ended(self) -> bool:
-        """Whether the process is gone, or was never started."""
-        return self.process is None or self.process.poll() is not None
-
-    @property
-    def pid(self) -> int:
-        """The process's id. Raises RuntimeError when it isn't started."""
-        if self.process is None:
-            raise RuntimeError(f"{self.program} is not started")
-        return self.process.pid
-
     def client(self, resp3: bool = False, timeout: float = 20.0) -> Client:
         """A new connection to it; the caller closes it."""
         return Client(self.host, self.port, resp3, timeout)
-
-    def log(self) -> str:
-        """All it has written to stdout and stderr so far."""
-        return self.log_path.read_text(errors="replace") if self.log_path.exists() else ""
 
     def cpu_seconds(self) -> float:
         """CPU time that it has used in user and kernel mode."""
@@ -175,54 +136,29 @@ class Server:
         fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
-    def signal(self, number: signal.Signals) -> None:
-        """Sends a signal; SIGSTOP freezes the node and SIGCONT resumes it."""
-        if self.process is not None:
-            self.process.send_signal(number)
-        if number == signal.SIGSTOP:  # it runs on until one of its threads handles the signal
-            wait_for(lambda: self.process_ended() or _is_stopped(self.pid))
+    def pause(self) -> None:
+        super().pause()
+        wait_for(lambda: self.ended or _is_stopped(self.pid))  # it runs on until one of its threads handles the signal
 
-    def kill(self) -> None:
-        """Kills it with SIGKILL, like a crash."""
-        if self.process is not None:
-            self.process.kill()
-            self.process.wait()
-
-    def terminate(self, timeout: float = 10.0) -> int:
-        """Asks it to end with SIGTERM and returns its exit code; SIGKILL after ``timeout`` seconds."""
-        if self.process is None:
-            return 0
-        self.process.terminate()
-        # A stopped process would not handle SIGTERM.
-        self.signal(signal.SIGCONT)
-        try:
-            return self.process.wait(timeout)
-        except subprocess.TimeoutExpired:
-            self.process.kill()
-            return self.process.wait()
+    def wipe(self) -> bool:
+        """Bring it back to life if a test has ended it, and remove every key and added user."""
+        if self.ended:
+            self.start()
+        with self.client() as client:
+            client.must("FLUSHALL")
+            for user in set(client.must("ACL", "USERS")) - {b"default"}:
+                client.must("ACL", "DELUSER", user)
+        return True
 
     def stop(self) -> None:
-        """Ends it for good and removes its folder if that was temporary."""
         self.terminate()
         self._note_crash()
-        if self._own_directory:
-            shutil.rmtree(self.directory, ignore_errors=True)
+        super().stop()
 
     def _note_crash(self) -> None:
-        log = self.log()
+        log = self.log
         if shows_crash(log) or (self.process is not None and self.process.returncode in _CRASH_CODES):
             crash_logs.append(log)
-
-    def restart(self) -> Self:
-        """Ends it with SIGTERM and starts it again in the same folder, on the same port."""
-        self.terminate()
-        return self.start()
-
-    def __enter__(self) -> Self:
-        return self.start()
-
-    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
-        self.stop()
 
 
 class Node(Server):
@@ -232,9 +168,9 @@ class Node(Server):
     #: Whether it is forked from a process that has imported everything. Set by ``conftest.py``; benchmarks do not.
     forked = False
 
-    def _launch(self) -> subprocess.Popen[bytes] | ForkedProgram:
+    def _launch(self) -> subprocess.Popen[bytes] | Forked:
         if self.forked and tuple(self.program[:3]) == Node.program and can_fork():
-            return ForkedProgram("shardkv-node", self.command_line[3:], self.directory, self.log_path, self.log_path)
+            return fork("shardkv-node", self.command_line[3:], self.folder, self.log_path, self.log_path)
         return super()._launch()
 
 

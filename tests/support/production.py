@@ -179,7 +179,7 @@ class Production:
         return " ".join(said)
 
     def running(self) -> list[Host]:
-        return [host for host in self.hosts if not host.process_ended()]
+        return [host for host in self.hosts if not host.ended]
 
     def wait_until_healthy(self, seconds: float = 90) -> None:
         """Until ``check`` passes."""

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import shutil
-import signal
 import time
 
 import pytest
+from shardkv_testing import ServerFault
 from shardkv_testing.ports import BUS_OFFSET, FIRST, LAST
 
 from tests.support import redis_tools
@@ -65,10 +65,10 @@ def test_a_pipeline_answers_in_order_and_silence_is_seen(oracle: Redis) -> None:
 def test_a_server_is_gone_with_its_folder_when_its_block_ends() -> None:
     with Redis(**SETTINGS) as server:
         kv = server.client()
-        assert server.directory.exists()
+        assert server.folder.exists()
         assert server.cpu_seconds() >= 0
-    assert server.process_ended()
-    assert not server.directory.exists()
+    assert server.ended
+    assert not server.folder.exists()
     assert kv.hung_up()
     kv.close()
 
@@ -77,21 +77,21 @@ def test_a_node_that_is_gone_before_its_exit_code_arrives_can_be_signalled(start
     node = start_node()
     node.kill()
     with monkeypatch.context() as patch:
-        patch.setattr(type(node.process), "returncode", None, raising=False)
-        assert not node.process_ended()
-        node.signal(signal.SIGCONT)
-    assert node.process_ended()
+        patch.setattr(node.process, "poll", lambda: None)
+        assert not node.ended
+        node.resume()
+    assert node.ended
 
 
 def test_a_server_that_refuses_to_start_shows_its_log() -> None:
-    with pytest.raises(RuntimeError, match="nonsense"):
+    with pytest.raises(ServerFault, match="nonsense"):
         Redis(nonsense="1").start()
 
 
 def test_a_unix_socket_is_a_host_with_a_slash() -> None:
     server = Redis(**SETTINGS)
-    server.options["unixsocket"] = str(server.directory / "s")
-    with server, Client(str(server.directory / "s"), 0) as kv:
+    server.options["unixsocket"] = str(server.folder / "s")
+    with server, Client(str(server.folder / "s"), 0) as kv:
         assert kv("PING") == "PONG"
 
 

@@ -50,5 +50,5 @@ def test_any_node_will_do_and_a_replica_that_cannot_take_over_is_named(cluster_n
     said("replicate", replica, new, primary, "--yes")
     wait_for(lambda: f"warning: {new} would not replace {primary}: it lacks" in run_admin("check", other).stdout)
     assert f"config {primary} set durability quorum" in said("failover", new, "--yes", code=1)
-    assert "Manual failover" not in nodes[0].log()
+    assert "Manual failover" not in nodes[0].log
     assert f"{new} takes" not in said("failover", f"localhost:{nodes[0].port}", "--yes")

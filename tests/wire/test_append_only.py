@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
+from shardkv_testing import ServerFault
 
 from tests.support.oracle import SETTINGS, Redis
 from tests.support.processes import Node, OptionValue, Server, wait_for, wait_for_data
@@ -47,7 +48,7 @@ def rewritten(client: Client) -> None:
 
 def log_files(server: Server) -> dict[str, bytes]:
     """The AOF's files by name."""
-    return {path.name: path.read_bytes() for path in sorted((server.directory / FOLDER).iterdir())}
+    return {path.name: path.read_bytes() for path in sorted((server.folder / FOLDER).iterdir())}
 
 
 def fill(client: Client) -> None:
@@ -183,12 +184,12 @@ def _last_file(folder: Path) -> Path:
 def _refuses(folder: Path, **options: OptionValue) -> str:
     """The one line with which a node refuses to start."""
     node = Node(**(LOGGED | options), dir=str(folder))
-    with pytest.raises((RuntimeError, AssertionError)):
+    with pytest.raises(ServerFault):
         node.start()
     try:
-        wait_for(node.process_ended)
-        [line] = [line for line in node.log().splitlines() if " # " in line and "AOF" in line]
-        assert "Traceback" not in node.log()
+        wait_for(lambda: node.ended)
+        [line] = [line for line in node.log.splitlines() if " # " in line and "AOF" in line]
+        assert "Traceback" not in node.log
         return line
     finally:
         node.log_path.unlink()
@@ -206,7 +207,7 @@ def test_a_torn_tail_is_cut_at_the_last_whole_command_or_transaction(folder: Pat
     assert path.read_bytes() == whole + tail
     with Node(**LOGGED, dir=str(folder)) as node, node.client() as client:
         assert client.must("KEYS", "*") == [b"a"]
-        assert f"Truncating the AOF {path.name} at offset {len(whole)}" in node.log()
+        assert f"Truncating the AOF {path.name} at offset {len(whole)}" in node.log
     assert path.read_bytes() == whole
 
 
@@ -253,7 +254,7 @@ def test_a_node_says_truly_that_writes_cannot_be_logged_and_recovers(start_node:
         digest = client.must("DEBUG", "DIGEST")
         # With everysec a write may wait for a sync that is under way.
         wait_for(lambda: info(client, "aof_buffer_length") == "0")
-    assert "AOF write error looks solved. The server can write again." in node.log()
+    assert "AOF write error looks solved. The server can write again." in node.log
     node.kill()
     node.start()
     with node.client() as client:
@@ -328,10 +329,10 @@ def test_a_first_base_that_is_being_written_keeps_the_node_from_ending(start_nod
         refusal = client("SHUTDOWN")
         assert isinstance(refusal, Refusal)
         assert refusal.text == "ERR Errors trying to SHUTDOWN. Check logs."
-        assert "Writing initial AOF, can't exit." in node.log()
+        assert "Writing initial AOF, can't exit." in node.log
         os.kill(node.pid, 0)
         client.send("SHUTDOWN", "FORCE")
-        wait_for(node.process_ended)
+        wait_for(lambda: node.ended)
 
 
 def test_the_aof_has_timestamps_if_enabled(start_node: StartNode) -> None:
@@ -378,7 +379,7 @@ def test_history_that_was_kept_goes_as_soon_as_it_may(start_node: StartNode) -> 
         for _ in range(2):
             client.must("BGREWRITEAOF")
             rewritten(client)
-        manifest = node.directory / "appendonlydir" / "appendonly.aof.manifest"
+        manifest = node.folder / "appendonlydir" / "appendonly.aof.manifest"
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "h", "h", "h", "h", "i"]
         client.must("CONFIG", "SET", "aof-disable-auto-gc", "no")
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "i"]
@@ -391,4 +392,4 @@ def test_debug_loadaof_replaces_the_functions(start_node):
         client.must("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)")
         client.must("DEBUG", "LOADAOF")
         assert client("FCALL", "one", 0) == 1
-    assert "refused" not in node.log()
+    assert "refused" not in node.log

@@ -40,7 +40,7 @@ def test_a_reply_follows_its_write_to_the_aof(setting, seed, tmp_path):
         authority = Authority(tmp_path)
         options, tls = authority.options(tls_port=free_port()), authority.client()
     with Node(save="", appendonly="yes", appendfsync="always", auto_aof_rewrite_percentage=0, **options) as node:
-        (log,) = node.directory.glob("appendonlydir/*.incr.aof")
+        (log,) = node.folder.glob("appendonlydir/*.incr.aof")
 
         def connect():
             return Client(node.host, options.get("tls_port", node.port), tls=tls)
@@ -85,7 +85,7 @@ def test_a_request_that_arrives_in_parts_is_in_the_aof_before_its_reply() -> Non
     """The parser collects it, and its client is back on the fast path when the reply is sent."""
     data = request("SET", "key", "x" * 100_000)
     with Node(save="", appendonly="yes", appendfsync="always") as node, node.client() as client, node.client() as other:
-        (log,) = node.directory.glob("appendonlydir/*.incr.aof")
+        (log,) = node.folder.glob("appendonlydir/*.incr.aof")
         for count in range(1, 21):
             client.socket.sendall(data[:50_000])
             wait_for(lambda: b" qbuf=0 " not in other.must("CLIENT", "LIST").splitlines()[0])

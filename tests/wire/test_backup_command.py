@@ -6,6 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from shardkv_testing import ServerFault
 
 from tests.support.oracle import Redis88
 from tests.support.processes import Node, wait_for
@@ -78,7 +79,7 @@ def test_a_bad_preload_file_stops_the_start(start_node: Start, content: bytes | 
     path = tmp_path / "damaged"
     if content is not None:
         path.write_bytes(content)
-    with pytest.raises(RuntimeError, match="damaged") as raised:
+    with pytest.raises(ServerFault, match="damaged") as raised:
         start_node(preload_file=f"aof:{path}")
     assert "Traceback" not in str(raised.value)
     assert content is None or path.read_bytes() == content
@@ -87,7 +88,7 @@ def test_a_bad_preload_file_stops_the_start(start_node: Start, content: bytes | 
 def test_a_corrupt_tail_is_cut_only_within_the_limit(start_node: Start, tmp_path: Path) -> None:
     sound, tail = request("SET", "a", 1), request("MULTI") + request("SET", "b", 1) + bytes(50)
     (tmp_path / "appendonly.aof").write_bytes(sound + tail)
-    with pytest.raises(RuntimeError, match="Bad file format"):
+    with pytest.raises(ServerFault, match="Bad file format"):
         start_node(dir=str(tmp_path), appendonly="yes", aof_load_corrupt_tail_max_size=len(tail) - 1)
     with start_node(dir=str(tmp_path), appendonly="yes", aof_load_corrupt_tail_max_size=len(tail)).client() as client:
         assert client("KEYS", "*") == [b"a"]

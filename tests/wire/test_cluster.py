@@ -171,12 +171,12 @@ def test_a_node_without_the_secret_neither_joins_nor_reads(cluster_nodes: Start)
         with nodes[0].client() as client:
             assert client("CLUSTER", "MEET", stranger.host, stranger.port) == "OK"
     # Every handshake that is refused is logged, and given up after the handshake timeout.
-    wait_for(lambda: all("cluster" in stranger.log().lower() for stranger in strangers), 10)
+    wait_for(lambda: all("cluster" in stranger.log.lower() for stranger in strangers), 10)
     wait_for(lambda: all(_known(stranger) == 1 for stranger in strangers), 20)
     wait_for(lambda: all(_known(node) == 3 for node in nodes), 20)
     for node in nodes:
-        assert "bus is open" not in node.log()
-    assert "bus is open" in strangers[1].log()
+        assert "bus is open" not in node.log
+    assert "bus is open" in strangers[1].log
 
 
 def _known(node: Node) -> int:

@@ -42,7 +42,7 @@ def cluster_of(nodes: Sequence[Node]) -> Iterator[None]:
             stack.callback(node.stop)
         files = newborn_files([Place(f"{number + 1:040x}", n.host, n.port) for number, n in enumerate(nodes)], 3)
         for node, text in zip(nodes, files, strict=True):
-            (node.directory / "nodes.conf").write_text(text)
+            (node.folder / "nodes.conf").write_text(text)
             node.start()
         wait_for(lambda: whole(nodes), 60, "the cluster stands")
         fill(nodes[0], KEYS)

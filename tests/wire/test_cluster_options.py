@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import signal
 from typing import Any
 
 import pytest
+from shardkv_testing import ServerFault
 
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
@@ -83,7 +83,7 @@ def test_peers_and_their_clients_see_the_announced_addresses(pair: list[Node]) -
             return any(b"tls-port" in node and node[node.index(b"tls-port") + 1] == 7443 for node in flat)
 
         wait_for(told, 20, "the TLS port is told")
-    wait_for(lambda: "(second)" in one.log() or "second" in (one.directory / "nodes.conf").read_text(), 20)
+    wait_for(lambda: "(second)" in one.log or "second" in (one.folder / "nodes.conf").read_text(), 20)
 
 
 def test_peers_report_the_zone_of_a_node(pair: list[Node]) -> None:
@@ -135,7 +135,7 @@ def test_a_forgotten_node_may_come_back_when_the_option_says(pair: list[Node]) -
 def test_the_send_buffer_for_a_silent_peer_has_a_configurable_limit(pair: list[Node]) -> None:
     one, two = pair
     configure(one, cluster_link_sendbuf_limit="1mb")
-    two.signal(signal.SIGSTOP)
+    two.pause()
     try:
         with one.client() as client:
             for _ in range(200):
@@ -146,7 +146,7 @@ def test_the_send_buffer_for_a_silent_peer_has_a_configurable_limit(pair: list[N
             else:
                 pytest.fail("20 MB wait for a peer that does not read")
     finally:
-        two.signal(signal.SIGCONT)
+        two.resume()
     wait_for(lambda: state_of(one) == "ok" and _known(one) == 2, 30)
 
 
@@ -160,13 +160,13 @@ def _known(node: Node) -> int:
 def test_a_table_that_was_cut_short_is_refused_with_one_line_and_stays_as_it_is(pair: list[Node]) -> None:
     _, two = pair
     two.terminate()
-    table = two.directory / "nodes.conf"
+    table = two.folder / "nodes.conf"
     whole = table.read_bytes()
     table.write_bytes(whole[: len(whole) // 2])
-    before = two.log()
-    with pytest.raises(RuntimeError):
+    before = two.log
+    with pytest.raises(ServerFault):
         two.start()
-    said = two.log()[len(before) :]
+    said = two.log[len(before) :]
     assert "Unrecoverable error: corrupted cluster config file" in said
     assert "Traceback" not in said
     assert table.read_bytes() == whole[: len(whole) // 2]

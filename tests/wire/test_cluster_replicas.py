@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 from typing import Any
 
 import pytest
@@ -124,9 +123,9 @@ def test_becoming_a_replica_interrupts_no_reply_that_waits_for_the_disk(cluster_
             wait_for(lambda: first("CLUSTER", "RESET", "HARD") == "OK")  # refused while it loads the primary's data
             first.must("CLUSTER", "MEET", primary.host, primary.port)
             wait_for(lambda: id_of(primary).encode() in first("CLUSTER", "NODES"))
-            node.signal(signal.SIGSTOP)  # so that both requests are read in one round
+            node.pause()  # so that both requests are read in one round
             first.send("CLUSTER", "REPLICATE", id_of(primary))
             second.send("CLUSTER", "BUMPEPOCH" if attempt % 2 else "SAVECONFIG")
-            node.signal(signal.SIGCONT)
+            node.resume()
             assert first.reply() == "OK"
             assert not isinstance(second.reply(), Refusal)

@@ -124,8 +124,8 @@ def test_a_primary_that_loads_keys_of_all_foreign_slots_keeps_them_and_answers()
         with Node(enable_debug_command="yes") as alone, alone.client() as client:
             client.must("DEBUG", "POPULATE", 50_000)
             client.must("SAVE")
-            shutil.copy(alone.directory / "dump.rdb", node.directory)
+            shutil.copy(alone.folder / "dump.rdb", node.folder)
         with node.start().client() as client:
             assert client("DBSIZE") == 50_000
             assert client("CLUSTER", "NODES").count(b"-<-") > 15_000
-        assert node.log().count("I have keys") == 1
+        assert node.log.count("I have keys") == 1

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import signal
 import socket
 import subprocess
 import sys
@@ -90,13 +89,13 @@ def test_a_client_that_has_finished_sending_gets_its_reply(shard: tuple[Server, 
 def test_replies_of_io_threads_wait_for_the_replica(shard: tuple[Server, Server]) -> None:
     primary, replica = shard
     with threaded_clients(primary) as clients:
-        replica.signal(signal.SIGSTOP)
+        replica.pause()
         try:
             for number, client in enumerate(clients * 3):
                 client.send("INCR", f"{{b}}threaded{number % len(clients)}")
             assert not clients[0].pending(0.1) or in_sync(primary) == 1
         finally:
-            replica.signal(signal.SIGCONT)
+            replica.resume()
         for client in clients:
             assert [client.reply() for _ in range(3)] == [1, 2, 3]
 
@@ -128,7 +127,7 @@ def test_a_write_waits_for_a_replica_until_that_is_voted_out(shard: tuple[Server
         answers.append(client("SET", "{b}waits", 1))
 
     with primary.client(timeout=60) as client, primary.client(timeout=60) as reader:
-        replica.signal(signal.SIGSTOP)
+        replica.pause()
         try:
             writer = Thread(target=write, args=(client,))
             writer.start()
@@ -139,7 +138,7 @@ def test_a_write_waits_for_a_replica_until_that_is_voted_out(shard: tuple[Server
             assert reader("GET", "{b}waits") == b"1"
             assert in_sync(primary) == 1
         finally:
-            replica.signal(signal.SIGCONT)
+            replica.resume()
     wait_for(lambda: in_sync(primary) == 2, 60, "the replica is in sync again")
 
 
@@ -155,14 +154,14 @@ def test_without_a_majority_of_nodes_keys_are_refused_until_there_is_one(world: 
             return None
 
     for replica in replicas:
-        replica.signal(signal.SIGSTOP)
+        replica.pause()
     try:
         wait_for(lambda: is_refused(answer("GET", "{b}name")), 60, "reads are refused")
         assert is_refused(answer("SET", "{b}name", "ada"))
         assert answer("PING") == "PONG"
     finally:
         for replica in replicas:
-            replica.signal(signal.SIGCONT)
+            replica.resume()
     wait_for(lambda: answer("SET", "{b}name", "eve") == "OK", 60, "writes are taken again")
     wait_for(world.settled, 60, "the cluster is whole")
 
@@ -191,7 +190,7 @@ def test_a_primary_that_is_cut_off_with_a_client_loses_nothing_either() -> None:
 
 def test_a_node_outside_a_cluster_warns_that_the_option_has_no_effect() -> None:
     with Node(durability="quorum", save="") as node, node.client() as client:
-        wait_for(lambda: node.log().count("durability quorum has no effect") == 1)
+        wait_for(lambda: node.log.count("durability quorum has no effect") == 1)
         client.must("CONFIG", "SET", "durability", "local")
         client.must("CONFIG", "SET", "durability", "quorum")
-        wait_for(lambda: node.log().count("durability quorum has no effect") == 2)
+        wait_for(lambda: node.log.count("durability quorum has no effect") == 2)

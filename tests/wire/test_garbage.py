@@ -65,7 +65,7 @@ def test_random_bytes_on_the_bus_port_do_no_harm(target: Node, data: bytes) -> N
 def test_a_thousand_connections_of_garbage_at_once_are_survived(start_node: Callable[..., Node], offset: int) -> None:
     """They are all open at once; a client in the middle of them is served, and the log stays short."""
     node = start_node(cluster_enabled="yes")
-    lines_before = node.log().count("\n")
+    lines_before = node.log.count("\n")
     socks = []
     try:
         with node.client() as client:
@@ -84,9 +84,9 @@ def test_a_thousand_connections_of_garbage_at_once_are_survived(start_node: Call
         for sock in socks:
             sock.close()
     assert node.answers()
-    assert node.log().count("\n") - lines_before <= 1000
-    assert "Traceback" not in node.log()
-    assert "BUG" not in node.log()
+    assert node.log.count("\n") - lines_before <= 1000
+    assert "Traceback" not in node.log
+    assert "BUG" not in node.log
 
 
 def test_a_client_that_stops_reading_is_bounded_and_harms_no_other(start_node: Callable[..., Node]) -> None:
@@ -97,7 +97,7 @@ def test_a_client_that_stops_reading_is_bounded_and_harms_no_other(start_node: C
         lazy.send_bytes(b"*2\r\n$3\r\nGET\r\n$3\r\nbig\r\n" * 64)
         for _ in range(50):
             assert other("PING") == "PONG"
-        wait_for(lambda: "output buffer limits" in node.log(), 10)
+        wait_for(lambda: "output buffer limits" in node.log, 10)
         assert other("PING") == "PONG"
 
 
@@ -107,7 +107,7 @@ def test_a_pipeline_of_large_replies_is_not_held_in_memory_as_a_whole(start_node
     with node.client() as other, node.client() as greedy:
         assert other("SET", "b", "x" * 100_000) == "OK"
         greedy.send_bytes(b"*2\r\n$3\r\nGET\r\n$1\r\nb\r\n" * 3000)
-        wait_for(lambda: "output buffer limits" in node.log(), 20)
+        wait_for(lambda: "output buffer limits" in node.log, 20)
         assert other("PING") == "PONG"
         peak = next(
             line for line in str(other("INFO", "memory")).split("\\r\\n") if line.startswith("used_memory_rss:")

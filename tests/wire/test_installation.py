@@ -81,7 +81,7 @@ def test_every_module_can_be_imported_after_the_installation_is_gone(site: Path)
 def test_the_log_warns_of_a_data_plane_that_is_not_compiled(site: Path, start_node: Callable[..., Node]) -> None:
     for path in site.glob("shardkv*/**/*.so"):
         path.unlink()
-    assert "WARNING The data plane is not compiled" in start_node(loglevel="warning").log()
+    assert "WARNING The data plane is not compiled" in start_node(loglevel="warning").log
 
 
 @pytest.mark.parametrize("name", ["shardkv-node", "shardkv-admin"])
@@ -107,7 +107,7 @@ def test_a_pure_node_loads_no_extension(start_node: Callable[..., Node], monkeyp
     executable = [Path(mapping[-1]) for mapping in mappings if "x" in mapping[1]]
     assert any("lupa" in path.parts for path in executable)
     assert [path for path in executable if path.with_name(f"{path.name.split('.')[0]}.pyx") in SOURCES] == []
-    assert "WARNING" not in node.log()
+    assert "WARNING" not in node.log
 
 
 def test_commands_are_described_where_python_drops_docstrings(

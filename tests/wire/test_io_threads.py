@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import signal
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -34,10 +33,10 @@ def move_to_threads(node: Server, clients: list[Client]) -> None:
         for turn in range(20):
             if turn == 19:
                 before = info(observer, "io_threaded_reads_processed")
-            node.signal(signal.SIGSTOP)
+            node.pause()
             for client in clients:
                 client.send("ECHO", "x")
-            node.signal(signal.SIGCONT)
+            node.resume()
             assert [client.reply() for client in clients] == [b"x"] * len(clients)
         return info(observer, "io_threaded_reads_processed") - before >= len(clients)
 
@@ -193,4 +192,4 @@ def test_acknowledged_writes_survive_a_rewrite_and_a_kill() -> None:
             with threaded_clients(node) as last:
                 last[0].send("SHUTDOWN")
                 assert all(each.hung_up() for each in last)
-                wait_for(node.process_ended)
+                wait_for(lambda: node.ended)

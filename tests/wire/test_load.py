@@ -195,7 +195,7 @@ def test_a_gigabyte_of_garbage_slows_no_other_client(node: Node) -> None:
         assert swallowed == [500 * rounds] * 4
         assert set(begins.values()) == {b"-ERR unknown command"}
         holds(latency, "beside a gigabyte of requests that mean nothing")
-    assert "BUG" not in node.log()
+    assert "BUG" not in node.log
 
 
 def test_values_of_512_megabytes_come_and_go(node: Node) -> None:

@@ -250,7 +250,7 @@ def test_a_bad_request_gets_an_error_and_changes_nothing(
         assert b"Traceback" not in answer
     assert families(port)
     assert node.answers()
-    assert "Traceback" not in node.log()
+    assert "Traceback" not in node.log
 
 
 def test_head_has_no_body_and_connections_are_kept(metered: tuple[Node, int]) -> None:

@@ -42,7 +42,7 @@ def test_values_and_services_reach_replicas_and_survive_a_kill(
         client.must("SAMPLE.PUSH", "b", "z")
         client.must("SAMPLE.SLOWSET", "a3", 3)
         assert client("WAITAOF", 1, 0, 0) == [1, 0]
-    assert 'raise KeyError("halfway")' in primary.log()
+    assert 'raise KeyError("halfway")' in primary.log
     expected = ([b"a1", b"a2", b"a3"], [b"x", b"y", b"z"])
     wait_for_data(lambda: contents(replica) == expected)
     primary.kill()
@@ -76,7 +76,7 @@ def test_a_slow_command_is_named_by_the_slow_log_and_the_watchdog(start_node: Ca
     with node.client() as client:
         client.must("SAMPLE.STALL", 0.6)
         assert "SAMPLE.STALL" in str(client("SLOWLOG", "GET"))
-    wait_for(lambda: "<command sample.stall>" in node.log())
+    wait_for(lambda: "<command sample.stall>" in node.log)
 
 
 def test_a_spread_command_stays_complete_through_reshards_and_a_failover() -> None:

@@ -68,7 +68,7 @@ def test_several_options_are_set_or_none(start_node: Start, tmp_path: Path) -> N
         assert isinstance(refusal, Refusal)
         assert "Unable to listen" in refusal.text
         assert client("CONFIG", "GET", "dir", "maxclients", "port") == before
-        assert os.readlink(f"/proc/{node.pid}/cwd") == str(node.directory)
+        assert os.readlink(f"/proc/{node.pid}/cwd") == str(node.folder)
         assert client("CONFIG", "SET", "dir", str(tmp_path), "maxclients", 55) == "OK"
         assert os.readlink(f"/proc/{node.pid}/cwd") == str(tmp_path)
 

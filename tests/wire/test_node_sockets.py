@@ -13,6 +13,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+from shardkv_testing import ServerFault
 
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client, request
@@ -67,7 +68,7 @@ def test_a_node_listens_on_every_bind_address_and_its_unix_socket(start_node: St
 
 def test_an_unknown_group_is_named_in_the_error(tmp_path: Path) -> None:
     node = Node(unixsocket=str(tmp_path / "socket"), unixsocketgroup="nobody-knows-it")
-    with pytest.raises(RuntimeError, match="unixsocketgroup: no such group: 'nobody-knows-it'"):
+    with pytest.raises(ServerFault, match="unixsocketgroup: no such group: 'nobody-knows-it'"):
         node.start()
     node.stop()
 
@@ -264,8 +265,8 @@ def test_clients_that_exceed_buffer_limits_are_closed(start_node: Start) -> None
         with node.client() as lazy:
             lazy.send("GET", "big")
             wait_for(lambda: stat_of(other, "client_output_buffer_limit_disconnections") == 2)
-    assert node.log().count("for overcoming of output buffer limits") == 2
-    assert "reached max query buffer length" in node.log()
+    assert node.log.count("for overcoming of output buffer limits") == 2
+    assert "reached max query buffer length" in node.log
 
 
 def test_a_reply_above_the_hard_limit_closes_the_client_whether_it_reads_or_not(start_node: Start) -> None:
@@ -292,7 +293,7 @@ def test_a_reply_above_the_hard_limit_closes_the_client_whether_it_reads_or_not(
         assert len(other("LRANGE", "list", 0, 80)) == 81
         assert len(other("HRANDFIELD", "hash", -9000)) == 9000
         assert stat_of(other, "client_output_buffer_limit_disconnections") == len(greedy)
-    assert "BUG" not in node.log()
+    assert "BUG" not in node.log
 
 
 def test_the_largest_clients_are_evicted_when_all_take_too_much(start_node: Start) -> None:
@@ -306,7 +307,7 @@ def test_the_largest_clients_are_evicted_when_all_take_too_much(start_node: Star
         wait_for(lambda: stat_of(boss, "evicted_clients") == 1)
         assert len(kept.reply()) == 16_000_000
         assert lazy.hung_up()
-    assert node.log().count("Evicting client: id=") == 1
+    assert node.log.count("Evicting client: id=") == 1
 
 
 def test_requests_behind_a_wait_are_bounded(start_node: Start) -> None:

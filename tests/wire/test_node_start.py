@@ -142,7 +142,7 @@ def test_options_come_from_file_standard_input_and_command_line_in_that_order(tm
 
 def test_the_lines_that_others_wait_for_come_in_order(start_node: Start) -> None:
     node = start_node()
-    log = node.log()
+    log = node.log
     assert f" PID: {node.pid}\n" in log
     assert log.index(f" PID: {node.pid}") < log.index("Server initialized") < log.index("Ready to accept connections")
     assert messages(log)[0] == "oO0OoO0OoO0Oo Redis is starting oO0OoO0OoO0Oo"
@@ -166,7 +166,7 @@ def test_a_signal_ends_a_node_with_many_clients_in_good_order(start_node: Start,
     finally:
         for client in clients:
             client.close()
-    assert messages(node.log())[-3:] == [
+    assert messages(node.log)[-3:] == [
         f"Received {name} scheduling shutdown...",
         "User requested shutdown...",
         "Redis is now ready to exit, bye bye...",
@@ -179,12 +179,12 @@ def test_a_second_signal_does_not_wait_for_the_last_snapshot(start_node: Start, 
     with node.client() as client:
         client.pipeline([["SET", f"key{number}", 1] for number in range(100)])
     node.signal(signal.Signals[name])
-    wait_for(lambda: list(node.directory.glob("temp-*.rdb")) != [])
+    wait_for(lambda: list(node.folder.glob("temp-*.rdb")) != [])
     node.signal(signal.SIGINT)
     assert node.process is not None
     assert node.process.wait(10) == 1
-    assert list(node.directory.glob("*.rdb")) == []
-    assert messages(node.log())[-1] == "You insist... exiting now."
+    assert list(node.folder.glob("*.rdb")) == []
+    assert messages(node.log)[-1] == "You insist... exiting now."
 
 
 #: A node that gets SIGINT as soon as it has created a snapshot's temporary file.
@@ -207,7 +207,7 @@ def test_a_second_signal_removes_a_snapshot_that_was_only_just_created():
     with node:
         node.signal(signal.SIGTERM)
         assert node.process.wait(10) == 1
-        assert list(node.directory.glob("*.rdb")) == []
+        assert list(node.folder.glob("*.rdb")) == []
 
 
 def test_shutdown_ends_the_process_with_code_0(start_node: Start) -> None:
@@ -217,7 +217,7 @@ def test_shutdown_ends_the_process_with_code_0(start_node: Start) -> None:
         assert client.hung_up()
     assert node.process is not None
     assert node.process.wait(10) == 0
-    assert messages(node.log())[-2:] == ["User requested shutdown...", "Redis is now ready to exit, bye bye..."]
+    assert messages(node.log)[-2:] == ["User requested shutdown...", "Redis is now ready to exit, bye bye..."]
 
 
 def test_a_node_in_the_background_has_a_pid_file_and_a_log(tmp_path: Path) -> None:
@@ -241,10 +241,10 @@ def test_a_node_in_the_background_has_a_pid_file_and_a_log(tmp_path: Path) -> No
 def test_each_level_has_its_lines(start_node: Start) -> None:
     node = start_node(loglevel="warning")
     with node.client() as client:
-        assert "Server initialized" not in node.log()
+        assert "Server initialized" not in node.log
         client.must("CONFIG", "SET", "loglevel", "verbose", "timeout", "1")
         assert client.hung_up()
-    wait_for(lambda: "- Closing idle client" in node.log())
+    wait_for(lambda: "- Closing idle client" in node.log)
 
 
 def _line(path: Path) -> str:

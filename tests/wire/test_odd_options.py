@@ -72,7 +72,7 @@ def test_a_node_starts_again_with_odd_options_users_and_modules(node: Node) -> N
         b"proc-title-template": LATIN_1 + b" {port}",
     }
     for remark in ("redisgears.so is not loaded", "GC_POLICY has no effect", "search-threads is accepted without"):
-        assert remark in node.log()
+        assert remark in node.log
     with node.client() as client:
         client.must("CONFIG", "SET", "proc-title-template", expected[b"proc-title-template"])
         for name in ("availability-zone", "bind", "bind-source-addr", "cluster-announce-ip"):
@@ -86,7 +86,7 @@ def test_a_node_starts_again_with_odd_options_users_and_modules(node: Node) -> N
         assert client("ACL", "LIST") == users
         client.must("CONFIG", "SET", "bind", "")
         assert client("CONFIG", "REWRITE").text.endswith("it would listen nowhere")
-    assert "Traceback" not in node.log()
+    assert "Traceback" not in node.log
 
 
 #: The directives of the Helm charts bitnami/redis and redis-ha that redis.conf does not have switched on.

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 import time
 from random import Random
 
@@ -78,10 +77,10 @@ def test_an_incomplete_request_between_two_clients_of_one_key_loses_no_write() -
     with Node(save="") as node, node.client() as first, node.client() as second:
         for key in range(10):
             second.pipeline(("GET", f"other{number}") for number in range(4))
-            node.signal(signal.SIGSTOP)  # so that one round has both clients
+            node.pause()  # so that one round has both clients
             first.send_bytes(request("INCR", key) + ping[:5])
             second.send("INCR", key)
-            node.signal(signal.SIGCONT)
+            node.resume()
             assert {first.reply(), second.reply()} == {1, 2}
             first.send_bytes(ping[5:])
             assert first.read_raw() == b"+PONG\r\n"

@@ -21,7 +21,7 @@ def test_a_flushall_is_undone_once_the_node_has_stopped(start_node: Callable[...
         at = int(client("TIME")[0])
         wait_for(lambda: int(client("TIME")[0]) > at)
         client.must("FLUSHALL")
-    words = [str(node.directory), "--yes", "--at"]
+    words = [str(node.folder), "--yes", "--at"]
     assert "is in use" in CliRunner().invoke(restore, [*words, str(at)]).output
     node.terminate()
     assert "nothing earlier" in CliRunner().invoke(restore, [*words, str(at - 3600)]).output
@@ -44,8 +44,8 @@ def test_writes_after_timestamps_were_switched_off_are_not_taken_for_earlier_one
         at = int(client("TIME")[0])
         client.must("FLUSHALL")
     node.terminate()
-    for path in node.directory.rglob("*.incr.aof"):
+    for path in node.folder.rglob("*.incr.aof"):
         os.utime(path, (at + 1, at + 1))
-    result = CliRunner().invoke(restore, [str(node.directory), "--yes", "--at", str(at)])
+    result = CliRunner().invoke(restore, [str(node.folder), "--yes", "--at", str(at)])
     assert result.exit_code != 0
     assert "without aof-timestamp-enabled" in result.output

@@ -88,13 +88,13 @@ def test_the_watchdog_reports_what_held_the_node_up(start_node: Start) -> None:
         client.must("CONFIG", "SET", "watchdog-period", 5)
         assert client("CONFIG", "GET", "watchdog-period") == [b"watchdog-period", b"200"]
         client.must("DEBUG", "SLEEP", 0.5)
-        wait_for(lambda: "WATCHDOG TIMER EXPIRED" in node.log())
-        wait_for(lambda: "in debug_sleep" in node.log() or "in sleep" in node.log())
+        wait_for(lambda: "WATCHDOG TIMER EXPIRED" in node.log)
+        wait_for(lambda: "in debug_sleep" in node.log or "in sleep" in node.log)
         client.must("CONFIG", "SET", "watchdog-period", 0)
-        before = node.log().count("WATCHDOG")
+        before = node.log.count("WATCHDOG")
         client.must("DEBUG", "SLEEP", 0.4)
         client.must("PING")
-        assert node.log().count("WATCHDOG") == before
+        assert node.log.count("WATCHDOG") == before
 
 
 def test_a_locale_that_is_not_there_is_refused(start_node: Start) -> None:
@@ -144,7 +144,7 @@ def test_a_node_runs_on_the_configured_processors(start_node: Start) -> None:
     assert os.sched_getaffinity(node.pid) == {allowed[0]}
     other = start_node(server_cpulist="0-")
     assert os.sched_getaffinity(other.pid) == set(allowed)
-    assert "server-cpulist '0-' cannot be applied" in other.log()
+    assert "server-cpulist '0-' cannot be applied" in other.log
 
 
 #: Replaces the C library's syslog, which a test may not use.
@@ -194,7 +194,7 @@ def test_a_crash_leaves_the_stacks_in_the_log(start_node: Start, tmp_path: Path,
     node.signal(signal.SIGSEGV)
     assert node.process is not None
     assert node.process.wait(20) == -signal.SIGSEGV
-    log = (tmp_path / logfile).read_text() if logfile else node.log()
+    log = (tmp_path / logfile).read_text() if logfile else node.log
     assert "Fatal Python error: Segmentation fault" in log
     assert "shardkv_node/app.py" in log
 
@@ -206,4 +206,4 @@ def test_crash_log_enabled_no_suppresses_the_crash_report(start_node: Start) -> 
     node.signal(signal.SIGSEGV)
     assert node.process is not None
     assert node.process.wait(20) == -signal.SIGSEGV
-    assert "Segmentation fault" not in node.log()
+    assert "Segmentation fault" not in node.log

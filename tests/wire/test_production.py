@@ -101,7 +101,7 @@ def test_every_secret_changes_without_a_failed_write_although_a_node_crashes():
                 crashed.start()
                 cluster.wait_until_healthy()
         wait_for_data(lambda: crashed.ask("CONFIG", "GET", "maxmemory")[1] == b"%d" % 2**30)
-        assert "requirepass is not in force" in crashed.log()
+        assert "requirepass is not in force" in crashed.log
 
 
 @pytest.mark.long
@@ -128,7 +128,7 @@ def test_a_lost_primary_is_replaced_by_a_reused_host():
         with new.start().client() as client:
             client.pipeline([("CLUSTER", "SHARE"), ("ACL", "SETUSER", "tester", "on"), ("CONFIG", "SET", "hz", 99)])
         new.kill()
-        (new.directory / "nodes.conf").unlink()  # less than the manual says
+        (new.folder / "nodes.conf").unlink()  # less than the manual says
         new.start()
         lost.kill()
         wait_for(lambda: any(host.ask("ROLE")[0] == b"master" for host in cluster.running() if host is not new), 60)

@@ -35,7 +35,7 @@ def with_files() -> Iterator[Callable[..., list[Node]]]:
         def start(count: int, **options: Any) -> list[Node]:
             nodes = [Node(cluster_enabled="yes", save="", appendonly="no", **options) for _ in range(count)]
             for node in nodes:
-                place = node.directory / "node.conf"
+                place = node.folder / "node.conf"
                 place.touch()
                 node.program = [*Node.program, str(place)]
                 stack.enter_context(node)
@@ -124,7 +124,7 @@ def _call_and_set(nodes: list[Node], places: list[str]) -> None:
     assert "New node timeout set. 3 OK, 0 ERR." in out
     out = redis_cli("--cluster", "call", places[0], "CONFIG", "GET", "cluster-node-timeout")
     assert out.count("9000") == 3
-    assert all("cluster-node-timeout 9000" in (node.directory / "node.conf").read_text() for node in nodes)
+    assert all("cluster-node-timeout 9000" in (node.folder / "node.conf").read_text() for node in nodes)
     assert "bad idea" in redis_cli("--cluster", "set-timeout", places[0], 50, expect=1)
 
 

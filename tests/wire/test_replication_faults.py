@@ -4,7 +4,6 @@ stays."""
 from __future__ import annotations
 
 import queue
-import signal
 import socket
 import threading
 from collections.abc import Callable
@@ -102,15 +101,15 @@ def test_a_primary_that_lies_costs_nothing_but_a_line(fault: str, load: str) -> 
     ):
         client.must("SET", "old", "data")
         client.must("SAVE")
-        saved = (node.directory / "dump.rdb").read_bytes()
+        saved = (node.folder / "dump.rdb").read_bytes()
         client.must("REPLICAOF", "127.0.0.1", fake.port)
         wait_for(lambda: fake.connections >= 1, 10)
         wait_for_data(lambda: client("GET", "old") == b"data", 5)
-        assert (node.directory / "dump.rdb").read_bytes() == saved
+        assert (node.folder / "dump.rdb").read_bytes() == saved
         wait_for_data(lambda: client("GET", "new199") == b"v" * 199, 20)
         assert client("EXISTS", "old") == 0
-        assert reason in node.log()
-        assert "Traceback" not in node.log()
+        assert reason in node.log
+        assert "Traceback" not in node.log
         client.must("REPLICAOF", "NO", "ONE")
 
 
@@ -144,7 +143,7 @@ def test_a_replica_that_does_not_understand_its_primary_logs_it_and_requests_a_f
         assert client("GET", "b") == b"2"  # what it has is still served
         assert (
             f"This node cannot follow its primary, which may be of a newer version: '{unknown[unknown[0] == 'MULTI']}'"
-            in node.log()
+            in node.log
         )
         again.set()
         wait_for(lambda: link_is_up(client), 20)
@@ -164,7 +163,7 @@ def test_protocol_garbage_in_the_stream_ends_the_link_and_keeps_the_data() -> No
         client.must("REPLICAOF", "127.0.0.1", fake.port)
         wait_for(lambda: fake.connections >= 2, 20)
         assert client("GET", "a") == b"1"
-        assert "Protocol error from master: Protocol error: expected '$', got '!'" in node.log()
+        assert "Protocol error from master: Protocol error: expected '$', got '!'" in node.log
         client.must("REPLICAOF", "NO", "ONE")
 
 
@@ -181,10 +180,10 @@ def test_a_snapshot_that_arrives_with_the_promotion_is_not_loaded_after_it() -> 
             client.must("FLUSHALL")
             client.must("REPLICAOF", "127.0.0.1", fake.port)
             link = links.get(timeout=20)
-            node.signal(signal.SIGSTOP)
+            node.pause()
             link.sendall(FULL + sized(SNAPSHOT))
             client.send_bytes(b"DBSIZE\r\nREPLICAOF NO ONE\r\n")
-            node.signal(signal.SIGCONT)
+            node.resume()
             keys, promoted = client.reply(), client.reply()
             if promoted == "OK":
                 wait_for(lambda link=link: link.fileno() == -1)  # the node has hung up
@@ -210,10 +209,10 @@ def test_writes_that_arrive_with_a_change_of_primary_are_not_applied_after_it() 
             link = links.get(timeout=20)
             link.sendall(b"*3\r\n$3\r\nSET\r\n$1\r\nn\r\n$1\r\n0\r\n")
             wait_for(lambda: link_is_up(client) and client("GET", "n") == b"0")
-            node.signal(signal.SIGSTOP)
+            node.pause()
             client.send_bytes(b"GET n\r\nREPLICAOF 127.0.0.1 %d\r\n" % silent.port)
             link.sendall(b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n")
-            node.signal(signal.SIGCONT)
+            node.resume()
             before, changed = client.reply(), client.reply()
             wait_for(lambda link=link: link.fileno() == -1)  # the node has hung up
             assert (changed, client("GET", "n")) == ("OK", before)
@@ -226,10 +225,10 @@ def test_a_wrong_password_is_logged_once_and_the_right_one_works_when_set() -> N
         replica.client() as client,
     ):
         client.must("REPLICAOF", primary.host, primary.port)
-        wait_for(lambda: "Unable to AUTH to MASTER" in replica.log(), 10)
+        wait_for(lambda: "Unable to AUTH to MASTER" in replica.log, 10)
         client.must("CONFIG", "SET", "masterauth", "secret")
         wait_for(lambda: link_is_up(client), 20)
-        assert replica.log().count("Unable to AUTH to MASTER") == 1
+        assert replica.log.count("Unable to AUTH to MASTER") == 1
 
 
 def test_a_primary_that_is_not_there_is_waited_for() -> None:
@@ -237,7 +236,7 @@ def test_a_primary_that_is_not_there_is_waited_for() -> None:
         primary = Node(**OPTIONS)
         client.must("SET", "old", "data")
         client.must("REPLICAOF", primary.host, primary.port)
-        wait_for(lambda: "Connection refused" in replica.log(), 10)
+        wait_for(lambda: "Connection refused" in replica.log, 10)
         info = replication(client)
         assert (info["master_link_status"], info["master_link_down_since_seconds"]) == ("down", "-1")
         assert client("GET", "old") == b"data"
@@ -253,7 +252,7 @@ def test_a_primary_that_is_not_there_is_waited_for() -> None:
 def test_a_host_without_a_name_is_a_line_in_the_log() -> None:
     with Node(**OPTIONS) as replica, replica.client() as client:
         client.must("REPLICAOF", "no-such-host.invalid", 6379)
-        wait_for(lambda: "Unable to connect to MASTER no-such-host.invalid:6379" in replica.log(), 20)
+        wait_for(lambda: "Unable to connect to MASTER no-such-host.invalid:6379" in replica.log, 20)
         assert client("PING") == "PONG"
 
 

@@ -39,7 +39,7 @@ def start(request: pytest.FixtureRequest) -> Iterator[Start]:
         with replica.client() as client, primary.client() as writer:
             link_to(primary, client)
             wait_for(lambda: "state=online" in replication(writer)["slave0"])
-            replica.signal(signal.SIGSTOP)
+            replica.pause()
             writer.must("SET", "late", 1)
         return primary, replica
 
@@ -61,7 +61,7 @@ def ended(server: Server) -> bool:
 
 def has_logged(server: Server, text: str) -> bool:
     """Whether the log has this."""
-    return text in server.log()
+    return text in server.log
 
 
 def test_pending_output_of_a_replica_counts_as_replication_buffers(start: Start) -> None:
@@ -86,7 +86,7 @@ def test_a_shutdown_waits_until_the_replica_has_everything(start: Start) -> None
             line for line in client.must("CLIENT", "LIST").split(b"\n") if b"cmd=shutdown" in line
         )
         assert client("GET", "held") is None
-        replica.signal(signal.SIGCONT)
+        replica.resume()
         wait_for(lambda: ended(primary))
     assert has_logged(primary, _SYNCED)
     assert not has_logged(primary, "Lagging replica")

@@ -37,4 +37,4 @@ def test_http_closes_the_connection_and_runs_nothing(
     with node.client() as client:
         client("AUTH", "secret")
         assert client.must("CONFIG", "GET", "hz") == [b"hz", b"10"]
-    assert node.log().count("Possible SECURITY ATTACK") == 1
+    assert node.log.count("Possible SECURITY ATTACK") == 1

@@ -60,7 +60,7 @@ def ended(attacker: Client, other: Client) -> None:
 
 def left_nothing(node: Node, other: Client, before: object) -> None:
     assert other.must("EVAL", FINGERPRINT, 0) == before
-    assert not node.process_ended()
+    assert not node.ended
     wait_for(lambda: resident(node) < RESIDENT_MAX, what="the memory is given back")
 
 

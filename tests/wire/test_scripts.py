@@ -37,7 +37,7 @@ def test_a_long_script_lets_others_in_and_is_ended_by_one_of_them() -> None:
         assert killed.text.startswith("ERR Script killed by user with SCRIPT KILL... script: ")
         assert runner.reply() == "OK"  # the next pipelined request runs
         assert other.must("GET", "after") == b"it"
-        assert "Slow script detected: still in execution after" in node.log()
+        assert "Slow script detected: still in execution after" in node.log
 
 
 def test_the_rest_of_a_pipeline_waits_for_its_busy_script() -> None:
@@ -59,7 +59,7 @@ def test_a_script_that_has_written_ends_with_the_node() -> None:
         assert isinstance(refusal, Refusal)
         assert refusal.code == "UNKILLABLE"
         other.send("SHUTDOWN", "NOSAVE")
-        wait_for(node.process_ended, what="the node ends")
+        wait_for(lambda: node.ended, what="the node ends")
 
 
 def test_a_client_that_goes_while_its_script_runs_is_no_harm() -> None:

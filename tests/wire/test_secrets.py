@@ -5,6 +5,7 @@ from __future__ import annotations
 import stat
 
 import pytest
+from shardkv_testing import ServerFault
 
 from tests.support.processes import Node
 
@@ -30,8 +31,8 @@ def test_a_changed_secret_survives_a_crash_in_its_one_file(tmp_path):
     file.write_text("first\r\n", encoding="utf-8-sig")
     file.chmod(0o644)
     with from_file(tmp_path, f"{SECRET}-file secret\n{SECRET} stale") as node:
-        assert f"{SECRET} is not in force" in node.log()
-        assert f"can read the secrets in {file}" in node.log()
+        assert f"{SECRET} is not in force" in node.log
+        assert f"can read the secrets in {file}" in node.log
         with node.client() as client:
             for unfit in ("", "two words"):
                 assert "cannot hold this value" in client("CONFIG", "SET", SECRET, unfit).text
@@ -48,7 +49,7 @@ def test_a_changed_secret_survives_a_crash_in_its_one_file(tmp_path):
     with node, node.client() as client:
         assert client("CONFIG", "GET", ACCEPTED)[1] == b"given"
     file.write_text("")
-    with pytest.raises(RuntimeError, match=r"line 3: .*does not hold a cluster secret"):
+    with pytest.raises(ServerFault, match=r"line 3: .*does not hold a cluster secret"):
         node.start()
 
 

@@ -26,12 +26,12 @@ class Sentinel(Server):
         lines = (
             f"port {self.port}",
             f"bind {self.host}",
-            f"dir {self.directory}",
+            f"dir {self.folder}",
             f"sentinel monitor {NAME} {watched.host} {watched.port} 1",
             f"sentinel down-after-milliseconds {NAME} 500",
             f"sentinel failover-timeout {NAME} 5000",
         )
-        self.path = self.directory / "sentinel.conf"
+        self.path = self.folder / "sentinel.conf"
         self.path.write_text("\n".join(lines))
 
     @property

@@ -55,7 +55,7 @@ def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
             return options == wanted and own(node, "ACL", "LIST", password="new") == users
 
         assert has_all(here)
-        file = here.directory / "nodes.conf.shared"
+        file = here.folder / "nodes.conf.shared"
         assert stat.S_IMODE(file.stat().st_mode) == 0o600
         assert "new" not in file.read_text()
 
@@ -69,9 +69,9 @@ def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
             node.kill()
         front.options["requirepass"] = "ignored"
         Node.start(front)
-        assert "requirepass is not in force: the cluster defines" in front.log()
+        assert "requirepass is not in force: the cluster defines" in front.log
         assert has_all(front)
-        assert "the cluster's value overrides this node's" in front.log()
+        assert "the cluster's value overrides this node's" in front.log
 
 
 @pytest.mark.extended
@@ -107,7 +107,7 @@ def test_the_admin_changes_the_cluster_and_check_names_what_differs():
         assert own(new, "ACL", "USERS", password="old") == [b"default"]
         assert own(new, "CONFIG", "GET", "durability", password="old")[1] == b"quorum"
         own(new, "CLUSTER", "RESET", password="old")
-        assert not (new.directory / "nodes.conf.shared").exists()
+        assert not (new.folder / "nodes.conf.shared").exists()
 
         said("config", *login, place(new), "setuser", "tester", "on")
         for remedy in (lambda: own(new, "CLUSTER", "RESET", password="old"), new.restart):

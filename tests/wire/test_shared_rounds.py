@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import signal
 from collections.abc import Iterator
 
 import pytest
@@ -17,10 +16,10 @@ def send_together(node: Node, *pipelines: tuple[Client, str]) -> None:
     """Let the node read these pipelines in one round, in this order. Requests are separated by semicolons."""
     for client, _ in pipelines:
         client.must("PING")
-    node.signal(signal.SIGSTOP)
+    node.pause()
     for client, text in pipelines:
         client.send_bytes(b"".join(request(*words.split()) for words in text.split(";")))
-    node.signal(signal.SIGCONT)
+    node.resume()
 
 
 @pytest.fixture(scope="module")

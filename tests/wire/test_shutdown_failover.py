@@ -60,7 +60,7 @@ def test_the_replica_takes_over_with_every_write(cluster_nodes, stop: signal.Sig
 def test_a_frozen_replica_is_passed_over(cluster_nodes) -> None:
     primary, *replicas = shard(cluster_nodes, 3, shutdown_on_sigterm="failover")
     frozen, other = sorted(replicas, key=id_of)  # among equals, the smaller ID is asked first
-    frozen.signal(signal.SIGSTOP)
+    frozen.pause()
     assert primary.terminate(30) == 0
     assert role(other) == "master"
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import secrets
-import signal
 import socket
 import subprocess
 import sys
@@ -250,15 +249,15 @@ def test_a_migration_that_is_cancelled_as_the_target_answers_stays_cancelled(clu
     with nodes[0].client() as source, nodes[1].client() as target:
         source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
         for count in range(1, 13):  # the source may read either socket first
-            nodes[1].signal(signal.SIGSTOP)
+            nodes[1].pause()
             assert source(*move) == "OK"
-            wait_for(lambda count=count: nodes[0].log().count(" begins") == count)
-            nodes[0].signal(signal.SIGSTOP)
-            nodes[1].signal(signal.SIGCONT)
+            wait_for(lambda count=count: nodes[0].log.count(" begins") == count)
+            nodes[0].pause()
+            nodes[1].resume()
             for _ in range(50):  # rounds in which it accepts, reads and answers
                 target.must("PING")
             source.send("CLUSTER", "CANCELSLOTMIGRATIONS")
-            nodes[0].signal(signal.SIGCONT)
+            nodes[0].resume()
             assert source.reply() == "OK"
         states = [found[found.index(b"state") + 1] for found in source.must("CLUSTER", "GETSLOTMIGRATIONS")]
         assert states == [b"cancelled"] * 12
@@ -400,7 +399,7 @@ def test_after_a_long_load_only_what_others_have_is_deleted(cluster_nodes: Start
         for slot in (1, 2):
             client.must("CLUSTER", "SETSLOT", slot, "IMPORTING", id_of_dead(source))
             client.must("CLUSTER", "SETSLOT", slot, "NODE", id_of(target))
-    conf = source.directory / "nodes.conf"
+    conf = source.folder / "nodes.conf"
     lines = conf.read_text().replace(" 0-5460", " 0-1 3-5460").replace(" 5461-10922", " 2 5461-10922").split("\n")
     conf.write_text("\n".join([*lines[:-2], f"{lines[-2]} straySlots 2-2", ""]))
     source.options |= {"key-load-delay": 2000, "loading-process-events-interval-bytes": 1024}
@@ -415,7 +414,7 @@ def test_after_a_long_load_only_what_others_have_is_deleted(cluster_nodes: Start
 
 def id_of_dead(node: Node) -> str:
     """The id of a node that does not run."""
-    line = next(line for line in (node.directory / "nodes.conf").read_text().splitlines() if "myself" in line)
+    line = next(line for line in (node.folder / "nodes.conf").read_text().splitlines() if "myself" in line)
     return line.split()[0]
 
 
@@ -569,12 +568,12 @@ def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(clu
         except AssertionError as error:
             wrong.append(error)
         for node in others:
-            node.signal(signal.SIGCONT)
+            node.resume()
 
     async def move() -> int:
         async with Mover(list(reports.values()), Access()) as mover:
             for node in others:
-                node.signal(signal.SIGSTOP)
+                node.pause()
             await mover.carry_out(moves, Progress(quiet=True))
             return mover.keys
 

@@ -100,7 +100,7 @@ def test_a_restart_loads_the_last_snapshot(start: Start, way: str) -> None:
         node.kill()
     elif way == "SIGTERM":
         node.signal(signal.SIGTERM)
-    wait_for(node.process_ended)
+    wait_for(lambda: node.ended)
     assert node.process is not None
     assert node.process.returncode == (-signal.SIGKILL if way in ("SAVE", "BGSAVE") else 0)
     node.start()
@@ -110,24 +110,24 @@ def test_a_restart_loads_the_last_snapshot(start: Start, way: str) -> None:
         assert info(client)["rdb_changes_since_last_save"] == "0"
         assert client.must("DBSIZE") == 510
         assert client("TTL", "text") in range(900, 1001)
-    assert sorted(path.name for path in node.directory.iterdir()) == [f"{node.port}.log", "dump.rdb"]
+    assert sorted(path.name for path in node.folder.iterdir()) == [f"{node.port}.log", "dump.rdb"]
 
 
 def test_a_node_without_save_points_saves_at_shutdown_only_on_request(start: Start) -> None:
     node = start(save="", shutdown_on_sigterm="save")
-    file = node.directory / "dump.rdb"
+    file = node.folder / "dump.rdb"
     with node.client() as client:
         client.must("SET", "a", "b")
         client.send("SHUTDOWN")
         assert client.hung_up()
-    wait_for(node.process_ended)
+    wait_for(lambda: node.ended)
     assert not file.exists()
     node.start()
     with node.client() as client:
         client.must("SET", "a", "b")
         client.send("SHUTDOWN", "SAVE")
         assert client.hung_up()
-    wait_for(node.process_ended)
+    wait_for(lambda: node.ended)
     saved = file.read_bytes()
     node.options["save"] = "3600 1"
     node.start()
@@ -135,12 +135,12 @@ def test_a_node_without_save_points_saves_at_shutdown_only_on_request(start: Sta
         client.must("SET", "a", "c")
         client.send("SHUTDOWN", "NOSAVE")
         assert client.hung_up()
-    wait_for(node.process_ended)
+    wait_for(lambda: node.ended)
     assert file.read_bytes() == saved
     node.options["save"] = ""
     node.start()
     assert node.terminate() == 0
-    assert "Saving the final RDB snapshot" in node.log()
+    assert "Saving the final RDB snapshot" in node.log
 
 
 def test_a_save_point_saves(start: Start) -> None:
@@ -152,8 +152,8 @@ def test_a_save_point_saves(start: Start) -> None:
         fields = info(client)
         assert (fields["rdb_saves"], fields["rdb_last_bgsave_status"]) == ("1", "ok")
         assert client.must("LASTSAVE") == int(fields["rdb_last_save_time"])
-    assert "2 changes in 1 seconds. Saving..." in node.log()
-    assert (node.directory / "dump.rdb").read_bytes().startswith(b"REDIS0010")
+    assert "2 changes in 1 seconds. Saving..." in node.log
+    assert (node.folder / "dump.rdb").read_bytes().startswith(b"REDIS0010")
 
 
 def test_a_background_save_is_reported_and_can_be_cancelled(start: Start) -> None:
@@ -184,16 +184,16 @@ def test_a_background_save_is_reported_and_can_be_cancelled(start: Start) -> Non
         assert not Path(f"/proc/{child}").exists()
         fields = info(client)
         assert (fields["rdb_last_bgsave_status"], fields["rdb_changes_since_last_save"]) == ("ok", "0")
-        assert sorted(path.name for path in node.directory.iterdir()) == [f"{node.port}.log", "dump.rdb"]
+        assert sorted(path.name for path in node.folder.iterdir()) == [f"{node.port}.log", "dump.rdb"]
         client.must("CONFIG", "SET", "save", "")
         client.must("DEBUG", "POPULATE", 500)
         client.must("BGSAVE")
         child = child_of(node)
         client.send("SHUTDOWN")
         assert client.hung_up()
-    wait_for(node.process_ended)
+    wait_for(lambda: node.ended)
     assert not Path(f"/proc/{child}").exists()
-    assert "temp-" not in " ".join(os.listdir(node.directory))
+    assert "temp-" not in " ".join(os.listdir(node.folder))
 
 
 def test_a_child_that_dies_is_a_snapshot_that_failed(start: Start) -> None:
@@ -210,7 +210,7 @@ def test_a_child_that_dies_is_a_snapshot_that_failed(start: Start) -> None:
         client.must("BGSAVE")
         wait_for(lambda: info(client)["rdb_last_bgsave_status"] == "ok")
         assert client.must("SET", "a", "b") == "OK"
-    assert "terminated by signal 9" in node.log()
+    assert "terminated by signal 9" in node.log
 
 
 def test_a_folder_that_is_gone_stops_writes_and_the_shutdown(start: Start, tmp_path: Path) -> None:
@@ -231,7 +231,7 @@ def test_a_folder_that_is_gone_stops_writes_and_the_shutdown(start: Start, tmp_p
         assert info(client)["rdb_changes_since_last_save"] == "1"
         assert client("SHUTDOWN") == Refusal("ERR Errors trying to SHUTDOWN. Check logs.")
         node.signal(signal.SIGTERM)
-        wait_for(lambda: node.log().count("Errors trying to shut down the server") == 2)
+        wait_for(lambda: node.log.count("Errors trying to shut down the server") == 2)
         assert client.must("GET", "a") == b"b"
         client.must("CONFIG", "SET", "dir", str(tmp_path))
         client.must("SAVE")
@@ -241,7 +241,7 @@ def test_a_folder_that_is_gone_stops_writes_and_the_shutdown(start: Start, tmp_p
         gone.rmdir()
         client.send("SHUTDOWN", "FORCE")
         assert client.hung_up()
-    assert re.search("Failed saving the DB to .*dump.rdb: No such file or directory", node.log())
+    assert re.search("Failed saving the DB to .*dump.rdb: No such file or directory", node.log)
 
 
 def test_clients_see_the_loading_state_and_its_progress(start: Start) -> None:
@@ -252,11 +252,10 @@ def test_clients_see_the_loading_state_and_its_progress(start: Start) -> None:
         client.must("SET", "short", "life", "PX", 1)
         client.must("SAVE")
     node.kill()
-    file = node.directory / "dump.rdb"
+    file = node.folder / "dump.rdb"
     saved = file.read_bytes()
     node.options |= {"key-load-delay": 2000, "loading-process-events-interval-bytes": 1024}
-    with node.log_path.open("ab") as log:
-        node.process = subprocess.Popen(node.command_line, stdout=log, stderr=log)
+    node.begin()
 
     def told() -> bool:
         try:
@@ -304,7 +303,7 @@ def test_debug_reload_changes_nothing_that_lasts(start: Start) -> None:
         # Without MERGE a key that is there is an error, and nothing is changed.
         refusal = Refusal("ERR Error trying to load the RDB dump, check server logs.")
         assert client("DEBUG", "RELOAD", "NOSAVE", "NOFLUSH") == refusal
-        file = node.directory / "dump.rdb"
+        file = node.folder / "dump.rdb"
         file.write_bytes(file.read_bytes()[:-20])
         assert client("DEBUG", "RELOAD", "NOSAVE") == refusal
         assert digest(client) == now
@@ -318,7 +317,7 @@ def test_a_file_that_cannot_be_loaded_is_refused_in_one_line_and_left_alone(star
         fill(client)
         client.must("SAVE")
     node.kill()
-    file = node.directory / "dump.rdb"
+    file = node.folder / "dump.rdb"
     good = file.read_bytes()
     flipped = bytearray(good)
     flipped[len(good) // 2] ^= 0x10
@@ -355,7 +354,7 @@ def test_a_stream_that_an_old_redis_miscounted_keeps_no_node_from_starting(start
         assert client("XRANGE", "events", "-", "+") == [[b"1-0", [b"f", b"v"]]]
         assert client("GET", "a") == b"b"
     told = "the key 'events' in database 0 was repaired: a stream of 1 entries whose recorded length is 2"
-    assert f"The snapshot {tmp_path}/dump.rdb: {told}" in node.log()
+    assert f"The snapshot {tmp_path}/dump.rdb: {told}" in node.log
 
 
 def test_a_cluster_node_takes_the_slots_of_keys_that_it_finds(start: Start) -> None:
@@ -369,7 +368,7 @@ def test_a_cluster_node_takes_the_slots_of_keys_that_it_finds(start: Start) -> N
     with node.client() as client:
         wait_for(lambda: b"myself,master - 0 0 0 connected 12182" in nodes_of(client))
         wait_for_data(lambda: client("CLUSTER", "COUNTKEYSINSLOT", 12182) == 1)
-    assert "I have keys for unassigned slot 12182. Taking responsibility for it." in node.log()
+    assert "I have keys for unassigned slot 12182. Taking responsibility for it." in node.log
 
 
 def nodes_of(client: Client) -> bytes:

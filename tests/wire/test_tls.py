@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from redis import Redis
 from shardkv_cli.access import tls_context
+from shardkv_testing import ServerFault
 
 from tests.support.certificates import Authority
 from tests.support.forks import run_admin
@@ -258,8 +259,8 @@ def test_a_client_without_tls_does_no_harm(secure: Secure) -> None:
             owner.must("CONFIG", "SET", "loglevel", "verbose")
         with socket.create_connection(("127.0.0.1", secure.port)) as stranger:
             stranger.sendall(b"PING\r\nPING\r\n")
-            wait_for(lambda: any(line in secure.node.log() for line in lines.split("|")))
-        assert "BUG" not in secure.node.log()
+            wait_for(lambda: any(line in secure.node.log for line in lines.split("|")))
+        assert "BUG" not in secure.node.log
 
 
 def test_new_files_are_taken_by_themselves_and_bad_ones_are_not(secure: Secure) -> None:
@@ -272,10 +273,10 @@ def test_new_files_are_taken_by_themselves_and_bad_ones_are_not(secure: Secure) 
         owner.must("CONFIG", "SET", "tls-auto-reload-interval", 1)
         before, good = shown_by(secure), target.read_bytes()
         target.write_text("no certificate")
-        wait_for(lambda: "Cannot reload TLS certificates and keys: Failed to load certificate" in secure.node.log())
+        wait_for(lambda: "Cannot reload TLS certificates and keys: Failed to load certificate" in secure.node.log)
         assert shown_by(secure) == before
         target.write_bytes(good)
-        wait_for(lambda: "TLS certificates and keys reloaded" in secure.node.log())
+        wait_for(lambda: "TLS certificates and keys reloaded" in secure.node.log)
         renewed, key = secure.authority.issue("by-itself")
         owner.must("CONFIG", "SET", "tls-cert-file", str(renewed), "tls-key-file", str(key), "tls-key-file-pass", "")
         current = shown_by(secure)
@@ -296,9 +297,9 @@ def test_without_its_files_a_node_does_not_start(authority: Authority, left_out:
     options = authority.options(port=0, tls_port=free_port())
     del options[left_out]
     node = Node(**options)
-    with pytest.raises(RuntimeError, match=reason):
+    with pytest.raises(ServerFault, match=reason):
         node.start()
-    assert "Failed to configure TLS. Check logs for more info." in node.log()
+    assert "Failed to configure TLS. Check logs for more info." in node.log
     node.stop()
 
 
@@ -354,7 +355,7 @@ def test_a_cluster_speaks_tls_everywhere(cluster_nodes: Callable[..., list[Node]
             other = int(str(slot)) - 1
             first.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", other, other, "NODE", second.must("CLUSTER", "MYID"))
             wait_for(lambda: b"success" in first.must("CLUSTER", "GETSLOTMIGRATIONS")[0], 30.0)
-            assert f"to 127.0.0.1:{ports[1]} by TLS begins" in nodes[0].log()
+            assert f"to 127.0.0.1:{ports[1]} by TLS begins" in nodes[0].log
     with nodes[0].client() as outside:
         moved = [outside("GET", f"key{number}") for number in range(20)]
         told = {reply.text.rsplit(":", 1)[1] for reply in moved if isinstance(reply, Refusal)}

@@ -59,7 +59,7 @@ def test_a_primary_with_an_untrusted_certificate_is_not_followed(
     replica = start_node(tls_port=free_port(), tls_replication="yes", **ours.options())
     with replica.client() as client:
         client.must("REPLICAOF", "127.0.0.1", port)
-        wait_for(lambda: "TLS: CERTIFICATE_VERIFY_FAILED" in replica.log(), 30.0)
+        wait_for(lambda: "TLS: CERTIFICATE_VERIFY_FAILED" in replica.log, 30.0)
         assert b"master_link_status:down" in client.raw("INFO", "replication")
         client.must("REPLICAOF", "NO", "ONE")
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import resource
-import signal
 import socket
 import struct
 from contextlib import suppress
@@ -30,7 +29,7 @@ def started():
 @pytest.fixture
 def cluster(started):
     for host in started.hosts:
-        if host.process_ended():
+        if host.ended:
             host.start()
     started.wait_until_healthy()
     return started
@@ -88,7 +87,7 @@ def test_a_request_that_outlasts_the_lease_releases_no_reply(cluster, requests):
 def test_a_primary_that_cannot_write_hands_over_and_returns_with_its_disk(cluster):
     primary = cluster.primary()
     assert answer(cluster, "SET", "large", "x" * 200_000) == "OK"  # more than its other files have
-    size = max(path.stat().st_size for path in primary.directory.glob("appendonlydir/*.incr.aof"))
+    size = max(path.stat().st_size for path in primary.folder.glob("appendonlydir/*.incr.aof"))
     resource.prlimit(primary.pid, resource.RLIMIT_FSIZE, (size, resource.RLIM_INFINITY))
     try:
         for _ in range(2):
@@ -105,14 +104,14 @@ def test_min_replicas_counts_the_copies_in_sync(cluster):
     primary = cluster.primary()
     replica = next(host for host in cluster.hosts if host is not primary)
     assert primary.ask("CONFIG", "SET", "min-replicas-to-write", 2) == "OK"
-    replica.signal(signal.SIGSTOP)
+    replica.pause()
     try:
         with suppress(OSError), primary.connect(primary.endpoint, *APP) as client:
             assert client("SET", "on-two-copies", 1) != "OK"
         refusal = first(primary.client, "SET", "a", 1, wanted=bool)
         assert refusal.text == "NOREPLICAS Not enough good replicas to write."
     finally:
-        replica.signal(signal.SIGCONT)
+        replica.resume()
         first(primary.client, "CONFIG", "SET", "min-replicas-to-write", 0)
 
 
@@ -120,7 +119,7 @@ def test_a_replica_is_not_in_sync_before_it_has_an_aof_and_stops_meanwhile(clust
     replica = next(host for host in cluster.hosts if host is not cluster.primary())
     replica.kill()
     assert answer(cluster, "MSET", *range(200)) == "OK"
-    for path in replica.directory.glob("appendonlydir/*"):
+    for path in replica.folder.glob("appendonlydir/*"):
         path.unlink()
     replica.options |= {"rdb-key-save-delay": 10**6, "save": ""}
     try:
@@ -137,7 +136,7 @@ def test_a_replica_is_not_in_sync_before_it_has_an_aof_and_stops_meanwhile(clust
 def test_a_restarted_primary_says_whom_it_waits_for_and_stops_meanwhile(cluster):
     primary = cluster.primary()
     for host in cluster.hosts:
-        host.signal(signal.SIGSTOP)
+        host.pause()
     for host in cluster.hosts:
         host.kill()
     primary.start()
@@ -155,7 +154,7 @@ def test_clients_that_reset_before_their_handshake_leave_no_trace(cluster):
         with socket.create_connection((primary.host, primary.endpoint)) as client:
             client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
     assert answer(cluster, "SET", "still", "here") == "OK"
-    assert "Traceback" not in primary.log()
+    assert "Traceback" not in primary.log
 
 
 def test_a_replica_says_so_while_it_loads():

@@ -68,7 +68,7 @@ return redis.sha1hex("")
 return redis.sha1hex(1)
 return redis.sha1hex(1,2)
 return redis.sha1hex({})
-redis.log()
+redis.log
 redis.log("x","y")
 redis.log(redis.LOG_WARNING)
 redis.log(redis.LOG_WARNING,"a",1,{})

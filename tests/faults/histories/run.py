@@ -75,7 +75,7 @@ def run(deployment: Deployment, seed: int, strike: Callable[[Storm, Workload], N
         except (AssertionError, OSError) as failure:
             found = {"no recovery": [f"{failure!r} {failure.__cause__ or ''}"]}
         found["an unexpected reply"] = [f"{times} times {text}" for text, times in load.surprises.most_common()]
-        found["a crash"] = [server.log()[-2000:] for server in world.servers if _has_crashed(server)]
+        found["a crash"] = [server.log[-2000:] for server in world.servers if _has_crashed(server)]
         found["no success"] = [] if load.done > len(load.history) / 10 else [f"{load.done} of {len(load.history)}"]
         outcomes = Counter(transaction.outcome.value for transaction in load.history)
         verdict = Verdict(outcomes, storm.counted, {kind: cases for kind, cases in found.items() if cases})
@@ -122,16 +122,14 @@ def _replicas_are_equal(world: Deployed) -> bool:
 
 
 def _has_crashed(server: Server) -> bool:
-    log = server.log()
-    return server.process_ended() or shows_crash(log) or "has lost a part" in log
+    log = server.log
+    return server.ended or shows_crash(log) or "has lost a part" in log
 
 
 def _keep_evidence(world: Deployed, load: Workload) -> Path:
     folder = Path(tempfile.mkdtemp(prefix="shardkv-histories-"))
     for server in world.servers:
-        shutil.copytree(
-            server.directory, folder / f"{server.host}-{server.port}", ignore=shutil.ignore_patterns("temp*")
-        )
+        shutil.copytree(server.folder, folder / f"{server.host}-{server.port}", ignore=shutil.ignore_patterns("temp*"))
     lines = [f"started at {load.started}", *map(str, sorted(load.history, key=lambda each: each.began))]
     (folder / "history").write_text("\n".join(lines))
     return folder

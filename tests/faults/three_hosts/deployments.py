@@ -32,7 +32,7 @@ class Trio:
     def start(self, host: int) -> None:
         """Start what does not run on a host."""
         for process in self.processes(host):
-            if process.process is None or process.process_ended():
+            if process.ended:
                 process.host = self.network.address(HOSTS[host])
                 with self.network.inside(HOSTS[host]):
                     process.start()
@@ -106,7 +106,7 @@ class _FromFile(Redis88):
     def __init__(self, *lines: str, sentinel: bool = False) -> None:
         super().__init__()
         self._sentinel = sentinel
-        (self.directory / "redis.conf").write_text("".join(f"{line}\n" for line in (f"port {self.port}", *lines)))
+        (self.folder / "redis.conf").write_text("".join(f"{line}\n" for line in (f"port {self.port}", *lines)))
 
     @property
     def command_line(self) -> list[str]:
