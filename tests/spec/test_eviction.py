@@ -427,6 +427,22 @@ def test_keys_that_are_there_when_the_policy_is_set_are_stamped_step_by_step(
     assert all(kv.db.values[key_slot(key)].stamp(key) for key in kv.db)
 
 
+def test_a_limit_raises_no_objection_before_all_keys_have_stamps_and_holds_afterwards(kv, monkeypatch):
+    monkeypatch.setattr(maxmemory, "FIRST_STAMPS", 0)
+    monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 0)  # one slot a step
+    fill(kv, 500)
+    limit = int(told(kv, "memory", "used_memory")) - 100 * len(VALUE)
+    limited(kv, "allkeys-lru", limit)
+    memory = kv.engine.keys.memory
+    fill(kv, 10, "more")
+    assert not memory.pressed
+    assert not memory.has_room(2 * limit)
+    assert kv("DBSIZE") == 510
+    while kv.engine.deadline is not None:
+        kv.wait(1)
+    assert 0 < kv("DBSIZE") < 450
+
+
 def test_used_memory_is_the_same_with_and_without_a_limit(kv: EngineClient) -> None:
     empty = int(told(kv, "memory", "used_memory"))
     fill(kv, 100)

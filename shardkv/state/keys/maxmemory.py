@@ -62,6 +62,7 @@ class MemoryLimit:
         self._usage_kind = ""
         self.footprint = footprint
         self._measured = 0  #: the accounted bytes at the last measurement
+        self._room = inf  #: the bytes that keys may take
         self.pressed = False  #: the limit is exceeded
         self.starved = False  #: the limit is exceeded and nothing can be evicted
         self._exceeded_since: float | None = None
@@ -112,11 +113,13 @@ class MemoryLimit:
             return False
         return any(database.usage is not None and database.usage.unstamped for database in self._databases.opened)
 
-    def _stamp(self, seconds: float) -> None:
-        if self._is_stamping:
-            stopwatch = self._time.stopwatch
-            until = stopwatch() + seconds
-            any(database.stamp_keys(lambda: stopwatch() >= until) for database in self._databases.opened)
+    def _stamp(self, seconds: float) -> bool:
+        """Stamp keys for this long. Returns whether that has stamped the last one."""
+        if not self._is_stamping:
+            return False
+        stopwatch = self._time.stopwatch
+        until = stopwatch() + seconds
+        return not any(database.stamp_keys(lambda: stopwatch() >= until) for database in self._databases.opened)
 
     # ---- measuring
 
@@ -135,7 +138,9 @@ class MemoryLimit:
         self.footprint.measure()
         self._measured = accounting.size
         maxmemory, exempt = self._config.maxmemory, self._known[-1]
-        limit = inf if not maxmemory or exempt else maxmemory - self.footprint.beside
+        self._room = inf if not maxmemory or exempt else maxmemory - self.footprint.beside
+        # Nothing can be evicted before all keys have stamps, and an alarm would keep requests off the lane until then.
+        limit = inf if self._is_stamping else self._room
         accounting.set_limits(limit, limit - self._spare(limit) // 2)
         if accounting.size > limit:
             self.alarm()
@@ -145,7 +150,7 @@ class MemoryLimit:
     def has_room(self, size: int) -> bool:
         """Whether ``size`` more bytes fit under the limit, after eviction if the policy allows it."""
         evicts = self._evicting.policy.order and not self.starved
-        return size + (0 if evicts else self.accounting.size) <= self.accounting.limit
+        return size + (0 if evicts else self.accounting.size) <= self._room
 
     def _spare(self, limit: float) -> int:
         """The reserve that eviction frees beyond what is needed, in bytes."""
@@ -206,7 +211,8 @@ class MemoryLimit:
 
     def tick(self) -> None:
         """Continue unfinished stamping or eviction."""
-        self._stamp(NEXT_STAMPS)
+        if self._stamp(NEXT_STAMPS):
+            self.measure()
         self.relieve()
 
     # ---- INFO
