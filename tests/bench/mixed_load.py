@@ -58,12 +58,13 @@ _REQUESTS: Final = (
 @dataclass(frozen=True, slots=True)
 class Scene:
     """``prepare(server, keys)`` comes first, and ``event`` is sent under load. ``new``: requests of a pipeline that
-    make a new string."""
+    make a new string. ``counter``: a field of INFO that grows if the scene takes place."""
 
     name: str
     prepare: Callable[[Server, int], None] | None = None
     event: str = ""
     new: int = 0
+    counter: str = "total_commands_processed"
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,19 +99,27 @@ def _add_expiring(server: Server, keys: int) -> None:
     send(server, ((b"SET", b"x:%d" % number, b"v", b"PXAT", at) for number in range(keys // 2)))
 
 
+def _thin_out(server: Server, keys: int) -> None:
+    """Leave thinly used pages: add strings, and delete three in four of them while nothing is moved."""
+    with server.client() as client:
+        client.must("CONFIG", "SET", "activedefrag", "no", "active-defrag-ignore-bytes", "10mb")
+        client.must("CONFIG", "SET", "maxmemory", 0, "active-defrag-cycle-min", 25)  # a node's effort
+    send(server, ((b"SET", b"t:%d" % number, _VALUE.encode()) for number in range(keys)))
+    send(server, ((b"DEL", b"t:%d" % number) for number in range(keys) if number % 4))
+
+
 def _limit_memory(server: Server, keys: int) -> None:
     with server.client() as client:
-        client.must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", 1 << 40)
-        time.sleep(3)  # a node counts its keys in the background
-        client.must("CONFIG", "SET", "maxmemory", _field(server, "used_memory"))
+        client.must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", _field(server, "used_memory"))
 
 
 SCENES: Final = (
     Scene("steady"),
     Scene("BGSAVE", event="BGSAVE"),
     Scene("the AOF is turned on", event="CONFIG SET appendonly yes"),
-    Scene("half as many keys expire at once", _add_expiring),
-    Scene("evicting; half of the requests add a key", _limit_memory, new=DEPTH // 2),
+    Scene("half as many keys expire at once", _add_expiring, counter="expired_keys"),
+    Scene("evicting; half of the requests add a key", _limit_memory, new=DEPTH // 2, counter="evicted_keys"),
+    Scene("compacting after deletions", _thin_out, "CONFIG SET activedefrag yes", counter="active_defrag_hits"),
 )
 
 
@@ -149,7 +158,7 @@ def _play(
             progress(f"mixed load: {type(server).__name__}, {scene.name}")
             if scene.prepare is not None:
                 scene.prepare(server, keys)
-            before = cpu_seconds(server)
+            counted, before = _field(server, scene.counter), cpu_seconds(server)
             waits = sorted(_waits(clients, loads[scene.new], scene.event))
             yield Figures(
                 (cpu_seconds(server) - before) / len(waits) / DEPTH * 1e6,
@@ -158,6 +167,7 @@ def _play(
                 (resident(server.pid) - empty) / 1e6,
                 _field(server, "rdb_last_cow_size") / 1e6 if scene.event == "BGSAVE" else 0.0,
             )
+            assert _field(server, scene.counter) > counted, f"{scene.name}: {scene.counter} has not grown"
             clients[0].run(encoded("CONFIG SET appendonly no"), 1)
 
 
