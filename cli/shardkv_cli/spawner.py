@@ -21,7 +21,7 @@ from collections.abc import Callable
 from importlib import import_module
 from threading import RLock
 from time import monotonic
-from typing import Any, NoReturn
+from typing import Any, Final, NoReturn
 
 from . import platforms
 
@@ -118,16 +118,27 @@ def _line(**message: object) -> bytes:
 
 # ---- the process
 
+#: With what they import, the modules that a node loads until it serves.
+_PRELOADED: Final = (
+    "encodings.idna",
+    "shardkv.engine.cluster.proxying",
+    "shardkv_cli.node_options",
+    "shardkv_node.app",
+    "shardkv_node.cluster.cluster",
+)
+
 
 def main(descriptor: int, program: str = "shardkv_cli.node") -> NoReturn:
     """Fork nodes until the client disconnects."""
     from shardkv_node.process.pinned_files import pin_installation
 
+    from shardkv.engine.lane import import_paths
     from shardkv.engine.modules.tables import tables_with
 
     # The slow part of a start is done once, before any fork.
-    for name in ("shardkv_node.app", "shardkv_node.cluster.cluster", "shardkv_cli.node_options"):
+    for name in _PRELOADED:
         import_module(name)
+    import_paths()
     start = import_module(program).start
     tables_with()
     pin_installation()

@@ -10,6 +10,7 @@ from ...extensions import is_compiled
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from types import ModuleType
 
     from ..engine import Engine
     from .core import Lane
@@ -48,6 +49,11 @@ PATHS: Final = (
 )
 
 
+def import_paths() -> list[ModuleType]:
+    """Those of ``PATHS`` that are compiled."""
+    return [import_module(f".{name}", __package__) for name in PATHS if is_compiled(f".{name}", __package__)]
+
+
 def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> Lane | None:
     """Attach a lane to the engine; None if it is not compiled. ``host``: see ``Lane``. ``stopwatch`` defaults to the
     system's monotonic clock."""
@@ -57,9 +63,8 @@ def make_lane(engine: Engine, host: Any, stopwatch: Callable[[], float] | None =
 
     engine.keys.databases.make_dense()
     lane = Lane(engine, host, stopwatch)
-    for name in PATHS:
-        if is_compiled(f".{name}", __package__):
-            import_module(f".{name}", __package__).install(lane)
+    for module in import_paths():
+        module.install(lane)
     engine.readiness.lane = lane
     engine.commands.nested_calls = partial(_make_inside, lane)
     return lane
