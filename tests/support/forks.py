@@ -10,6 +10,7 @@ import signal
 import subprocess
 import sys
 import threading
+from collections.abc import Iterable
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -53,15 +54,25 @@ def run_admin(
     *words: object, timeout: float = 120, folder: Path | None = None, **variables: str
 ) -> subprocess.CompletedProcess[str]:
     """Run ``shardkv-admin`` to its end, without input. A warning is an error."""
-    variables["PYTHONWARNINGS"] = "error"
+    return _run("admin", words, timeout, folder, variables | {"PYTHONWARNINGS": "error"})
+
+
+def run_node(folder: Path, *words: object) -> subprocess.CompletedProcess[str]:
+    """Run a ``shardkv-node`` that is expected to end by itself."""
+    return _run("node", words, 30, folder, {})
+
+
+def _run(
+    name: str, words: Iterable[object], timeout: float, folder: Path | None, variables: dict[str, str]
+) -> subprocess.CompletedProcess[str]:
     arguments = list(map(str, words))
     if not can_fork():
-        command = [sys.executable, "-m", "shardkv_cli.admin", *arguments]
+        command = [sys.executable, "-m", f"shardkv_cli.{name}", *arguments]
         options = {"cwd": folder, "env": os.environ | variables, "stdin": subprocess.DEVNULL, "timeout": timeout}
         return subprocess.run(command, capture_output=True, text=True, check=False, **options)
     with TemporaryDirectory() as scratch:
         output, errors = Path(scratch, "output"), Path(scratch, "errors")
-        program = fork("shardkv-admin", arguments, folder or Path.cwd(), output, errors, **variables)
+        program = fork(f"shardkv-{name}", arguments, folder or Path.cwd(), output, errors, **variables)
         try:
             code = program.wait(timeout)
         finally:

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import json
 import socket
-import subprocess
-import sys
 import time
 from collections.abc import Iterator
 from threading import Thread
@@ -16,6 +14,7 @@ from shardkv_testing.cluster import Cluster
 
 from tests.faults.stories import Story, cut_a_primary_off, kill_a_primary, order_a_failover, stop_a_primary, tell
 from tests.faults.world import NODE_TIMEOUT_MS, World
+from tests.support.forks import run_admin
 from tests.support.namespaces import Network, why_not
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client
@@ -102,11 +101,8 @@ def test_replies_of_io_threads_wait_for_the_replica(shard: tuple[Server, Server]
 
 def test_status_shows_which_replicas_are_in_sync(shard: tuple[Server, Server]) -> None:
     primary, replica = shard
-    done = subprocess.run(
-        [sys.executable, "-m", "shardkv_cli.admin", "status", f"127.0.0.1:{primary.port}", "--json"],
-        check=True,
-        capture_output=True,
-    )
+    done = run_admin("status", f"127.0.0.1:{primary.port}", "--json")
+    done.check_returncode()
     nodes = {node["address"]: node for node in json.loads(done.stdout)["nodes"]}
     told = nodes[f"127.0.0.1:{primary.port}"]
     assert told["durability"] == "agreed"

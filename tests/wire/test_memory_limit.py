@@ -12,7 +12,7 @@ from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import digests_agree, link_to, replication
 from tests.support.wire import Client
 
-pytestmark = [pytest.mark.wire, pytest.mark.unforked]
+pytestmark = pytest.mark.wire
 
 VALUE = "x" * 300
 LIMIT = 6 * 2**20
@@ -21,13 +21,15 @@ LIMITED = {**SETTINGS, "maxmemory": LIMIT, "maxmemory_policy": "allkeys-lru", "r
 
 def write(client: Client, count: int, name: str = "key") -> None:
     """Strings, and a few of each other type among them."""
-    for number in range(count):
-        client.must("SET", f"{name}:{number}", VALUE)
-        if number % 20 == 0:
-            client.must("RPUSH", f"list:{name}:{number}", VALUE, "b")
-            client.must("HSET", f"hash:{name}:{number}", "field", VALUE)
-            client.must("ZADD", f"zset:{name}:{number}", 1, VALUE)
-            client.must("SETEX", f"brief:{name}:{number}", 1000, VALUE)
+    for first in range(0, count, 20):
+        replies = client.pipeline([
+            *(("SET", f"{name}:{number}", VALUE) for number in range(first, first + 20)),
+            ("RPUSH", f"list:{name}:{first}", VALUE, "b"),
+            ("HSET", f"hash:{name}:{first}", "field", VALUE),
+            ("ZADD", f"zset:{name}:{first}", 1, VALUE),
+            ("SETEX", f"brief:{name}:{first}", 1000, VALUE),
+        ])  # fmt: skip
+        assert replies == [*["OK"] * 20, 2, 1, 1, "OK"]
 
 
 def stats(client: Client) -> dict[str, str]:
@@ -86,6 +88,7 @@ def test_a_replica_counts_the_keys_of_its_full_sync() -> None:
         assert 1000 * len(VALUE) < there == here
 
 
+@pytest.mark.unforked
 @pytest.mark.skipif(PURE, reason="it tests the compiled allocator")
 def test_the_memory_of_deleted_keys_goes_back_to_the_system_but_not_while_a_child_saves() -> None:
     count, size = 20_000, 2000

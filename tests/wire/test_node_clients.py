@@ -9,6 +9,7 @@ from collections.abc import Callable
 import pytest
 import redis
 
+from tests.support.forks import run_admin
 from tests.support.processes import Node
 
 pytestmark = pytest.mark.wire
@@ -102,8 +103,7 @@ def test_coredis_under_trio(node: Node) -> None:
 def test_a_cluster_as_coredis_and_redis_cli_see_it(cluster_nodes: Callable[..., list[Node]]) -> None:
     nodes = cluster_nodes(3, cluster_node_timeout=2000)
     places = [f"127.0.0.1:{node.port}" for node in nodes]
-    command = [sys.executable, "-m", "shardkv_cli.admin", "create-cluster", *places, "--replicas", "0", "--yes"]
-    subprocess.run(command, check=True, capture_output=True, timeout=60)
+    run_admin("create-cluster", *places, "--replicas", 0, "--yes").check_returncode()
 
     run_script(CLUSTER, nodes[0].port)
     assert [cli(node.port, "-c", "GET", "key:7").strip() for node in nodes] == ["7"] * 3

@@ -16,21 +16,22 @@ import pytest
 from shardkv_cli.node import start
 
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
+from tests.support.forks import run_node
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
-pytestmark = [pytest.mark.wire, pytest.mark.unforked]
+pytestmark = pytest.mark.wire
 
 Start = Callable[..., Node]
 NODE = (sys.executable, "-m", "shardkv_cli.node")
 LOG_LINE = re.compile(r"\d+:[MC] \d{2} [A-Z][a-z]{2} \d{4} \d{2}:\d{2}:\d{2}\.\d{3} [.\-*#] \S.*")
 
 
-def run(folder: Path, *words: object, stdin: str = "") -> subprocess.CompletedProcess[str]:
-    """Runs a node that is expected to end by itself."""
+def run(folder: Path, *words: object) -> subprocess.CompletedProcess[str]:
+    """Runs a new program that is expected to end by itself."""
     return subprocess.run(
-        [*NODE, *map(str, words)], cwd=folder, input=stdin, capture_output=True, text=True, timeout=30, check=False
+        [*NODE, *map(str, words)], cwd=folder, input="", capture_output=True, text=True, timeout=30, check=False
     )
 
 
@@ -91,17 +92,17 @@ def test_a_bad_option_elsewhere_is_reported_as_well(refused: Refused) -> None:
 def test_an_unavailable_resource_ends_the_start_with_one_clear_log_line(tmp_path: Path) -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
-        done = run(tmp_path, "--port", port, "--bind", "127.0.0.1")
+        done = run_node(tmp_path, "--port", port, "--bind", "127.0.0.1")
         assert done.returncode == 1
         assert "bind: Address already in use" in done.stdout
         assert messages(done.stdout)[-1] == f"Failed listening on port {port} (tcp), aborting."
-        done = run(tmp_path, "--port", port, "--bind", "127.0.0.1", "--logfile", "node.log")
+        done = run_node(tmp_path, "--port", port, "--bind", "127.0.0.1", "--logfile", "node.log")
         assert f"failed listening on port {port}" in done.stderr
         assert f"Failed listening on port {port}" in (tmp_path / "node.log").read_text()
-    done = run(tmp_path, "--port", 61500, "--cluster-enabled", "yes")
+    done = run_node(tmp_path, "--port", 61500, "--cluster-enabled", "yes")
     assert done.returncode == 1
     assert "cluster bus port would be 71500" in messages(done.stdout)[-1]
-    done = run(tmp_path, "--port", 0)
+    done = run_node(tmp_path, "--port", 0)
     assert done.returncode == 1
     assert messages(done.stdout)[-1] == "Configured to not listen anywhere, exiting."
 
@@ -140,6 +141,7 @@ def test_options_come_from_file_standard_input_and_command_line_in_that_order(tm
         assert process.wait(10) == 0
 
 
+@pytest.mark.unforked
 def test_the_lines_that_others_wait_for_come_in_order(start_node: Start) -> None:
     node = start_node()
     log = node.log
@@ -149,6 +151,7 @@ def test_the_lines_that_others_wait_for_come_in_order(start_node: Start) -> None
 
 
 @pytest.mark.parametrize("name", ["SIGTERM", "SIGINT"])
+@pytest.mark.unforked
 def test_a_signal_ends_a_node_with_many_clients_in_good_order(start_node: Start, name: str) -> None:
     node = start_node()
     clients = [node.client() for _ in range(200)]
@@ -210,6 +213,7 @@ def test_a_second_signal_removes_a_snapshot_that_was_only_just_created():
         assert list(node.folder.glob("*.rdb")) == []
 
 
+@pytest.mark.unforked
 def test_shutdown_ends_the_process_with_code_0(start_node: Start) -> None:
     node = start_node()
     with node.client() as client:

@@ -14,7 +14,7 @@ from tests.support.ports import free_port
 from tests.support.processes import FileNode, Node, wait_for
 from tests.support.wire_replies import Refusal
 
-pytestmark = [pytest.mark.wire, pytest.mark.unforked]
+pytestmark = pytest.mark.wire
 
 Start = Callable[..., Node]
 Cluster = Callable[..., list[Node]]
@@ -30,6 +30,7 @@ def children(pid: int) -> list[int]:
     return [int(word) for word in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
+@pytest.mark.unforked
 def test_the_title_follows_the_template_and_the_port(start_node: Start) -> None:
     node = start_node(bind="127.0.0.1 -::1")
     assert title(node.pid) == f"shardkv-node 127.0.0.1:{node.port}"
@@ -44,6 +45,7 @@ def test_the_title_follows_the_template_and_the_port(start_node: Start) -> None:
         assert title(node.pid) == f"shardkv-node|{port}|0||-|{{}}"
 
 
+@pytest.mark.unforked
 def test_a_cluster_node_and_a_child_are_named_as_such(start_node: Start) -> None:
     node = start_node(cluster_enabled="yes", cluster_require_full_coverage="no", rdb_key_save_delay=10_000)
     assert title(node.pid) == f"shardkv-node *:{node.port} [cluster]"
@@ -58,6 +60,7 @@ def test_a_cluster_node_and_a_child_are_named_as_such(start_node: Start) -> None
         client.send("SHUTDOWN", "NOSAVE")
 
 
+@pytest.mark.unforked
 def test_without_a_title_the_command_line_stays(start_node: Start) -> None:
     node = start_node(set_proc_title="no")
     assert "shardkv_cli.node" in title(node.pid)
@@ -189,6 +192,7 @@ def test_renamed_commands_are_known_by_their_new_names_only(tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize("logfile", ["", "node.log"])
+@pytest.mark.unforked
 def test_a_crash_leaves_the_stacks_in_the_log(start_node: Start, tmp_path: Path, logfile: str) -> None:
     node = start_node(dir=str(tmp_path), logfile=logfile)
     node.signal(signal.SIGSEGV)
@@ -199,6 +203,7 @@ def test_a_crash_leaves_the_stacks_in_the_log(start_node: Start, tmp_path: Path,
     assert "shardkv_node/app.py" in log
 
 
+@pytest.mark.unforked
 def test_crash_log_enabled_no_suppresses_the_crash_report(start_node: Start) -> None:
     node = start_node()
     with node.client() as client:

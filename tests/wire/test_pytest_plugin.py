@@ -12,12 +12,15 @@ from tests.support.ports import free_port
 
 pytestmark = pytest.mark.wire
 
+#: Plugins of this environment that take a third of a short run.
+_UNRELATED = ("-p", "no:hypothesispytest", "-p", "no:anyio")
+
 
 def run(folder: Path, tests: str, *words: str, ini: str = "") -> str:
     """pytest's output for these tests."""
     (folder / "test_it.py").write_text(tests)
     (folder / "pytest.ini").write_text(f"[pytest]\n{ini}")
-    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *words]
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *_UNRELATED, *words]
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=120, check=False).stdout
 
 

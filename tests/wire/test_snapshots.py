@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import signal
-import subprocess
 from collections.abc import Callable
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from shardkv.persist.rdb import opcodes
 from shardkv.persist.rdb.primitives import plain_string
 from shardkv.persist.snapshots import MISCONF
 from shardkv.values.listpack import encode as make_listpack
+from tests.support.forks import run_node
 from tests.support.old_rdb import make_file, make_key
 from tests.support.ports import free_port
 from tests.support.processes import Node, OptionValue, wait_for, wait_for_data
@@ -331,8 +331,7 @@ def test_a_file_that_cannot_be_loaded_is_refused_in_one_line_and_left_alone(star
     for number, (reason, data) in enumerate(broken.items()):
         file.write_bytes(data)
         log = file.with_name(f"refused-{number}.log")
-        words = [*node.command_line, "--logfile", str(log), "--port", str(free_port())]
-        done = subprocess.run(words, capture_output=True, text=True, timeout=30, check=False)
+        done = run_node(node.folder, "--bind", node.host, "--port", free_port(), "--logfile", log)
         assert done.returncode == 1
         assert done.stderr.count("\n") == 1, done.stderr
         lines = log.read_text().splitlines()

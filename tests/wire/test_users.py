@@ -3,27 +3,23 @@
 from __future__ import annotations
 
 import subprocess
-import sys
 from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
-from tests.support.forks import run_admin
+from tests.support.forks import run_admin, run_node
 from tests.support.processes import FileNode, Node, wait_for
 from tests.support.wire_replies import Refusal
 
 pytestmark = pytest.mark.wire
 
 Start = Callable[..., Node]
-NODE = (sys.executable, "-m", "shardkv_cli.node")
 
 
 def said(folder: Path, *words: object) -> str:
     """The output of a node that is expected not to start."""
-    ended = subprocess.run(
-        [*NODE, *map(str, words)], cwd=folder, capture_output=True, text=True, timeout=30, check=False
-    )
+    ended = run_node(folder, *words)
     assert ended.returncode == 1
     return ended.stdout + ended.stderr
 
