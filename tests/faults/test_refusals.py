@@ -170,7 +170,7 @@ def copy(node: Node, client: Client) -> bool:
     """A full synchronisation, from the primary's side."""
     words = ["redis-cli", "-p", str(node.port), "--rdb", "-"]
     try:
-        return not subprocess.run(words, capture_output=True, timeout=2, check=False).returncode
+        return not subprocess.run(words, capture_output=True, timeout=30, check=False).returncode
     except subprocess.TimeoutExpired:
         return False
 

@@ -35,7 +35,7 @@ _FILES: Final = (
     "pipe", "pipe2", "fork", "waitpid", "kill", "chdir", "chmod",
 )  # fmt: skip
 _SOCKETS: Final = (
-    "accept", "connect", "bind", "listen", "send", "recv", "setsockopt", "getsockname", "getpeername", "dup",
+    "_accept", "connect", "bind", "listen", "send", "recv", "setsockopt", "getsockname", "getpeername", "dup",
 )  # fmt: skip
 
 
@@ -104,7 +104,7 @@ class Surroundings:
         for name in _FILES:
             setattr(os, name, self._guarded(name, getattr(os, name)))
         for name in _SOCKETS:
-            setattr(socket.socket, name, self._guarded(f"socket.{name}", getattr(socket.socket, name)))
+            setattr(socket.socket, name, self._guarded(f"socket.{name.lstrip('_')}", getattr(socket.socket, name)))
         self._guard_files()
         self._guard_new_sockets()
         self._guard_threads()

@@ -199,6 +199,8 @@ class Production:
         """A connection to the endpoint ports of the running hosts in turns."""
         self._turn += 1
         hosts = self.running()
+        if not hosts:
+            raise ConnectionRefusedError("no host is running")
         host = hosts[self._turn % len(hosts)]
         return host.connect(host.endpoint, *login, resp3=resp3, timeout=timeout)
 

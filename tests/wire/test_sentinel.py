@@ -28,7 +28,8 @@ class Sentinel(Server):
             f"bind {self.host}",
             f"dir {self.folder}",
             f"sentinel monitor {NAME} {watched.host} {watched.port} 1",
-            f"sentinel down-after-milliseconds {NAME} 500",
+            # More than the second that Sentinel may take to connect to the primary that it has promoted.
+            f"sentinel down-after-milliseconds {NAME} 2000",
             f"sentinel failover-timeout {NAME} 5000",
         )
         self.path = self.folder / "sentinel.conf"
