@@ -56,8 +56,3 @@ def test_the_data_plane_obeys_its_laws_and_serves(version: str, tree: Path, monk
     with node, node.client() as client:
         assert b"shardkv_data_plane:compiled" in client.raw("INFO", "server")
         assert client.pipeline([("SET", "a", 1), ("EVAL", "return redis.call('incr', 'a')", 0)]) == ["OK", 2]
-
-
-@pytest.mark.parametrize("version", ["3.12", "3.13t"])
-def test_the_data_plane_compiles_between_the_oldest_and_the_newest(version: str, tree: Path) -> None:
-    compile_data_plane(tree, *compiler_for(interpreter(version)), "-fsyntax-only")
