@@ -115,8 +115,8 @@ def _limit_memory(server: Server, keys: int) -> None:
 
 SCENES: Final = (
     Scene("steady"),
-    Scene("BGSAVE", event="BGSAVE"),
-    Scene("the AOF is turned on", event="CONFIG SET appendonly yes"),
+    Scene("BGSAVE", event="BGSAVE", counter="rdb_saves"),
+    Scene("the AOF is turned on", event="CONFIG SET appendonly yes", counter="aof_rewrites"),
     Scene("half as many keys expire at once", _add_expiring, counter="expired_keys"),
     Scene("evicting; half of the requests add a key", _limit_memory, new=DEPTH // 2, counter="evicted_keys"),
     Scene("compacting after deletions", _thin_out, "CONFIG SET activedefrag yes", counter="active_defrag_hits"),
