@@ -27,6 +27,7 @@ SECOND_COMMIT = "12a6948cb3e1f375f57a0f1277afc45e330e3e36"
 THIRD_COMMIT = "06737c1659f9ad0bfebea84abd8eae3fe9a2957d"
 FOURTH_COMMIT = "3272ca44761e41e2b32a1dec9d2ddecc73e0305d"
 FIFTH_COMMIT = "783d850f945740515840a6585a4bf38745d9cb99"
+SIXTH_COMMIT = "9e05262bf8a7e89cb71c682754405016a6d25527"
 
 
 @cache
@@ -82,6 +83,13 @@ class FifthReleasedNode(ReleasedNode):
     """A node of the fifth release, the first with endpoint ports; also not compiled."""
 
     commit = FIFTH_COMMIT
+    version = "0.5.0"
+
+
+class SixthReleasedNode(ReleasedNode):
+    """A node of the sixth release, the first that resumes replication after a restart; also not compiled."""
+
+    commit = SIXTH_COMMIT
     version = "0.5.0"
 
 
