@@ -72,6 +72,7 @@ spec:
               --cluster-seeds, "kv:7000",
               --cluster-node-timeout, "2000",
               --durability, quorum,
+              --min-replicas-to-write, "1",
               --appendonly, "yes",
               --repl-backlog-size, 256mb,
               --maxmemory, 1280mb, # 1 GB for the data, plus the backlog
