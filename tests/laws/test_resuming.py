@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from random import Random
 
 from hypothesis import given
@@ -27,7 +28,7 @@ class Logged:
         self.file += self.recorder.give() + self.marks.marks(replication.written(), replication.point())
 
 
-def restarted(world, data, *, as_replica):
+def restarted(world, data):
     node = world.node(**{"repl-timeout": "3600"})
     replay, marks, reader = Replay(node.engine), MarkReader(), AofReader()
     for run in [*reader.feed(data), *reader.held_back()]:
@@ -37,7 +38,7 @@ def restarted(world, data, *, as_replica):
         elif run.mark is not None:
             marks.mark(run.mark)
     if marks.point is not None:
-        node.replication.restore(marks.point, [], complete=True, copy=as_replica)
+        node.replication.restore(marks.point)
     return node
 
 
@@ -63,10 +64,10 @@ def three_nodes():
     return world, logged
 
 
-def rejoin(world, gone, primary, length, *, as_replica):
+def rejoin(world, gone, primary, length):
     """Restart a node from so much of its file, and return whether it has needed a full sync."""
     before = primary.replication.syncs.full
-    node = restarted(world, gone.file[:length], as_replica=as_replica)
+    node = restarted(world, gone.file[:length])
     node("REPLICAOF", primary.name, 1)
     primary("INCR", "afterwards")
     world.settle(120)
@@ -89,7 +90,7 @@ def test_a_replica_needs_no_full_sync_unless_its_file_was_cut(seed, is_cut):
     play(world, first.node, [], rng, 10)
     world.settle()
     length = rng.randrange(len(second.file)) if is_cut else len(second.file)
-    assert not rejoin(world, second, first.node, length, as_replica=True) or is_cut
+    assert not rejoin(world, second, first.node, length) or is_cut
 
 
 @given(st.integers(0, 1 << 32), st.booleans())
@@ -97,14 +98,16 @@ def test_a_former_primary_needs_one_only_for_writes_that_its_successor_lacks(see
     rng, (world, logged) = Random(seed), three_nodes()
     first, second, third = logged
     play(world, first.node, logged, rng, 20)
-    has_tail = first.node.replication.written() > second.node.offset
     leave(world, first)
+    # If the database has changed in the file's last round, its point includes a ping that has followed the last write.
+    marked = int(re.findall(rb"#R:\w+:(\d+)", first.file)[-1])
+    has_tail = max(first.node.replication.written(), marked) > second.node.offset
     second.node("REPLICAOF", "NO", "ONE")
     third.node("REPLICAOF", second.node.name, 1)
     play(world, second.node, [], rng, 10)
     world.settle()
     length = rng.randrange(len(first.file)) if is_cut else len(first.file)
-    assert not rejoin(world, first, second.node, length, as_replica=False) or is_cut or has_tail
+    assert not rejoin(world, first, second.node, length) or is_cut or has_tail
 
 
 @given(st.integers(0, 1 << 32))
@@ -119,7 +122,7 @@ def test_a_file_with_two_histories_is_never_taken_for_the_wrong_one(seed):
     leave(world, second)
     play(world, first.node, [], rng, 20)
     world.settle()
-    rejoin(world, second, first.node, rng.randint(begun, len(second.file)), as_replica=False)
+    rejoin(world, second, first.node, rng.randint(begun, len(second.file)))
 
 
 def test_a_script_that_keeps_a_write_from_the_aof_rules_out_a_partial_sync():
@@ -131,4 +134,22 @@ def test_a_script_that_keeps_a_write_from_the_aof_rules_out_a_partial_sync():
     second.node("REPLICAOF", "NO", "ONE")
     third.node("REPLICAOF", second.node.name, 1)
     world.settle()
-    assert rejoin(world, first, second.node, len(first.file), as_replica=False)
+    assert rejoin(world, first, second.node, len(first.file))
+
+
+@given(st.integers(0, 2), st.integers(0, 2), st.booleans())
+def test_a_restarted_primary_selects_the_database_of_its_first_write(before, after, has_sent_snapshot):
+    world, (first, second, third) = three_nodes()
+    first.node("SELECT", before)
+    first.node("SET", "job", "old")
+    if has_sent_snapshot:
+        world.node()("REPLICAOF", first.node.name, 1)
+    world.settle()
+    leave(world, first)
+    primary = restarted(world, first.file)
+    primary.name = first.node.name
+    primary("SELECT", after)
+    primary("SET", "job", "new")
+    world.settle(120)
+    assert primary.replication.syncs.full == 0
+    assert digest(primary) == digest(second.node) == digest(third.node)

@@ -100,7 +100,9 @@ def stored_revisions(loader: RdbLoader) -> Definitions:
     return Definitions.unpack(loader.remarks[FIELD]) if FIELD in loader.remarks else Definitions({})
 
 
-def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple[RdbLoader, dict[int, Database]]:
+def load_aside(
+    path: Path, config: Config, now: int, served: bytearray, *, keep_expired: bool = False
+) -> tuple[RdbLoader, dict[int, Database]]:
     """Load a file synchronously into separate databases. Raises LoadFault."""
     found: dict[int, Database] = {}
 
@@ -115,7 +117,7 @@ def load_aside(path: Path, config: Config, now: int, served: bytearray) -> tuple
     if file is None:
         raise LoadFault(f"The snapshot {path} cannot be read: it does not exist")
     with file:
-        loader = RdbLoader(config, database, now, size=size_of(file))
+        loader = RdbLoader(config, database, now, keep_expired=keep_expired, size=size_of(file))
         for _ in load_steps(file, loader, path):
             pass
     return loader, found

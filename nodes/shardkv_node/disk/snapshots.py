@@ -72,7 +72,8 @@ class Snapshots:
         self.replication_remarks: Callable[[], Remarks] = no_aux_fields
         """Returns a snapshot's replication AUX fields (``repl-id`` ...)."""
         self.remarks: dict[bytes, bytes] = {}  #: the AUX fields of the last file loaded
-        self.left_out: list[tuple[int, bytes]] = []  #: its expired keys (``RdbLoader.left_out``)
+        #: the expired keys of that file that were not loaded; None if it is not known which keys were left out
+        self.left_out: list[tuple[int, bytes]] | None = []
         self._file: BinaryIO | None = None
 
     # ---- saving
@@ -257,8 +258,7 @@ class Snapshots:
             finally:
                 gc.enable()
                 gc.freeze()
-        if not self.is_replica():  # a replica gets what it has missed from its primary
-            engine.sharding.revisions.saved_at = stored_revisions(loader).saved_at
+        engine.sharding.revisions.saved_at = stored_revisions(loader).saved_at
         engine.end_loading()
         self._loaded(loader)
         self._log("notice", f"DB loaded from disk: {clock.stopwatch() - started:.3f} seconds")
@@ -268,6 +268,8 @@ class Snapshots:
         engine, config, progress = self._engine, self._config, self._engine.readiness.progress
         assert progress is not None
         find = database_finder(config.databases, engine.keys.databases.open)
+        # Only a standalone primary is sure to serve these data as they are, so only it leaves out expired keys.
+        is_standalone_primary = not config.cluster_enabled and not engine.replication.is_replica
         # Replicas can resume from the snapshot's offset if they are sent deletions for its expired keys, provided these
         # fit in the backlog.
         remembered = config.repl_backlog_size
@@ -275,7 +277,7 @@ class Snapshots:
             config,
             find,
             clock.unix_ms(),
-            keep_expired=self.is_replica(),
+            keep_expired=not is_standalone_primary,
             size=progress.total,
             remembered_max=remembered,
         )
@@ -289,14 +291,6 @@ class Snapshots:
         self._restore_definitions(loader)
         return loader
 
-    def is_replica(self) -> bool:
-        """Whether this node loads as a replica. It then keeps expired keys, since the primary may have extended their
-        TTL."""
-        engine = self._engine
-        if engine.sharding.cluster is not None:
-            return bool(engine.sharding.cluster.view.me.is_replica)
-        return engine.replication.address is not None or self._config.replicaof is not None
-
     def _restore_definitions(self, loader: RdbLoader, *, flush: bool = True, replace: bool = False) -> None:
         try:
             restore_definitions(self._engine, loader, flush=flush, replace=replace)
@@ -306,7 +300,10 @@ class Snapshots:
     def reload(self, *, flush: bool, merge: bool) -> None:
         """See ``shardkv.state.world.World``. Raises LoadFault."""
         engine = self._engine
-        loader, found = load_aside(self.path, self._config, engine.time.now, engine.sharding.served)
+        is_replicated = engine.replication.is_replica or engine.replication.history.backlog is not None
+        loader, found = load_aside(
+            self.path, self._config, engine.time.now, engine.sharding.served, keep_expired=is_replicated
+        )
         if not flush and not merge:
             self._refuse_known(found)
         self._restore_definitions(loader, flush=flush, replace=merge)
@@ -335,7 +332,8 @@ class Snapshots:
         state.loaded_keys, state.expired_keys = loader.keys, loader.expired
         state.settled = self._engine.keys.databases.changes
         self.remarks = remarks
-        self.left_out = loader.left_out
+        is_known = len(loader.left_out) == loader.expired and not loader.reader.importing
+        self.left_out = loader.left_out if is_known else None
         log_repairs(loader, f"The snapshot {self.path}", self._log)
         version = remarks.get(b"redis-ver", b"?").decode("utf-8", "backslashreplace")
         self._log("notice", f"Loading RDB produced by version {version}")

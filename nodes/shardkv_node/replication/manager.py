@@ -101,10 +101,9 @@ class ReplicationManager:
         if len(replication_id) == 40 and offset is not None:
             selected = number(remarks.get(b"repl-stream-db")) or 0
             point = ResumePoint(replication_id.decode("ascii", "replace"), offset, selected)
-        if point is not None and point.database < self._engine.config.databases:
-            left_out, self._snapshots.left_out = self._snapshots.left_out, []
-            complete = len(left_out) == self._engine.readiness.snapshots.expired_keys
-            self._replication.restore(point, left_out, complete=complete, copy=self._snapshots.is_replica())
+        left_out, self._snapshots.left_out = self._snapshots.left_out, []
+        if point is not None and left_out is not None and point.database < self._engine.config.databases:
+            self._replication.restore(point, left_out)
         if (address := self._replication.address or self._engine.config.replicaof) is not None:
             self._replication.replicate_from(*address)
         if self._engine.config.cluster_enabled:

@@ -73,7 +73,12 @@ class Intake:
         config = self._engine.config
         database = self._database_aside if self._builds_aside else self._engine.keys.databases.open
         return RdbLoader(
-            config, database_finder(config.databases, database), clock.unix_ms(), keep_expired=True, size=size
+            config,
+            database_finder(config.databases, database),
+            clock.unix_ms(),
+            keep_expired=True,
+            keep_importing=True,
+            size=size,
         )
 
     def _new_proof(self, size: int | None, *, checked: bool) -> RdbProof:

@@ -48,12 +48,13 @@ class RdbLoader:
         now: int,
         *,
         keep_expired: bool = False,
+        keep_importing: bool = False,
         size: int | None = None,
         remembered_max: int = 0,
     ) -> None:
         self._config = config
         take = None if load_keys is None else self._take
-        self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take, keep_importing=keep_expired)
+        self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take, keep_importing=keep_importing)
         self._database = database
         self._current: Database | None = None
         self._filled: list[Database] = []

@@ -37,7 +37,7 @@ from .acknowledgements import Acknowledgements
 from .downstream import Downstream, replica_name
 from .failover import Failover
 from .full_sync import Synchronizing
-from .propagation import Propagation
+from .propagation import Propagation, deletion
 from .redirection import Endpoint, redirection
 from .shutdown import Stopping
 from .upstream import Upstream
@@ -94,6 +94,8 @@ class Replication:
         self.loaded: int | None = None  #: ``written`` of a primary that has yet to serve
         self._restarted_at: ResumePoint | None = None  #: of the loaded data, until this node follows a primary
         self.copy_id = downstream.new_id()  #: identifies this node's copy of the data (``cluster.quorum.in_sync``)
+        #: by client of this replica: the name of its comparison, and the answers that it has yet to fetch
+        self.comparisons: dict[Session, tuple[bytes, list[bytes]]] = {}
         self.failover = Failover(
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
         )
@@ -121,8 +123,9 @@ class Replication:
             self.downstream.share(data)
 
     def gone(self, session: Session) -> None:
-        """Clean up after a disconnected client that was a replica or was blocked in WAIT."""
+        """Clean up after a disconnected client that was a replica, was blocked in WAIT, or compared copies."""
         self.acks.forget(session)
+        self.comparisons.pop(session, None)
         replica = session.replica
         if replica is None or replica.phase is None:
             return
@@ -193,10 +196,9 @@ class Replication:
         self.downstream.transport.follow()
 
     def _return_to_loaded_history(self, link: Session) -> None:
-        """A node that has written nothing since its start is still a copy of the history in its files, even if it has
-        started as a primary under a new ID."""
+        """A node that has written nothing since its start is still a copy of the history in its files."""
         history, point, self._restarted_at = self.history, self._restarted_at, None
-        if point is None or point.offset != history.offset or point.id not in (history.id, history.id2):
+        if point is None or point.offset != history.offset or point.id != history.id2:
             return
         if not self.primary.replicas:
             history.id, history.known = point.id, True
@@ -265,24 +267,22 @@ class Replication:
         self.history.keep(self._config.repl_backlog_size)
         self.failover.succeeded()
 
-    def restore(self, point: ResumePoint, left_out: Sequence[tuple[int, bytes]], *, complete: bool, copy: bool) -> None:
-        """Adopt the replication ID and offset of loaded data. A replica (``copy``) continues from there. A primary
-        keeps them as its secondary ID and propagates the deletion of ``left_out``, the keys that had expired, provided
-        that this list is ``complete``."""
+    def restore(self, point: ResumePoint, deleted: Sequence[tuple[int, bytes]] = ()) -> None:
+        """Continue the history of the loaded data under a new ID, whatever this node's role is. ``replicate_from``
+        returns to the old ID. ``deleted``: the expired keys that were not loaded, which the replicas must delete too.
+
+        The stream's encoder knows no selected database, so the first write is preceded by SELECT."""
         history = self.history
-        history.offset, history.stream.database, self._restarted_at = point.offset, point.database, point
-        if copy:
-            history.id = point.id
-            history.known = True
-        elif complete:
-            history.id2, history.second_offset = point.id, point.offset + 1
-            history.keep(self._config.repl_backlog_size)
-            self.primary.empty_since = self._time.now
-            self.downstream.listen()
-            verb = b"UNLINK" if self._config.lazyfree_lazy_expire else b"DEL"
-            for index, key in left_out:
-                self.downstream.feed(self._keys.databases.open(index), [verb, key])
-            self.flush()
+        history.offset, self._restarted_at = point.offset, point
+        history.id2, history.second_offset = point.id, point.offset + 1
+        history.backlog = None
+        history.keep(self._config.repl_backlog_size)
+        self.primary.empty_since = self._time.now
+        self.downstream.listen()
+        verb = deletion(lazily=self._config.lazyfree_lazy_expire)
+        for index, key in deleted:
+            self.downstream.feed(self._keys.databases.open(index), [verb, key])
+        self.flush()
 
     def resume(self, written: int) -> None:
         """A cluster node has loaded data whose last write had this offset."""
