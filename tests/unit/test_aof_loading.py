@@ -14,6 +14,7 @@ from shardkv_node.disk.loading import LoadFault
 
 from shardkv.config import Config
 from shardkv.engine.lane import make_lane
+from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import encode
 from tests.support.engine_client import EngineClient
@@ -277,3 +278,25 @@ def test_a_command_may_have_as_many_words_as_a_request(tmp_path: Path) -> None:
     log = Log(tmp_path, b"", SET_A + b"*1100000\r\n$3\r\nDEL\r\n" + b"$1\r\na\r\n" * 1000)
     assert log.load()("GET", "a") == "1"
     assert log.file(1) == SET_A  # the rest is an incomplete command, not a damaged one
+
+
+def test_a_resume_point_holds_only_for_the_exact_bytes_of_all_files(tmp_path: Path) -> None:
+    checksum, marks, point = RunningChecksum(), MarkWriter(), ResumePoint("a" * 40, 2, 0)
+    checksum.add(SET_A)
+    checksum.end_file()
+    first = checksum.annotated(SET_B + marks.marks(1, point._replace(offset=1)))
+    last = checksum.annotated(SET_A + marks.marks(2, point))
+    config = Config()
+    config.assign(Config.cluster_enabled, True)
+
+    def point_of(*parts: bytes) -> ResumePoint | None:
+        log = Log(tmp_path, *parts)
+        log.load(config)
+        return log.loader.point
+
+    assert point_of(SET_A, first + last) == point_of(SET_A, first + last, b"") == point
+    assert point_of(SET_A, first) == point._replace(offset=1)
+    assert point_of(SET_B, first + last) is None
+    assert point_of(SET_A, first.replace(SET_B, SET_A) + last) is None
+    assert point_of(SET_A, first.replace(SET_B, b"") + last) is None
+    assert point_of(SET_A, first + last[: last.index(b"#C:")]) is None  # as version 0.5 writes it

@@ -129,7 +129,7 @@ class AppendOnly:
             gc.freeze()
         if self._preloaded is None:
             engine.replication.history.written = loader.marks.written
-            self.point = loader.marks.point if loader.is_intact and self._config.cluster_enabled else None
+            self.point, self.writer.checksum = loader.point, loader.checksum
         engine.readiness.snapshots.settled = engine.keys.databases.changes
         engine.end_loading()
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
@@ -149,7 +149,7 @@ class AppendOnly:
             manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
             assert manifest.base is not None
             self._log("notice", f"Creating AOF base file {manifest.base.name} on server start")
-            self._rewriter.write_base(folder.path(manifest.base), self._rewriter.new_base())
+            self.writer.follow_base(self._rewriter.write_base(folder.path(manifest.base), self._rewriter.new_base()))
         fresh = manifest.current is None
         manifest = manifest.with_increment() if fresh else manifest
         assert manifest.current is not None

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING, BinaryIO, Final
 
 from shardkv.engine.engine import Engine
 from shardkv.engine.replication.aof_replay import Replay, ReplayFault
+from shardkv.persist.aof.checksums import ANNOTATION_MAX, RunningChecksum
 from shardkv.persist.aof.manifest import Manifest
-from shardkv.persist.aof.marks import MARK, MarkReader
+from shardkv.persist.aof.marks import MARK, MarkReader, ResumePoint
 from shardkv.persist.aof.reader import AofFault, AofReader, Run
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.persist.rdb.loader import RdbLoader
@@ -25,7 +26,7 @@ from shardkv.state.ports import DataPlane
 
 from ..process import clock
 from .durable_files import Disk
-from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, log_repairs, restore_definitions
+from .loading import STEP_BYTES, LoadFault, database_finder, feed_steps, log_repairs, restore_definitions, size_of
 from .snapshots import number
 
 if TYPE_CHECKING:
@@ -33,6 +34,7 @@ if TYPE_CHECKING:
 
 _MAGICS: Final = (b"REDIS", b"VALKEY")
 _MAGIC_BYTES: Final = 6
+_CHECKSUM_STEP_BYTES: Final = 1 << 20
 #: The largest incomplete command that is buffered for the compiled data plane. Larger ones go to the reader.
 _HALF_MOST: Final = 1 << 16
 #: Where the compiled data plane can probably take over from the reader: after a transaction, or before an annotation.
@@ -63,6 +65,13 @@ class AofLoader:
         self.marks = MarkReader()
         self.is_intact = True  #: nothing was cut off, and no command has failed
         self.timed = False  #: the last file ends under a timestamp
+        self.checksum = RunningChecksum()  #: of the files; only a cluster node needs and computes it
+        self._checksum_matches = False
+
+    @property
+    def point(self) -> ResumePoint | None:
+        """Where the loaded data end in the replication stream; None if that is not certain."""
+        return self.marks.point if self.is_intact and self._checksum_matches else None
 
     def steps(self, *, repair: bool = True) -> Iterator[int]:
         """Load all files; after each step, the bytes that are loaded. Without ``repair`` no tail is cut off. Raises
@@ -91,15 +100,28 @@ class AofLoader:
             else:
                 offset, rest = 0, b""
             yield from _Commands(self, path, offset, last=last, manifest=manifest).steps(file, rest)
+            if self._engine.config.cluster_enabled:
+                yield from self._add_to_checksum(file)
         except OSError as error:
             raise LoadFault(f"The AOF file {path} cannot be read: {error.strerror}") from error
+
+    def _add_to_checksum(self, file: BinaryIO) -> Iterator[int]:
+        """Read a loaded file once more, now that an incomplete tail has been cut off."""
+        self.checksum.end_file()
+        size = left = size_of(file)
+        while left > ANNOTATION_MAX and (data := file.read(min(_CHECKSUM_STEP_BYTES, left - ANNOTATION_MAX))):
+            self.checksum.add(data)
+            left -= len(data)
+            yield self.loaded + size
+        if size:
+            self._checksum_matches = self.checksum.add_last(file.read())
 
     def _load_snapshot(self, file: BinaryIO, path: Path) -> Generator[int, None, tuple[int, bytes]]:
         """Load the RDB preamble. Returns its size and the bytes read beyond it."""
         engine = self._engine
         find = database_finder(engine.config.databases, engine.keys.databases.open)
-        loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True)
-        loader.reader.keep_importing = len(self._folder.manifest.parts) > 1  # else it is a preloaded snapshot
+        writes_follow = len(self._folder.manifest.parts) > 1  # else it is a preloaded snapshot
+        loader = RdbLoader(engine.config, find, clock.unix_ms(), keep_expired=True, keep_importing=writes_follow)
         try:
             for offset in feed_steps(file, loader, STEP_BYTES):
                 yield self.loaded + offset
@@ -136,6 +158,8 @@ class AofLoader:
             self.marks.commands()
             self.marks.mark(mark)
             begin = mark.end()
+            if done > begin and data.startswith(b"#", begin):  # the checksum
+                begin = data.index(b"\n", begin) + 1
         if done > begin:
             self.marks.commands()
         return done, end

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from shardkv.engine.engine import Engine
+from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.aof.state import REWRITING_CHILD
@@ -175,13 +176,14 @@ class AofRewriter:
             self._engine.replication.written() if config.cluster_enabled else 0,
         )
 
-    def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> None:
-        """Write a base file. Raises OSError; nothing is left behind then."""
+    def write_base(self, path: Path, base: Snapshot | CommandSnapshot, report: Report | None = None) -> Checksum:
+        """Write a base file and return its checksum. Raises OSError; nothing is left behind then."""
+        checksum = RunningChecksum()
         descriptor = self._disk.open_to_append(path)
         try:
             try:
                 os.ftruncate(descriptor, 0)
-                chunks = paced(base, self._config.rdb_key_save_delay, report)
+                chunks = checksum.following(paced(base, self._config.rdb_key_save_delay, report))
                 incremental = self._config.aof_rewrite_incremental_fsync
                 write_descriptor(descriptor, chunks, sync_every=SYNC_BYTES if incremental else 0)
                 self._disk.sync(descriptor)
@@ -190,12 +192,13 @@ class AofRewriter:
         except OSError:
             self.folder.delete(path)
             raise
+        return checksum.end_file()
 
     def _temporary_base(self, pid: int) -> Path:
         return self.folder.path(f"temp-rewriteaof-bg-{pid}.aof")
 
     def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
-        self.write_base(self._temporary_base(os.getpid()), base, report)
+        report.result = self.write_base(self._temporary_base(os.getpid()), base, report)
 
     def _ended(self, preamble: bool, outcome: Outcome) -> None:
         """When the child exits, install its output as the base, or discard it."""
@@ -209,6 +212,7 @@ class AofRewriter:
             except OSError as error:
                 ok, reason = False, error.strerror or str(error)
         if ok:
+            self._writer.follow_base(Checksum(*outcome.result))
             state.base_size = state.size = self.folder.total_size
             state.awaiting_base = False
         else:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, Flushing, Sync
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import Recorder
@@ -28,8 +29,8 @@ class AofWriter:
     in seconds."""
 
     __slots__ = (
-        "_changed", "_config", "_disk", "_held_up", "_log", "_on_fatal", "_retired", "child_is_working", "descriptor",
-        "flushing", "marks", "position", "recorder", "state", "unwritten",
+        "_changed", "_config", "_disk", "_held_up", "_log", "_on_fatal", "_retired", "checksum", "child_is_working",
+        "descriptor", "flushing", "marks", "position", "recorder", "state", "unwritten",
     )  # fmt: skip
 
     def __init__(
@@ -48,6 +49,7 @@ class AofWriter:
         #: in a cluster: the offset of the last write, and the point in the stream, to note after each write
         self.position: Callable[[], tuple[int, ResumePoint | None]] | None = None
         self.marks = MarkWriter()
+        self.checksum = RunningChecksum()
         self._config = config
         self.state = state
         self._disk = disk
@@ -80,6 +82,13 @@ class AofWriter:
         with clock.measured(self._held_up, "aof-fstat"):
             size = self._disk.size(descriptor)
         self.flushing.open(size)
+        if not size:
+            self.checksum.end_file()
+
+    def follow_base(self, base: Checksum) -> None:
+        """A new base has replaced all files before the current one."""
+        self.checksum.before = base
+        self.marks = MarkWriter()  # so the annotations are written again
 
     def close(self) -> None:
         """Flush, fsync and close the file."""
@@ -128,8 +137,7 @@ class AofWriter:
                 return
             if flushing.delayed != self.state.delayed:
                 self._delayed()
-        data = b"".join((*self.unwritten, recorder.give())) if self.unwritten else recorder.give()
-        self.append(data + self.mark(), now)
+        self.append(b"".join((*self.unwritten, self._take())), now)
 
     def append(self, data: bytes, now: float, written: int = 0) -> None:
         """The rest of a ``commit`` that began at ``now``, and has ``written`` so much. The compiled rounds begin it
@@ -154,17 +162,20 @@ class AofWriter:
 
     def note_offset(self) -> None:
         """Have the next ``commit`` write the annotations, if they have changed without a record."""
-        if not self.recorder and not self.unwritten and (mark := self.mark()):
-            self.unwritten.append(mark)
+        if not self.recorder and not self.unwritten and (marks := self._take()):
+            self.unwritten.append(marks)
 
-    def mark(self) -> bytes:
-        """The annotations that are due after what has been recorded (``shardkv.persist.aof.marks``)."""
-        return b"" if self.position is None else self.marks.marks(*self.position())
+    def _take(self) -> bytes:
+        """What has been recorded, and the annotations that are due after it (``shardkv.persist.aof.marks``)."""
+        data = self.recorder.give()
+        if self.position is not None:
+            data += self.marks.marks(*self.position())
+            return data and self.checksum.annotated(data)
+        return data
 
     def _hold_back(self) -> None:
         """Keep what was recorded for a later round."""
-        data = self.recorder.give()
-        if data:
+        if data := self._take():
             self.unwritten.append(data)
             self.state.buffered += len(data)
 

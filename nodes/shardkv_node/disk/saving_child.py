@@ -41,6 +41,7 @@ class Report:
         self._node = node
         self._next = clock.stopwatch() + REPORT_SECONDS
         self._keys = 0
+        self.result: tuple[int, ...] = ()  #: becomes ``Outcome.result`` if the child succeeds
 
     def __call__(self, keys: int) -> None:
         """Report the number of keys written so far."""
@@ -65,7 +66,7 @@ class Report:
     def done(self) -> None:
         """Report success."""
         self.measure()
-        self._send("done")
+        self._send(" ".join(["done", *map(str, self.result)]))
 
     def failed(self, reason: str) -> None:
         """Report the reason for a failure."""
@@ -89,6 +90,7 @@ class Outcome:
     reason: str
     seconds: float
     copied: int  #: bytes copied on write
+    result: tuple[int, ...] = ()
 
 
 @dataclass(slots=True)
@@ -106,6 +108,7 @@ class Child:
     copied_peak: int = 0
     measured: float = 0.0  #: when that was, 0 before the first time
     finished: bool = False  #: it has reported success
+    result: tuple[int, ...] = ()
     killed: bool = False  #: it was sent the abort signal
     reason: str = ""
     heard: bytes = b""  #: an unfinished line
@@ -120,7 +123,7 @@ class Child:
                 self.keys, self.copied, self.measured = int(keys), int(copied), clock.stopwatch()
                 self.copied_peak = max(self.copied_peak, self.copied)
             elif verb == "done":
-                self.finished = True
+                self.finished, self.result = True, tuple(map(int, rest.split()))
             else:
                 self.reason = rest
 
@@ -256,7 +259,7 @@ class Children:
                 f"it was terminated by signal {-code}" if code < 0 else "it exited without reporting a result"
             )
         seconds = clock.stopwatch() - child.started
-        child.done(Outcome(child.kind, child.pid, code == 0, aborted, reason, seconds, child.copied_peak))
+        child.done(Outcome(child.kind, child.pid, code == 0, aborted, reason, seconds, child.copied_peak, child.result))
 
 
 def send_signal(pid: int, number: int) -> None:

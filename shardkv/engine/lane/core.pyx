@@ -652,6 +652,7 @@ cdef class Lane(Keyspace):
                 if not size:
                     return done, end, marked
                 marked, begin = done, done + size
+                begin += checksum_mark_size(text + begin, text + len(data))
         finally:
             self.replaying = False
 

@@ -5,10 +5,10 @@
 ``#R:`` says that the data is no prefix of any stream.
 
 A node that restarts asks its primary only for what follows that point. It has one only if the files end with these
-annotations, so a file that was cut anywhere else, or was last written by an earlier release, gives none.
+annotations and a matching checksum (``checksums.py``). So there is none if a file was edited, was cut anywhere else, or
+was last written by a version before 0.6.
 
-Release 0.5 reads and writes ``#W:`` too, but no ``#R:``, so after a downgrade its offsets may be of any history. It
-writes no leading zero, which tells its annotations from those that continue an ``#R:``.
+Version 0.5 needs the leading zero of ``#W:`` to resume after a downgrade.
 """
 
 from __future__ import annotations
@@ -79,7 +79,5 @@ class MarkReader:
             self._has_moved = False
             return
         self.written = int(written)
-        if not written.startswith(b"0"):
-            self._last = None
-        elif self._has_moved and self._last is not None and self.written > self._last.offset:
+        if self._has_moved and self._last is not None and self.written > self._last.offset:
             self._last, self._has_moved = self._last._replace(offset=self.written), False

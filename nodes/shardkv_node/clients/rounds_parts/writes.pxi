@@ -59,10 +59,13 @@ cdef bint write_aof(Rounds rounds) except -1:
         return False
     if field_get(field_get(writer, FLUSHING), SYNCING) == Py_True and rounds.config.durability != "quorum":
         return False
-    if field_get(writer, POSITION) != Py_None:
+    cdef bint is_annotated = field_get(writer, POSITION) != Py_None
+    if is_annotated:
         rounds.records.append(MARKS_OF(rounds.replication, rounds.history, rounds.propagation, <object>field_get(writer, MARKS)))
     cdef bytes data = b"".join(rounds.records)
     del rounds.records[:]
+    if is_annotated:
+        data = rounds.aof.checksum.annotated(data)
     cdef double began = clock_seconds(CLOCK_MONOTONIC)
     try:
         written = OS.write(descriptor, data)

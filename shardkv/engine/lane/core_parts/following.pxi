@@ -83,3 +83,13 @@ cdef Py_ssize_t offset_mark_size(const char *at, const char *end) noexcept:
     while size < min(end - at, 21) and c"0" <= at[size] <= c"9":
         size += 1
     return size + 2 if end - at >= size + 2 and not memcmp(at + size, b"\r\n", 2) else 0
+
+
+cdef Py_ssize_t checksum_mark_size(const char *at, const char *end) noexcept:
+    """The length of the checksum's annotation that begins here (``persist/aof/checksums.py``), or 0."""
+    cdef Py_ssize_t size = 3
+    if end - at < size or memcmp(at, b"#C:", size):
+        return 0
+    while size < end - at and at[size] != c"\n":
+        size += 1
+    return size + 1 if size < end - at else 0
