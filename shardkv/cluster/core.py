@@ -69,7 +69,7 @@ class Core:
         # Slots that move
         self.succession = Succession()
         self.doubts = Doubts(dict.fromkeys(view.offered, now), now if view.offered else float("inf"))
-        self.strays = Strays(view.strays if view.me.is_replica else 0)
+        self.strays = Strays(view.strays)
         self.losses = Losses()
         # Peers and links
         self.peers: dict[NodeId, Peer] = {}

@@ -226,7 +226,7 @@ class ClusterMachine:
 
     @property
     def inherited_strays(self) -> int:
-        """The stray slots whose keys were copied from a primary. They are hidden, and stay until ``DropSlots``."""
+        """The stray slots whose keys were copied or loaded. They are hidden, and stay until ``DropSlots``."""
         return self._core.strays.inherited
 
     @property

@@ -42,6 +42,26 @@ def test_half_an_import_is_deleted(world, restarts):
     assert world.hosts[TARGETS_HEIR].dropped == [(SLOT,)]
 
 
+def test_a_restarted_primary_deletes_half_an_import_once_it_serves(world):
+    begin_import(world)
+    world.crash(TARGET)
+    world.restart(TARGET)
+    assert world.hosts[TARGET].dropped == []
+    world.wait(5)
+    assert world.hosts[TARGET].dropped == [(SLOT,)]
+
+
+def test_a_restarted_primary_keeps_an_import_that_its_successor_has_finished(world):
+    begin_import(world)
+    replace(world, TARGET, TARGETS_HEIR)
+    world.order(TARGETS_HEIR, TakeSlots(1 << SLOT, world.id(SOURCE)))
+    world.wait(1)
+    world.restart(TARGET)
+    world.wait(5)
+    replace(world, TARGETS_HEIR, TARGET)
+    assert (world.hosts[TARGET].dropped, world.machine(TARGET).inherited_strays) == ([], 0)
+
+
 def test_a_replica_that_has_just_returned_learns_of_an_import(seed):
     world = Cluster(6, seed, node_timeout=30.0)  # no regular ping comes in time
     world.form_shards(3, 1)

@@ -106,7 +106,6 @@ class ClusterNode:
         self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
         self._routed: ClusterView | None = None
         self._loading = True
-        self._strays = 0  #: slots to empty once loading has finished
         self._inherited = 0  #: the machine's ``inherited_strays`` that are hidden
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
@@ -127,7 +126,6 @@ class ClusterNode:
         ListenFault."""
         self._lock = lock_nodes_file(self._path)
         view = first_view(self._file, self._path, self._config, self._log)
-        self._strays = view.strays if view.me.is_primary else 0
         settings = settings_of(self._config, self._relay_key, self.shared.digest)
         self.machine = self.shared.machine = ClusterMachine(
             view, settings, Random(secrets.randbits(128)), self._clock()
@@ -205,13 +203,11 @@ class ClusterNode:
         """After loading, claim or set to importing the foreign slots that hold keys. Skips slots that are left from
         interrupted migrations or were lost during loading."""
         filled = {slot for database in self._engine.keys.databases.opened for slot in database.live}
-        strays = [slot for slot in filled if (self._strays & ~self.machine.view.me.slots) >> slot & 1]
-        self._loading, self._strays = False, 0
+        self._loading = False
         self._progress_needed.set()  # its phase must not say "loading" until the next report
         self.slot_state_changed()
-        if strays:
-            self._log("warning", f"{len(strays)} slot(s) hold keys of a migration that was interrupted: deleting them.")
-            self._dropping.begin(strays)
+        if strays := bitmap_of(filled) & self.machine.inherited_strays:
+            self._log("notice", f"{strays.bit_count()} slot(s) hold keys of an unfinished migration, which are hidden.")
         self.hide()
         orders, lines = claims_of(self.machine.view, filled)
         for line in lines:
@@ -326,7 +322,9 @@ class ClusterNode:
             self._begin_demotion()
         if self.machine.inherited_strays != self._inherited:
             self.hide()
-        if self._dropping.slots and view.me.is_primary:
+        if view.me.is_replica:
+            self._dropping.cancel_all()  # it is up to the primary now
+        elif self._dropping.slots:
             back = view.me.slots
             self._dropping.finish([s for s in self._dropping.slots if back >> s & 1 or s in view.importing])
         self.endpoint.view_changed(view)
@@ -362,7 +360,6 @@ class ClusterNode:
         node = self.machine.view.nodes.get(primary)
         if node is None:
             return  # forgotten while nodes.conf was being written; another Follow comes next
-        self._dropping.cancel_all()  # it is up to the primary now
         self.slot_state_changed()
         address = self._replication_address(node)
         if node.ip and replication.address != address:
@@ -430,9 +427,7 @@ class ClusterNode:
 
     def drop_slots(self, slots: tuple[int, ...]) -> None:
         """Delete the keys of these slots in the background. A replica leaves that to its primary."""
-        if self._loading:
-            self._strays |= bitmap_of(slots)  # their keys may not be loaded yet
-        elif self.machine.view.me.is_primary:
+        if self.machine.view.me.is_primary:
             self._dropping.begin(slots)
         self.hide()
 
@@ -460,7 +455,7 @@ class ClusterNode:
         self._inherited = self.machine.inherited_strays
         hidden.update(dict.fromkeys((*self._jobs.arriving, *slots_of(self._inherited)), False))
         hidden.update(dict.fromkeys(self._dropping.slots, True))
-        strays = bitmap_of(hidden) | self._strays & ~self.machine.view.me.slots
+        strays = bitmap_of(hidden)
         if strays != self.machine.view.strays:
             self.driver.submit(Strayed(strays))
 

@@ -20,6 +20,7 @@ from __future__ import annotations
 from ..core import Core
 from ..effects import CountKeys, DropSlots
 from ..nodes import Node, NodeId, bitmap_of, slots_of
+from ..phases import Phase
 from ..quorum.durability import guarding_set
 
 
@@ -58,7 +59,16 @@ def hand_over(core: Core, owner: NodeId, slots: int) -> None:
     for target in _offers(core, owner):
         view = view.withdraw_offer(target, slots)
     core.view = view.but(strays=view.strays | slots)
-    core.out.append(DropSlots(slots_of(slots)))
+    if may_delete_keys(core):
+        core.out.append(DropSlots(slots_of(slots)))
+    else:
+        core.strays.inherited |= slots
+
+
+def may_delete_keys(core: Core) -> bool:
+    """Whether this node decides what its shard holds. A primary that loads, or waits to be confirmed, may have been
+    replaced without knowing it."""
+    return core.view.me.is_primary and core.standing.phase in (Phase.SERVING, Phase.RESIGNING, Phase.IDLE)
 
 
 def keep(core: Core, filled: int) -> None:

@@ -33,11 +33,14 @@ class Doubts:
 
 @dataclass(slots=True)
 class Strays:
-    """Bitmaps of the stray slots that a copy has from its primary (``strays.py``)."""
+    """Bitmaps of the stray slots whose keys this node may not delete yet (``strays.py``)."""
 
     inherited: int
+    """Those that it has from its primary, or from before its restart."""
     named: int = 0
     """Those that this replica's primary has in ``Header.strays``."""
+    owners_asked: bool = False
+    """This primary has asked the owners of these slots since it began to serve."""
 
 
 @dataclass(slots=True)

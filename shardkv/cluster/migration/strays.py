@@ -1,11 +1,11 @@
-"""Stray slots across a failover.
+"""Stray slots across a failover or a restart.
 
 A primary holds keys of slots that it does not own while it imports them, and until it has deleted those of slots that
 have left. Its replicas hold these keys too, so it names the slots in its header. A replica *inherits* the mark, and
-keeps it until the slot is empty or belongs to its shard.
+keeps it until the slot is empty or belongs to its shard. A restarted node inherits the marks of its nodes.conf.
 
-A replica that is promoted deletes such keys, but only once a primary of another shard claims their slot in a message.
-Until then they may be the only copy: the former primary may have taken the slot just before it failed.
+A node deletes such keys only while it serves as a primary, and only when a primary of another shard claims their slot
+in a message. Until then they may be the only copy: the shard may have taken the slot without this node's knowledge.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from ..effects import DropSlots
 from ..gossip import ping_without_gossip
 from ..nodes import Node, bitmap_of, slots_of, unpack_bitmap
 from ..view import ClusterView
-from .losses import keep
+from .losses import keep, may_delete_keys
 
 
 def tend_strays(core: Core, before: ClusterView) -> None:
@@ -27,13 +27,15 @@ def tend_strays(core: Core, before: ClusterView) -> None:
             core.strays.inherited |= before.strays
         elif view.me.is_primary and before.me.is_replica:
             core.strays.named = 0
-            _ask_owners(core)
         elif view.me.is_primary and _moves_changed(view, before):
             _tell_replicas(core)
     if marked := core.strays.inherited | core.strays.named:
         core.strays.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
         if core.strays.inherited & ~view.strays:
             core.view = view.but(strays=view.strays | core.strays.inherited)
+    if may_delete_keys(core) and not core.strays.owners_asked:
+        _ask_owners(core)
+    core.strays.owners_asked = may_delete_keys(core)
 
 
 def _moves_changed(view: ClusterView, before: ClusterView) -> bool:
@@ -68,7 +70,7 @@ def receive_strays(core: Core, sender: Node, header: Header) -> None:
     me = core.view.me
     if sender.id == me.primary:
         core.strays.named = unpack_bitmap(header.strays)
-    elif core.strays.inherited and me.is_primary and sender.shard_id != me.shard_id:
+    elif core.strays.inherited and may_delete_keys(core) and sender.shard_id != me.shard_id:
         claimed = core.strays.inherited & sender.slots & unpack_bitmap(header.slots)
         core.strays.inherited &= ~claimed
         shard = {node.id for node in core.view.nodes.values() if node.shard_id == me.shard_id}
