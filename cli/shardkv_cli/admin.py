@@ -16,6 +16,7 @@ from .cluster.joining import join_command
 from .cluster.members import add_node, failover, remove_node, replicate
 from .cluster.reshard import rebalance_command, reshard_command
 from .cluster.restore import restore
+from .cluster.resync import resync
 from .cluster.status import status
 from .cluster.voters_command import voters
 from .completion import completion
@@ -54,6 +55,7 @@ VERBS = (
     rebalance_command,
     failover,
     replicate,
+    resync,
     voters,
     config,
     call,

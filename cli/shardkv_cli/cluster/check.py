@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 from collections import Counter
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from typing import Any
 
 import click
@@ -13,10 +12,12 @@ import click
 from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..exits import OK, PROBLEM, run
-from ..render import emit, errors_as_json, node_document, nodes_table, show
+from ..render import Progress, emit, errors_as_json, node_document, nodes_table, show
 from .configuration import Configuration, configurations, differences
 from .definitions import Comparison, compare
+from .findings import Finding as Finding
 from .plan import FEWEST_VOTERS
+from .replica_data import compare_replicas, differing_replicas
 from .risks import is_catching_up, risks, voters_of
 from .single_endpoint import is_endpoint_option
 from .survey import NodeReport, Survey, survey
@@ -24,16 +25,6 @@ from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
 #: A lock of this age, in milliseconds, is reported.
 STUCK_MS = 3000
-
-
-@dataclass(frozen=True, slots=True)
-class Finding:
-    """A problem in a cluster. ``kind`` is machine-readable. Unless ``serious``, it is only a warning."""
-
-    kind: str
-    text: str
-    nodes: tuple[str, ...] = ()
-    serious: bool = True
 
 
 def examine(seen: Survey) -> list[Finding]:
@@ -244,16 +235,22 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
 
 @click.command("check")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
+@click.option("--data", is_flag=True, help="Also compare all data of every replica with those of its primary.")
 @access_options
 @json_option
 @click.option("--dry-run", is_flag=True, help="Accepted for uniformity: a check never changes anything.")
-def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> None:
+def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: bool = False) -> None:
     """Verify that the cluster of HOST:PORT is healthy and that its nodes agree.
 
-    Checks that every slot has exactly one primary, all nodes are reachable and agree, every replica has caught up, no
-    slot is open, and all shards have the same search definitions and functions. Warns of each host whose loss would
-    stop the cluster or lose data, and of replicas whose options keep them from being elected, with the repair. Exit
-    code 0: healthy, perhaps with warnings; 1: problems found, or the node is unreachable.
+    Checks that every slot has exactly one primary, all nodes are reachable and agree, every replica has caught up and
+    has as many keys as its primary, no slot is open, and all shards have the same search definitions and functions.
+    Warns of each host whose loss would stop the cluster or lose data, and of replicas whose options keep them from
+    being elected, with the repair.
+
+    With --data it also compares every value, TTL, consumer group, function and index definition, at the same point of
+    the replication stream on each node. Clients can go on writing meanwhile.
+
+    Exit code 0: healthy, perhaps with warnings; 1: problems found, or the node is unreachable.
     """
     if dry_run and not as_json:
         click.echo("A check changes nothing, with or without --dry-run.", err=True)
@@ -261,7 +258,14 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
         seen = run(lambda: survey(address, access))
         comparison = run(lambda: compare(seen, access))
         told = run(lambda: configurations(seen, access))
-    findings = [*examine(seen), *differing_definitions(comparison), *differing_configurations(told)]
+        with Progress(quiet=as_json) as progress:
+            replicas = run(lambda: compare_replicas(seen, access, data=data, progress=progress))
+    findings = [
+        *examine(seen),
+        *differing_replicas(replicas, data=data),
+        *differing_definitions(comparison),
+        *differing_configurations(told),
+    ]
     findings.sort(key=lambda finding: not finding.serious)
     problems = sum(finding.serious for finding in findings)
     if as_json:
@@ -270,6 +274,10 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool) -> Non
         show(nodes_table(seen.nodes))
         for finding in findings:
             show(f"{'PROBLEM' if finding.serious else 'warning'}: {finding.text}")
+        if data:
+            equal = sum(not (result.differs or result.failure) for result in replicas)
+            total = sum(node.line.primary is not None for node in seen.nodes)
+            show(f"{equal} of {total} replica(s) have their primary's data.")
         show(summary(seen, problems))
     sys.exit(PROBLEM if problems else OK)
 

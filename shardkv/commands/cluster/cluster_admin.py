@@ -14,7 +14,7 @@ from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault, WrongSubcommand
 from ...resp.numbers import integer_of, parse_int_or
-from ...resp.replies import Reply
+from ...resp.replies import OK, Reply
 from ...state.context import Context
 from .cluster import after_persisting, cluster_port, count_in_slot
 
@@ -182,6 +182,18 @@ def cluster_replicate(ctx: Context, node: bytes) -> Reply:
     """Makes this node a replica of a primary."""
     cluster_port(ctx)
     return _order(ctx, orders.Replicate(_text(node), _empty(ctx)))
+
+
+@command("CLUSTER RESYNC", flags=_ADMIN, group="cluster", since="8.10.0")
+def cluster_resync(ctx: Context) -> Reply:
+    """Makes this replica replace its data with its primary's, by a full sync."""
+    cluster_port(ctx)
+    if not ctx.replication.linked:  # without a primary its data may be the best that are left
+        raise ReplyError("ERR This node is not a replica that is connected to its primary")
+    ctx.world.log("notice", f"Full sync requested by {ctx.session.address}")
+    ctx.replication.mark_diverged()
+    ctx.replication.downstream.transport.break_link()
+    return OK
 
 
 @command(

@@ -12,6 +12,7 @@ from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.reach import Reach
 from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
+from ...replication import comparison
 from ...replication.primary import Phase, Replica
 from ...replication.replica import FOLLOWS, READS, READS_EXTENDED
 from ...resp.numbers import parse_int, parse_int_or
@@ -19,6 +20,7 @@ from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
 from ...state.sharding import ledger, revisions
 from ...values.corruption import Malformed
+from .comparison import answer_as_replica
 from .debug import debug
 from .peer_addresses import primary_address, replica_address
 
@@ -181,12 +183,8 @@ def replconf(ctx: Context, words: list[bytes]) -> Any:
     replication = ctx.replication
     for at in range(1, len(words), 2):
         name, text = words[at].lower(), words[at + 1]
-        if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [revisions.FIELD]:
-            return _set_revisions(ctx, words)
-        if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [ledger.FIELD]:
-            return _apply_to_ledger(ctx, words)
-        if name == b"ack" and ctx.session.is_primary and words[at + 2 : at + 3] == [slot_state.FIELD]:
-            return _set_slot_state(ctx, words)
+        if name == b"ack" and ctx.session.is_primary and at + 2 < len(words) and words[at + 2] in _FROM_PRIMARY:
+            return _obey(ctx, _FROM_PRIMARY[words[at + 2]], words)
         if name == b"ack":
             return _acknowledged(ctx, words, at)
         if name == b"getack":
@@ -216,38 +214,41 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
     return NO_REPLY
 
 
-def _apply_to_ledger(ctx: Context, words: list[bytes]) -> Any:
+def _obey(ctx: Context, handle: Callable[[Context, bytes], None], words: list[bytes]) -> Any:
+    """Handle a message that a primary has put into its stream as ``REPLCONF ACK 0 name packed``."""
+    try:
+        handle(ctx, words[-1])
+    except Malformed as malformed:
+        raise ReplyError(f"ERR {malformed}") from None
+    ctx.replicate(*words)
+    return NO_REPLY
+
+
+def _apply_to_ledger(ctx: Context, packed: bytes) -> None:
     """See ``ledger.replicated``."""
-    try:
-        if ctx.config.cluster_enabled:  # elsewhere nothing would ever release the locks
-            ctx.sharding.ledger.apply(words[-1])
-    except Malformed as malformed:
-        raise ReplyError(f"ERR {malformed}") from None
+    if ctx.config.cluster_enabled:  # elsewhere nothing would ever release the locks
+        ctx.sharding.ledger.apply(packed)
     ctx.propagate()
-    ctx.replicate(*words)
-    return NO_REPLY
 
 
-def _set_revisions(ctx: Context, words: list[bytes]) -> Any:
+def _set_revisions(ctx: Context, packed: bytes) -> None:
     """See ``revisions.replicated``."""
-    try:
-        ctx.sharding.revisions.update(Definitions.unpack(words[-1]).entries)
-    except Malformed as malformed:
-        raise ReplyError(f"ERR {malformed}") from None
+    ctx.sharding.revisions.update(Definitions.unpack(packed).entries)
     ctx.propagate()
-    ctx.replicate(*words)
-    return NO_REPLY
 
 
-def _set_slot_state(ctx: Context, words: list[bytes]) -> Any:
+def _set_slot_state(ctx: Context, packed: bytes) -> None:
     """See ``SlotState.replicated``."""
-    try:
-        ctx.sharding.inherit(words[-1])
-    except Malformed as malformed:
-        raise ReplyError(f"ERR {malformed}") from None
+    ctx.sharding.inherit(packed)
     ctx.propagate()
-    ctx.replicate(*words)
-    return NO_REPLY
+
+
+_FROM_PRIMARY: Final[dict[bytes, Callable[[Context, bytes], None]]] = {
+    ledger.FIELD: _apply_to_ledger,
+    revisions.FIELD: _set_revisions,
+    slot_state.FIELD: _set_slot_state,
+    comparison.FIELD: answer_as_replica,
+}
 
 
 def _set_port(replica: Replica, text: bytes) -> None:

@@ -8,6 +8,7 @@ from typing import Any
 
 from ...acl.users import Users
 from ...commands import TABLE
+from ...commands.server.comparison import COMPARE
 from ...config import Config, ConfigFault
 from ...config.kinds import BadValue
 from ...config.schema import Line, Option
@@ -31,7 +32,8 @@ class Tables:
         self.types: dict[str, type[Value]] = {}
         self.services: dict[str, type[Service]] = {}
         commands: dict[str, Command] = TABLE | {
-            each.name: each for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, MERGE, SENTINEL, TXN, FREEZE)
+            each.name: each
+            for each in (SHARD, SHARD_PAUSE, DEFINITIONS, SET_DEFINITIONS, MERGE, SENTINEL, TXN, FREEZE, COMPARE)
         }
         options = dict(Config.names)
         for module in modules:

@@ -1,0 +1,39 @@
+"""``shardkv-admin resync``: replaces a replica's data with its primary's."""
+
+from __future__ import annotations
+
+import click
+
+from ..access import Access
+from ..address import Address, address_word
+from ..client import connect
+from ..exits import Failure, run
+from ..render import errors_as_json
+from .change_options import changing_options, confirmed, find, look
+from .members import finish
+
+
+@click.command("resync")
+@click.argument("address", type=address_word, metavar="HOST:PORT")
+@changing_options
+def resync(address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
+    """Give the replica at HOST:PORT a full sync, for example because check has found that its data differ.
+
+    The replica cannot take over until the sync has finished, which status shows.
+    """
+
+    async def order() -> None:
+        async with connect(replica.address, access) as client:
+            await client.ask("CLUSTER", "RESYNC")
+
+    with errors_as_json(as_json, command="resync", result="failed"):
+        replica = find(run(lambda: look(address, access, sound=False)), str(address))
+        if replica.line.is_primary:
+            raise Failure(f"{replica.address} is a primary: name a replica (nothing was changed)")
+        line = f"{replica.address} replaces its data with those of its primary"
+        if dry_run:
+            finish("resync", "planned", as_json, f"Planned: {line}.", node=replica.line.id)
+            return
+        confirmed(f"{line}: continue?", yes=yes)
+        run(order)
+    finish("resync", "started", as_json, f"Started: {line}.", node=replica.line.id)
