@@ -49,10 +49,10 @@ def trim(
     below: int = MAX_ID,
     approximately: bool = False,
     limit: int = 0,
-) -> int:
+) -> list[int]:
     """Delete from the front until ``length`` entries are left, or those with ids ``below`` that one.
 
-    Returns the number deleted. The options are those of ``StreamValue.trim_length``.
+    Returns the IDs of the deleted entries, in order. The options are those of ``StreamValue.trim_length``.
     """
     excess = stream.length if length is None else stream.length - length
     ids = _from_the_front(stream, length, below, limit) if approximately else _below(stream, below)
@@ -64,7 +64,8 @@ def trim(
             going.append(id)
     if references is References.DELREF:
         forget_everywhere(stream, going)
-    return stream.delete(going, trimming=True)
+    stream.delete(going, trimming=True)
+    return going
 
 
 def _below(stream: StreamValue, below: int) -> Iterator[int]:

@@ -81,3 +81,21 @@ def test_replaying_the_aof_gives_an_equal_engine(number: int, step: int, compile
         engine.time.begin(writer.now, applying_stream=True)
     assert reader.engine.statistics.stats.commands == 0
     assert state(writer.engine) == state(reader.engine)
+
+
+@given(st.sets(st.integers(1, 8)), st.integers(0, 8))
+def test_pending_entries_that_were_deleted_or_trimmed_stay_pending(deleted: set[int], length: int) -> None:
+    writer, reader = EngineClient(config=config()), EngineClient(config=config())
+    writer("XGROUP", "CREATE", "x", "g", 0, "MKSTREAM")
+    for number in range(1, 9):
+        writer("XADD", "x", number, "n", number)
+    writer("XREADGROUP", "GROUP", "g", "ann", "COUNT", 6, "STREAMS", "x", ">")
+    writer("XACK", "x", "g", 2)
+    writer("XDEL", "x", 99, *deleted)
+    writer("XTRIM", "x", "MAXLEN", length)
+    replay = Replay(reader.engine)
+    for run in AofReader().feed(b"".join(CommandSnapshot(writer.engine.keys.databases))):
+        replay.feed(run.commands)
+    assert not replay.refused
+    assert reader("XPENDING", "x", "g")[0] == 5
+    assert state(reader.engine) == state(writer.engine)

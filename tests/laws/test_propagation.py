@@ -5,13 +5,14 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from shardkv.config import Config
+from shardkv.keyspace.content_digests import key_digest
 from shardkv.keyspace.database import Database
-from shardkv.values.hashes import HashValue
-from shardkv.values.streams import StreamValue
+from shardkv.persist.rdb.payload import dump, load, unsealed
 from tests.compat.machine.pools import ALL_KEYS
 from tests.compat.machine.profiles import Profile, drawn
 from tests.compat.machine.sequences import Drawn, draw
@@ -24,25 +25,39 @@ from tests.support.oracle import Redis
 EVERY = Profile("law", Redis, (*drawn(), *(SERVER_COMMANDS[name] for name in sorted(VECTOR_SETS))), ())
 #: How far the clock may move between two requests, in milliseconds: most expiry times that are drawn lie within.
 STEPS = (0, 0, 0, 1, 7, 40, 1200, 100_000)
+OTHER_ENCODINGS = {
+    **{f"{kind}-max-listpack-entries": 1 for kind in ("hash", "set", "zset")},
+    "set-max-intset-entries": 1,
+    "list-max-listpack-size": 1,
+    "stream-node-max-entries": 3,
+}
 
 
 class Follower:
-    """An engine that applies another's stream, like a replica or a node loading its AOF."""
+    """An engine that applies another's stream, like a replica or a node loading its AOF. Its clock is behind, it keeps
+    its values in other encodings, and it loads some of them anew, which changes the order of their elements."""
 
     def __init__(self, leader: EngineClient) -> None:
         self.leader = leader
         self.client = EngineClient(config=config())
+        self.rng = Random(0)
+        for name, value in OTHER_ENCODINGS.items():
+            self.client("CONFIG", "SET", name, value)
         self.refused: list[tuple[list[bytes], bytes]] = []
         leader.engine.replication.propagation.sinks.append(self.take)
 
     def take(self, database: Database | None, words: list[bytes]) -> None:
         """Apply one propagated command."""
-        self.client.engine.time.begin(self.leader.now, applying_stream=True)
+        self.client.engine.time.begin(self.leader.now - 777, applying_stream=True)
         if database is not None and database.index != self.client.db.index:
             self.client.raw("SELECT", database.index)
         reply = self.client.raw(*words)
         if reply.startswith(b"-"):
             self.refused.append((words, reply))
+        db = self.client.db
+        if self.rng.random() < 0.2 and (key := db.choose(self.rng)) is not None:
+            options = self.client.engine.config
+            db.put(key, load(*unsealed(dump(db.get(key), options, key, whole=True)), options))
 
 
 def config() -> Config:
@@ -79,33 +94,12 @@ def _restore(client: EngineClient, rng: Random) -> None:
 
 
 def state(engine: Any) -> dict[tuple[int, bytes], Any]:
-    """A key's full state, in comparable form."""
-    looking = EngineClient(engine)
-    found: dict[tuple[int, bytes], Any] = {}
-    for database in engine.keys.databases:
-        if database is not None:
-            looking.raw("SELECT", database.index)
-            for key, value in database.items():
-                digest = looking.raw("DEBUG", "DIGEST-VALUE", key)
-                found[database.index, key] = digest, _more(value), database.expiry(key)
-    return found
-
-
-def _more(value: Any) -> Any:
-    """State that the digest omits.
-
-    As in Redis, a consumer's seen time and redelivery counts are not replicated, nor is a consumer that has received
-    nothing.
-    """
-    if isinstance(value, HashValue):
-        return value.expiries() or None
-    if isinstance(value, StreamValue):
-        groups = {
-            name: (group.last_id, group.entries_read, {id: held.owner.name for id, held in group.pending.items()})
-            for name, group in value.groups.items()
-        }
-        return value.length, value.last_id, value.max_deleted_id, value.entries_added, groups
-    return None
+    """A digest of each key's full state."""
+    return {
+        (database.index, key): key_digest(key, value, database.expiry(key), 0)
+        for database in engine.keys.databases.opened
+        for key, value in database.items()
+    }
 
 
 @given(st.integers(0, 1 << 32))
@@ -131,3 +125,41 @@ def test_every_command_that_writes_is_drawn_or_played() -> None:
         command.name for command in SERVER_COMMANDS.values() if command.is_write and command.group != "scripting"
     }
     assert writing - names - {"migrate", "trimslots"} <= {"restore", "restore-asking"}  # those need other nodes
+
+
+@pytest.mark.parametrize(
+    "requests",
+    [
+        "XTRIM x MINID ~ 250 ACKED",
+        "XADD x ACKED MINID ~ 250 * n 0",
+        "XTRIM x MAXLEN ~ 20 ACKED",
+        "XTRIM x MINID ~ 250 DELREF",
+        "XREADGROUP GROUP g ann STREAMS x 0",
+        "XREADGROUP GROUP g bob STREAMS x >",
+        "XAUTOCLAIM x g bob 999999 0",
+        "SADD s e d c b a f g h; SORT s BY nothing:* ALPHA LIMIT 1 5 STORE sorted",
+    ],
+)
+def test_a_result_that_depends_on_the_layout_or_the_clock_is_the_same_on_a_replica(requests: str) -> None:
+    """The stream has three nodes, and only its first entry is still pending."""
+    leader = EngineClient(config=config())
+    follower = Follower(leader)
+    leader("XGROUP", "CREATE", "x", "g", "$", "MKSTREAM")
+    for number in range(1, 301):
+        leader("XADD", "x", f"{number}-0", "n", number)
+    leader("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
+    leader("XACK", "x", "g", *(f"{number}-0" for number in range(2, 301)))
+    before = state(leader.engine)
+    for request in requests.split("; "):
+        leader(*request.split())
+    assert before != state(leader.engine) == state(follower.client.engine)
+
+
+def test_a_replica_builds_the_same_graph_of_vectors() -> None:
+    leader = EngineClient(config=config())
+    follower = Follower(leader)
+    follower.client.engine.context.rng.random()
+    for number in range(60):
+        leader("VADD", "v", "VALUES", 2, number % 7 + 1, number, f"e{number}", "M", 4)
+    for number in range(60):
+        assert leader("VLINKS", "v", f"e{number}") == follower.client("VLINKS", "v", f"e{number}")

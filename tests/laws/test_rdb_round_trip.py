@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from random import Random
 from typing import Any
 
 import pytest
@@ -104,9 +103,8 @@ def vector_sets(draw: st.DrawFn) -> VectorSet:
     projection = draw(st.sampled_from([None, Projection.usual(5, 3)]))
     value = VectorSet(3, coding, draw(st.sampled_from([4, 16])), projection)
     names = draw(DIFFERENT)
-    rng = Random(len(names))
     for name in names:
-        value.add(name, singles(draw(st.tuples(*[st.integers(-3, 3)] * 3))), 20, rng)
+        value.add(name, singles(draw(st.tuples(*[st.integers(-3, 3)] * 3))), 20)
         value.describe(name, draw(st.sampled_from([b"", b'{"a":1}'])))
     for name in draw(st.lists(st.sampled_from(names[1:]), unique=True)) if names[1:] else []:
         value.remove(name)
@@ -241,7 +239,7 @@ def a_vector_set() -> VectorSet:
     """A vector set that uses every feature."""
     value = VectorSet(3, Coding.BYTES, 4, Projection.usual(4, 3))
     for number in range(6):
-        value.add(b"%d" % number, singles((number, 1, -number)), 20, Random(number))
+        value.add(b"%d" % number, singles((number, 1, -number)), 20)
     value.describe(b"3", b'{"a":1}')
     return value
 

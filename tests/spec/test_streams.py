@@ -328,6 +328,7 @@ def test_replicas_get_the_position_of_a_group_and_what_is_pending(filled: Engine
     claim = f"XCLAIM x g ann 0 1-1 TIME {BEGIN} RETRYCOUNT 1 FORCE JUSTID LASTID 1-1"
     assert [b" ".join(words).decode() for words in sent] == [
         "MULTI",
+        "XGROUP CREATECONSUMER x g ann",
         claim,
         "XGROUP SETID x g 1-1 ENTRIESREAD 1",
         "EXEC",

@@ -25,6 +25,9 @@ from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
 
 Sortable: TypeAlias = ListValue | SetValue | ZSetValue
+
+#: The most elements in one replicated RPUSH.
+_PUSHED_AT_ONCE: Final = 1024
 #: Maps an element to the value that a pattern refers to, or None.
 Lookup: TypeAlias = Callable[[bytes], bytes | None]
 
@@ -251,8 +254,13 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
     if not found:
         ctx.drop(options.target)
         return 0
-    sorted_list = ListValue.of([element or b"" for element in found], fill_of(ctx))
-    ctx.supersede(options.target, sorted_list, "sortstore", len(found))
+    stored = [element or b"" for element in found]
+    ctx.supersede(options.target, ListValue.of(stored, fill_of(ctx)), "sortstore", len(found))
+    if isinstance(held, SetValue) and options.alpha and options.by is not None:
+        # Members of equal weight stay in the order of the set, which is another one on each node.
+        ctx.replicate(b"DEL", options.target)
+        for start in range(0, len(stored), _PUSHED_AT_ONCE):
+            ctx.replicate(b"RPUSH", options.target, *stored[start : start + _PUSHED_AT_ONCE])
     return len(found)
 
 

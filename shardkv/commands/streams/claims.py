@@ -26,12 +26,13 @@ _CLAIMS: Final = 100
 _PORTION: Final = 128
 
 
-def consumer_of(ctx: Context, name: bytes, group: Group, consumer_name: bytes) -> Consumer:
+def consumer_of(ctx: Context, name: bytes, group_name: bytes, group: Group, consumer_name: bytes) -> Consumer:
     """Get or create the consumer, and update its seen time."""
     consumer = group.consumers.get(consumer_name)
     if consumer is None:
         consumer = group.add_consumer(consumer_name, ctx.now)
         notice(ctx, name, "xgroup-createconsumer")
+        ctx.replicate(b"XGROUP", b"CREATECONSUMER", name, group_name, consumer_name)
     consumer.seen = ctx.now
     return consumer
 
@@ -104,8 +105,8 @@ class _ClaimOptions:
                 at += 1
                 self._take(token, words[at], now)
             at += 1
-        # Not an error: the client's clock may be ahead of ours.
-        if not 0 <= self.time <= now:
+        # Not an error: the client's clock may be ahead of ours. A primary's time is kept as it is.
+        if self.time < 0 or (self.time > now and not ctx.applying_stream):
             self.time = now
 
     def _take(self, token: bytes, word: bytes, now: int) -> None:
@@ -159,7 +160,7 @@ def xclaim(ctx: Context, words: list[bytes]) -> list[Any]:
     moved = options.last_id > group.last_id
     if moved:
         group.last_id = options.last_id
-    consumer = consumer_of(ctx, name, group, words[3])
+    consumer = consumer_of(ctx, name, group_name, group, words[3])
     entries = held.look_up(ids)
     claimed: list[Any] = []
     for id, word in zip(ids, words[5:], strict=False):
@@ -229,7 +230,7 @@ def xautoclaim(ctx: Context, words: list[bytes]) -> list[Any]:
     name, group_name = words[1], words[2]
     held, group = group_of(ctx, name, group_name)
     propagate_only(ctx)
-    consumer = consumer_of(ctx, name, group, words[3])
+    consumer = consumer_of(ctx, name, group_name, group, words[3])
     claimed: list[Any] = []
     deleted: list[bytes] = []
     left = count

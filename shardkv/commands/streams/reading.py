@@ -259,10 +259,7 @@ def _enter(ctx: Context, request: _Request, name: bytes) -> tuple[StreamValue, G
     held = ctx.peek(name)
     assert isinstance(held, StreamValue)
     group = held.groups[request.group]
-    if request.noack and request.consumer not in group.consumers:
-        # No entry becomes pending, so no claim would create the consumer on replicas.
-        ctx.replicate(b"XGROUP", b"CREATECONSUMER", name, request.group, request.consumer)
-    return held, group, consumer_of(ctx, name, group, request.consumer)
+    return held, group, consumer_of(ctx, name, request.group, group, request.consumer)
 
 
 def _attempt(ctx: Context, request: _Request) -> Any:
@@ -291,7 +288,7 @@ def _read_group(ctx: Context, request: _Request) -> Any:
     for name, id in zip(request.keys, request.ids, strict=True):
         held, group, consumer = _enter(ctx, request, name)
         if id != _NEW:
-            history = _history(ctx, request, held, group, consumer, id)
+            history = _history(ctx, request, name, held, group, consumer, id)
             if history or request.limit.count:  # an empty list would mean that nothing is pending
                 found.append((name, history))
             continue
@@ -308,16 +305,19 @@ def _read_group(ctx: Context, request: _Request) -> Any:
 
 
 def _history(
-    ctx: Context, request: _Request, held: StreamValue, group: Group, consumer: Consumer, id: int
+    ctx: Context, request: _Request, name: bytes, held: StreamValue, group: Group, consumer: Consumer, id: int
 ) -> list[Any]:
     """A consumer's pending entries after an ID. Entries that were deleted meanwhile are null."""
+    assert request.group is not None
     ids = list(islice(group.pending_ids(id + 1, consumer=consumer), request.count or request.limit.count))
     entries = held.look_up(ids)
     ids = [id for id, _ in request.limit.take(((id, entries.get(id, [])) for id in ids), None)]
-    for id in entries.keys() & ids:
+    for id in filter(entries.__contains__, ids):
         delivery = group.pending[id]
         delivery.time = ctx.now
         delivery.count_again()
+        replicate_claim(ctx, name, request.group, group, format_id(id), delivery)
+        ctx.dirty += 1
     return [[format_id(id), entries.get(id, NullArray)] for id in ids]
 
 

@@ -41,6 +41,7 @@ class TrimOptions:
 
     __slots__ = (
         "approximately",
+        "deleted_below",
         "id",
         "id_at",
         "iid",
@@ -67,6 +68,7 @@ class TrimOptions:
         self.limit = 0  #: entries, 0: any
         self.threshold_at = 0
         self.references: References | None = None
+        self.deleted_below = 0  #: after a trim with DELREF or ACKED: the ID that follows the last deleted one
 
     @property
     def wanted(self) -> bool:
@@ -76,7 +78,7 @@ class TrimOptions:
     def apply(self, stream: StreamValue) -> int:
         """Trim a stream and return the number of entries deleted."""
         if self.references not in (None, References.KEEPREF):
-            return trim(
+            deleted = trim(
                 stream,
                 self.references,
                 length=self.maxlen,
@@ -84,6 +86,8 @@ class TrimOptions:
                 approximately=self.approximately,
                 limit=self.limit,
             )
+            self.deleted_below = deleted[-1] + 1 if deleted else 0
+            return len(deleted)
         if self.maxlen is not None:
             return stream.trim_length(self.maxlen, approximately=self.approximately, limit=self.limit)
         assert self.minid is not None
@@ -95,6 +99,9 @@ class TrimOptions:
         exact[self.threshold_at - 1] = b"="
         if self.maxlen is not None:
             exact[self.threshold_at] = b"%d" % stream.length
+        elif self.references is References.ACKED:
+            # Entries that a group still refers to have stayed, so the first entry does not tell how far the trim went.
+            exact[self.threshold_at] = format_id(self.deleted_below)
         else:
             # The first entry counts even if it is a deleted one that is still part of its node.
             exact[self.threshold_at] = format_id(stream.nodes[0].first if stream.nodes else MAX_ID)

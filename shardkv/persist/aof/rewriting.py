@@ -5,6 +5,7 @@ commands are those that redis-server writes, so that any version reads them.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from heapq import merge
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
@@ -36,6 +37,7 @@ BATCH: Final = 64
 CHUNK_COMMANDS: Final = 500
 
 _PACKING: Final = Packing(short_string, compressed_blob)
+_PLACEHOLDER: Final = [b"x", b"y"]
 
 
 def _batches(items: Iterable[Any]) -> Iterator[list[Any]]:
@@ -71,18 +73,31 @@ def _hash(key: bytes, value: HashValue) -> Commands:
 
 
 def _stream(key: bytes, value: StreamValue) -> Commands:
-    if value.length:
-        for id, words in value.range():
-            yield [b"XADD", key, format_id(id), *words]
-    else:
+    """XCLAIM makes only existing entries pending. So a pending entry that was deleted is added, and deleted again."""
+    groups = value.sorted_groups()
+    pending = {id for _, group in groups for id in group.pending}
+    deleted = sorted(pending.difference(id for id, _ in value.range())) if pending else []
+    for id, words in merge(value.range(), ((id, _PLACEHOLDER) for id in deleted)):
+        yield [b"XADD", key, format_id(id), *words]
+    if not value.length and not deleted:
         # The only way to create an empty stream.
-        yield [b"XADD", key, b"MAXLEN", b"0", b"0-1", b"x", b"y"]
-    yield [
+        yield [b"XADD", key, b"MAXLEN", b"0", b"0-1", *_PLACEHOLDER]
+    counters = [
         b"XSETID", key, format_id(value.last_id),
         b"ENTRIESADDED", b"%d" % value.entries_added, b"MAXDELETEDID", format_id(value.max_deleted_id),
     ]  # fmt: skip
-    for name, group in value.sorted_groups():
+    if not deleted:
+        yield counters
+    for name, group in groups:
         yield from _group(key, name, group)
+    if deleted:
+        # A trim, unlike XDEL, leaves the greatest deleted ID as it is.
+        yield [b"XTRIM", key, *((b"MINID", format_id(value.first_id)) if value.length else (b"MAXLEN", b"0"))]
+        for ids in _batches(id for id in deleted if value.length and id > value.first_id):
+            yield [b"XDEL", key, *map(format_id, ids)]
+        yield counters
+        for name, group in groups:
+            yield [b"XGROUP", b"SETID", key, name, format_id(group.last_id), b"ENTRIESREAD", b"%d" % group.entries_read]
     if value.producers is not None:
         yield from _producers(key, value.producers)
 

@@ -120,7 +120,7 @@ def vadd(ctx: Context, words: list[bytes]) -> bool:
     else:
         _check_fit(held, given, options)
     vector = given.vector if held.projection is None else held.projection(given.vector)
-    is_new = held.add(element, vector, options.width, ctx.rng)
+    is_new = held.add(element, vector, options.width)
     if options.attributes is not None:
         held.describe(element, options.attributes)
     ctx.touch(name, None)

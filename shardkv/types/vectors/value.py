@@ -8,6 +8,7 @@ from itertools import count, islice
 from typing import TYPE_CHECKING, Final, Self
 
 from sortedcontainers import SortedList
+from xxhash import xxh3_64_intdigest
 
 from ...module import Malformed, Reader, Value, Writer
 from ...persist.rdb.faults import EmptyValue
@@ -85,15 +86,16 @@ class VectorSet(Value, name="vectorset"):
 
     # ---- changing
 
-    def add(self, name: bytes, vector: Singles, width: int, rng: Random) -> bool:
+    def add(self, name: bytes, vector: Singles, width: int) -> bool:
         """Add an element (True) or update its vector (False). ``width``: candidates examined."""
         known = name in self.places
         if known:
             self._forget(name)
         elif self._sorted is not None:
             self._sorted.add(name)
-        level = 0
-        while level < TOP_LEVEL and rng.random() * _THINNING < 1:
+        # A hash of the name stands in for chance, so that replicas and the AOF build the same graph.
+        level, chance = 0, xxh3_64_intdigest(name) / (1 << 64)
+        while level < TOP_LEVEL and (chance := chance * _THINNING) < 1:
             level += 1
         self.graph.add(self.code(vector), level, width)
         self.places[name] = len(self._names)

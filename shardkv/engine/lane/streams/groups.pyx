@@ -163,7 +163,7 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
         if not parse_id(reading.id, &start, 0):
             return FALLBACK
         add_reply_stream(lane, reading.key)
-        if not add_reply_history(lane, held, group, consumer, now, next_id(start), reading.most):
+        if not add_reply_history(lane, reading, held, group, consumer, now, next_id(start)):
             lane.size = before
             return FALLBACK
     elif below(start, last):
@@ -187,7 +187,7 @@ cdef int read_group(Lane lane, Request *request, Reading *reading) except -1:
 
 
 cdef int add_reply_history(
-    Lane lane, PyObject *held, PyObject *group, PyObject *consumer, object now, Id start, long most
+    Lane lane, Reading *reading, PyObject *held, PyObject *group, PyObject *consumer, object now, Id start
 ) except -1:
     """Redeliver a consumer's pending entries from an ID on. False if Python must handle it."""
     cdef object ids = <object>field_get(consumer, CONSUMER.ids)
@@ -201,7 +201,7 @@ cdef int add_reply_history(
     cdef PyObject *delivery
     if which < len(parts):
         at = place_of(parts[which], start)
-    while which < len(parts) and count != most:
+    while which < len(parts) and count != reading.most:
         part = <list>PyList_GET_ITEM(<PyObject *>parts, which)
         if at == len(part):
             which += 1
@@ -223,13 +223,30 @@ cdef int add_reply_history(
         count += 1
         at += 1
     lead(lane, begin, c"*", count)
+    effects = [] if there and PyList_GET_SIZE(<PyObject *>lane.sinks) else None
     for at in range(there):
         number = make_id(found[at])
         delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>number)
         field_set(delivery, TIME, now)
         if <object>field_get(delivery, COUNT) < MAX_DELIVERIES:
             field_add(delivery, COUNT, 1)
+        if effects is not None:
+            effects.append(claim_words(text_of(reading.key), text_of(reading.group), <object>group, shown_id(found[at]), <object>delivery))
+    lane.add_dirty(there)
+    if effects is not None:
+        propagate_effects(lane, effects)
     return True
+
+
+cdef int propagate_effects(Lane lane, list effects) except -1:
+    """Send these requests to the AOF and the replicas, instead of the running one."""
+    if lane.propagation_size:
+        lane.flush_propagation()
+    for words in effects:
+        lane.propagation.add(<object>lane.db, words)
+    lane.propagation.flush()
+    lane.propagated = True
+    return 0
 
 
 cdef int deliver(
@@ -271,12 +288,7 @@ cdef int deliver(
         field_set(consumer, CONSUMER.active, now)
     if propagates:
         effects.append(position_words(text_of(reading.key), text_of(reading.group), <object>group))
-        if lane.propagation_size:
-            lane.flush_propagation()
-        for words in effects:
-            lane.propagation.add(<object>lane.db, words)
-        lane.propagation.flush()
-        lane.propagated = True
+        propagate_effects(lane, effects)
     return 0
 
 
