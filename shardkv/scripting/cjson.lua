@@ -126,7 +126,7 @@ local function encode_array(t, length, depth, slots)
       size = size + 1
       out[size] = ","
     end
-    encode_value(t[i], depth, slots + 1)
+    encode_value(rawget(t, i), depth, slots + 1)
   end
   size = size + 1
   out[size] = "]"

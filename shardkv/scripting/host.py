@@ -34,8 +34,6 @@ from .port import ScriptPort
 
 #: Kept free for allocations by Lua and lupa between two checks.
 RESERVE: Final = 256 * 1024
-#: Long argument lists are passed in batches of this size (Lua's C stack holds 8000).
-PORTION: Final = 200
 #: One call of Lua into Python has fewer arguments than this.
 REFERENCES: Final = 8192
 #: Garbage under this is left to Lua's own collector.
@@ -87,24 +85,23 @@ class Sandbox:
         quicken = None if self.fast_path is None else self.fast_path.quickener(self._lua, lua51.__file__)
         if quicken is None:
             self.fast_path = None
+        compiled = None if self.fast_path is None else self.fast_path.libraries(self._lua)
         options = self._lua.table_from(
             {
                 b"depth": DEPTH_MAX,
                 b"functions": functions,
                 b"constants": self._lua.table_from(CONSTANTS | versions),
                 b"api": self._lua.table_from(names),
-                b"patterns": self._load("patterns.lua"),
+                b"patterns": self._load("patterns.lua") if compiled is None else None,
                 b"platforms": self._load("platforms.lua"),
                 b"quicken": quicken,
-                b"accelerate": None if self.fast_path is None else self.fast_path.accelerator(self._lua),
+                b"compiled": compiled,
+                b"libraries": install(self._lua, self.api.no_memory, compiled),
             }
         )
-        options[b"libraries"] = install(self._lua, self.api.no_memory, options)
         own = self._lua.table_from(self.api.functions() | ({b"read_clock": read_clock} if read_clock else {}))
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
-        self._compile, self._run, self._feed, self._load_library, self._urge, self._attach, self._new_handle = parts[
-            :-1
-        ]
+        self._compile, self._run, self._load_library, self._urge, self._attach, self._new_handle = parts[:-1]
         self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
         self._prepare_references()
         self._lua.gccollect()
@@ -202,15 +199,11 @@ class Sandbox:
         or is None. A failure is returned as a ``ScriptError``. ``resp3`` is the client's protocol.
         """
         self.api.resp3 = False
-        count = len(words)
-        size = 2 * sum(map(len, words)) + 64 * count
+        size = 2 * sum(map(len, words)) + 64 * len(words)
         if self._used() + size > self.api.ceiling and not self.has_room(size):
             return ScriptError("ERR not enough memory for the keys and arguments of the script")
         try:
-            if count > PORTION:
-                words = self._feed_portions(words, keys)
-                keys = count = 0
-            result = self._run(function, resp3, keys, count, *words)
+            result = self._run(function, resp3, self._lua.table_from(words[:keys]), self._lua.table_from(words[keys:]))
         except LuaError as error:
             return self.aborted(str(error))
         kind = type(result)
@@ -240,13 +233,6 @@ class Sandbox:
         This runs as a chunk, because hooks are per coroutine and a chunk runs on the current one.
         """
         self._lua.execute(b"local urge = ... urge()", self._urge)
-
-    def _feed_portions(self, words: list[bytes], keys: int) -> list[bytes]:
-        """Pass a long argument list to Lua in batches before the call."""
-        for into_keys, portion in ((True, words[:keys]), (False, words[keys:])):
-            for at in range(0, len(portion), PORTION):
-                self._feed(into_keys, *portion[at : at + PORTION])
-        return []
 
 
 def truncated(number: float) -> int:

@@ -14,10 +14,10 @@ _INT_MAX: Final = 0x7FFFFFFF
 
 
 class JsonLibrary:
-    """One instance of cjson: ``table`` has its functions."""
+    """One instance of cjson: ``table`` has its functions. For ``compile_json`` see ``FastPath.libraries``."""
 
-    def __init__(self, crossing: Crossing, runtime: Any, null: Any) -> None:
-        self._crossing, self._runtime, self._null = crossing, runtime, null
+    def __init__(self, crossing: Crossing, runtime: Any, null: Any, compile_json: Any) -> None:
+        self._crossing, self._runtime, self._null, self._compile_json = crossing, runtime, null, compile_json
         self.settings, self._encode, self._decode = compiled(runtime, "cjson.lua")(null)
         self.table = runtime.table_from({b"null": null, b"_NAME": b"cjson", b"_VERSION": b"2.1.0"})
         functions: dict[bytes, Callable[..., Any]] = {
@@ -35,6 +35,8 @@ class JsonLibrary:
         }
         for name, function in functions.items():
             crossing.define(self.table, name, function)
+        if compile_json is not None:
+            compile_json(self.table, self.settings, null)
 
     def encode(self, *arguments: Any) -> Any:
         """JSON text of a value."""
@@ -50,7 +52,7 @@ class JsonLibrary:
 
     def new(self, *_: Any) -> Any:
         """Another instance, with settings of its own."""
-        return JsonLibrary(self._crossing, self._runtime, self._null).table
+        return JsonLibrary(self._crossing, self._runtime, self._null, self._compile_json).table
 
     def encode_sparse_array(self, *arguments: Any) -> tuple[Any, ...]:
         """Set whether sparse arrays become objects, and the ratio and length that make an array sparse."""

@@ -22,21 +22,22 @@ return null
 """
 
 
-def install(runtime: Any, exhausted: Callable[[], NoReturn] | None = None, own: Any = None) -> Any:
+def install(runtime: Any, exhausted: Callable[[], NoReturn] | None = None, compiled: Any = None) -> Any:
     """The libraries for one runtime: a Lua table of their tables by name, which scripts must not be able to change.
     ``debug``, ``math``, ``python`` and ``newproxy`` must still be among the runtime's globals; for ``exhausted`` see
-    ``Crossing``. The table ``own`` gets ``json_settings``."""
+    ``Crossing``. The functions in ``compiled`` (``FastPath.libraries``) replace those of the same names."""
     crossing = Crossing(runtime, exhausted)
-    null = runtime.execute(_NULL)
-    json = JsonLibrary(crossing, runtime, null)
-    if own is not None:
-        own[b"json_settings"] = json.settings
-    return runtime.table_from(
-        {
-            b"cjson": json.table,
-            b"cmsgpack": msgpack_table(crossing, runtime),
-            b"struct": struct_table(crossing, runtime),
-            b"bit": bit_table(crossing, runtime),
-            b"math": math_table(crossing, runtime),
-        }
-    )
+    libraries = {
+        b"cmsgpack": msgpack_table(crossing, runtime),
+        b"struct": struct_table(crossing, runtime),
+        b"bit": bit_table(crossing, runtime),
+        b"math": math_table(crossing, runtime),
+    }
+    compile_json = None
+    if compiled is not None:
+        compile_json = compiled[b"own"][b"compile_json"]
+        for library, table in libraries.items():
+            for name, function in compiled[library].items():
+                table[name] = function
+    libraries[b"cjson"] = JsonLibrary(crossing, runtime, runtime.execute(_NULL), compile_json).table
+    return runtime.table_from(libraries)

@@ -1,4 +1,4 @@
---[[ string.find, match, gmatch and gsub whose work can be interrupted.
+--[[ string.find, match, gmatch and gsub whose work can be interrupted, for a node without the compiled libraries.
 
 Lua's own matcher runs in C, where hooks do not fire: a pattern with a few stars over a long subject keeps it busy for
 years. So a pattern's worst-case cost is estimated first (the subject's length to the power of its repetitions).

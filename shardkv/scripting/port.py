@@ -11,8 +11,9 @@ class FastPath(Protocol):
     def quickener(self, runtime: Any, library: str) -> Any:
         """The Lua function that wraps redis.call with the fast path; None if unavailable."""
 
-    def accelerator(self, runtime: Any) -> Any:
-        """The Lua function that puts compiled code in front of cjson and cmsgpack; None if unavailable."""
+    def libraries(self, runtime: Any) -> Any:
+        """A Lua table of the compiled functions by library and name; None if unavailable. The library ``own`` has
+        ``compile_json(cjson, settings, null)``, and ``pace(hook)``, which wraps the instruction hook."""
 
     def set_ceiling(self, ceiling: float) -> None:
         """Set the memory usage below which small values need no check."""

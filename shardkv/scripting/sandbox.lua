@@ -36,7 +36,8 @@ local OWN_PREFIX = OWN:sub(2) .. ":"  -- in messages
 local COUNT, COUNT_HEAVY, COUNT_DOOMED = 200, 20, 1
 local HEAVY = 8 * 1024            -- kilobytes in use above which single instructions can be slow
 local LARGE = 2 * 1024            -- above this they can take milliseconds, so every hook checks the clock
-local PATIENCE = 16
+local compiled = options.compiled  -- the compiled libraries, if there are any
+local PATIENCE = compiled and 1 or 16  -- the compiled hook calls ours only once a millisecond
 local SLICE = 0.005               -- seconds between polls of Python
 local WORK = 2 * 1000 * 1000      -- units of work in C that take about a slice
 local DEPTH = options.depth       -- nested tables in a reply
@@ -75,6 +76,8 @@ local debugging, browse  -- the debugger's line hook, and its instruction count 
 local guarded  -- defined below: the only function that continues after a script is killed
 local within = false  -- user code is running inside `guarded`; only that can be killed
 
+local INTERRUPTED = compiled and 3 or 2  -- the level of the function that the hook has interrupted
+
 function hook()
   if not doomed then
     if not heavy then
@@ -101,11 +104,15 @@ function hook()
       return
     end
   end
-  if getinfo(2, "f").func ~= guarded then
+  if getinfo(INTERRUPTED, "f").func ~= guarded then
     -- Hooks are per thread, and the script may have been killed while in another thread.
     sethook(hook, "l", COUNT_DOOMED)
     error({err = doomed}, 0)
   end
+end
+
+if compiled then
+  hook = compiled.own.pace(hook)
 end
 
 --- Account for work done in C (a unit is about a byte copied).
@@ -575,7 +582,8 @@ end
 
 -- ---- putting it together
 
-local patterns = options.patterns(string, {charge = charge, complain = complain, pcall = native_pcall, memfind = py.memfind})
+local patterns = compiled and compiled.string
+  or options.patterns(string, {charge = charge, complain = complain, pcall = native_pcall, memfind = py.memfind})
 for name, fn in native_pairs(patterns) do
   strings[name] = fn
 end
@@ -601,10 +609,6 @@ local globals_meta = face_of({__index = no_global})
 env = face_of(base, no_global, globals_meta)
 base._G = env
 
-if options.accelerate then
-  local cjson, cmsgpack = options.libraries.cjson, options.libraries.cmsgpack
-  options.accelerate(cjson, cmsgpack, options.json_settings, cjson.null, function() charge(WORK + 1) end)
-end
 for name, functions in native_pairs(options.libraries) do
   base[name] = face_of(functions)
 end
@@ -808,17 +812,6 @@ local function finish(ok, result, resp3)
     rawget(result, "ignore_error_stats_update") == true
 end
 
-local keys, arguments = {}, {}
-
---- Long argument lists arrive in batches before `run`.
-local function feed(into_keys, ...)
-  local target = into_keys and keys or arguments
-  local size = #target
-  for place = 1, select("#", ...) do
-    target[size + place] = (select(place, ...))
-  end
-end
-
 --- Run user code, under the debugger if there is one.
 local function protect(fn)
   if debugging then
@@ -847,17 +840,8 @@ if options.functions then
   end
 end
 
---- The entry point of host.py. `count`: how many words follow. The tables are always new, since a script may keep them
---- or give them a metatable.
-local function run(fn, resp3, nkeys, count, ...)
-  local k, a
-  if count == 0 then
-    k, a, keys, arguments = keys, arguments, {}, {}
-  elseif nkeys == count then
-    k, a = {...}, {}
-  else
-    k, a = {unpack({...}, 1, nkeys)}, {select(nkeys + 1, ...)}
-  end
+--- The entry point of host.py.
+local function run(fn, resp3, k, a)
   local ok, result = execute(fn, k, a)
   if ok then
     local kind = type(result)
@@ -875,6 +859,7 @@ end
 local handles, last_handle = setmetatable({}, {__mode = "v"}), 0
 local registry = debug.getregistry()
 registry[-1], registry[-2], registry[-3] = execute, finish, handles
+registry[-5] = function() charge(WORK + 1) end  -- for lua_libraries.pyx
 
 local function new_handle(fn)
   last_handle = last_handle + 1
@@ -929,4 +914,4 @@ sethook(hook, "", COUNT)
 for _, name in native_pairs({"debug", "python", "io", "package", "require", "os", "dofile", "loadfile", "module", "newproxy"}) do
   _G[name] = nil
 end
-return compile, run, feed, load_library, urge, attach, new_handle, keep_states
+return compile, run, load_library, urge, attach, new_handle, keep_states

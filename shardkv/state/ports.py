@@ -218,6 +218,7 @@ class DataPlane(Protocol):
     """The compiled lane, which caches some of the state in C fields."""
 
     calm: bool
+    pressed: bool  #: ``MemoryLimit.pressed``
     begun: int  #: ``BatchTime.horizon``
 
     def configure(self) -> None:
@@ -255,8 +256,8 @@ class NestedCalls(FastPath, Protocol):
     #: unless None, it gets the words and the reply of each call that the lane answers
     journal: Journal | None
 
-    def begin(self, run: Any, free: bool, reads_only: bool) -> None:
-        """Start a script. ``free``: the lane may answer its calls."""
+    def begin(self, run: Any, free: bool, reads_only: bool, starved: bool) -> None:
+        """Start a script. ``free``: the lane may answer its calls; ``starved``: not those that need memory."""
 
     def speak(self, free: bool) -> None:
         """Change ``free``."""

@@ -45,9 +45,15 @@ class Objection(IntEnum):
 
 
 #: Objections that the lane takes care of itself.
-_KEPT_BY_LANE: Final = frozenset({Objection.SLOT_STATS, Objection.LOCKED_KEYS})
+_KEPT_BY_LANE: Final = frozenset({Objection.SLOT_STATS, Objection.LOCKED_KEYS, Objection.MAXMEMORY})
+#: Objections that concern only writes, on a primary. A pause may be one of them.
+_AGAINST_WRITES: Final = frozenset(
+    {Objection.DISK_FAULT, Objection.MIN_REPLICAS, Objection.KEYS_IN_TRANSIT, Objection.PAUSED}
+)
 #: Objections that do not affect reads on a replica.
-_HARMLESS_TO_READS: Final = _KEPT_BY_LANE | {
+_HARMLESS_TO_READS: Final = {
+    Objection.SLOT_STATS,
+    Objection.LOCKED_KEYS,
     Objection.REPLICA,
     Objection.MIN_REPLICAS,
     Objection.NO_QUORUM,
@@ -85,8 +91,8 @@ class Readiness:
             return  # the lane looks at the locks themselves
         if objection is not Objection.MAXMEMORY or self.is_replica:
             self.update_lane()
-        elif self.lane is not None and self.opens_lane:
-            self.lane.calm = True  # the lane evicts before its own writes, so this objection never closes it
+        elif self.lane is not None:
+            self.lane.pressed = applies  # a cache at its limit comes here after every few writes
 
     def update_lane(self) -> None:
         """Call after changing a flag or an option that the lane caches."""
@@ -99,6 +105,12 @@ class Readiness:
         return self.objections <= _KEPT_BY_LANE
 
     @property
+    def refuses_only_writes(self) -> bool:
+        """Whether the lane may run every request but those that can write."""
+        others = self.objections - _KEPT_BY_LANE
+        return bool(others) and others <= _AGAINST_WRITES and (self.pausing.until is None or self.pausing.writes_only)
+
+    @property
     def serves_replica_reads(self) -> bool:
         """Whether this is a replica on which no gate could refuse a read."""
         return self.is_replica and self.objections <= _HARMLESS_TO_READS
@@ -106,7 +118,7 @@ class Readiness:
     @property
     def calm_but_busy(self) -> bool:
         """Whether the only objection is a script that has exceeded its time limit."""
-        return self.objections == {Objection.BUSY_SCRIPT}
+        return self.objections - {Objection.MAXMEMORY} == {Objection.BUSY_SCRIPT}
 
     def set_loading(self, progress: LoadProgress | None) -> None:
         """Start loading, or finish it with None."""
@@ -148,6 +160,7 @@ class Readiness:
         """Postpone commands until a time. A longer or stricter pause stays in force."""
         self.pausing.begin(until, writes_only, reason)
         self.object_if(Objection.PAUSED, True)
+        self.update_lane()  # the pause may have become stricter
 
     def unpause(self, reason: Reason = Reason.CLIENT) -> None:
         """End the pause for one reason."""
@@ -160,6 +173,7 @@ class Readiness:
 
     def _release(self, sessions: list[Session]) -> None:
         self.object_if(Objection.PAUSED, self.pausing.until is not None)
+        self.update_lane()
         for session in sessions:
             self._world.wake(session)
         if self.pausing.until is None:

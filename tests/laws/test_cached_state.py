@@ -16,6 +16,8 @@ from tests.support.engine_client import EngineClient
 SWITCHES = (
     ("REPLICAOF primary.invalid 1", "REPLICAOF NO ONE"),
     ("CLIENT PAUSE 20 WRITE", "CLIENT UNPAUSE"),
+    ("CLIENT PAUSE 6 ALL", "CLIENT PAUSE 12 WRITE"),
+    ("CONFIG SET min-replicas-to-write 1", "CONFIG SET min-replicas-to-write 0"),
     ("CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"),
     ("CONFIG SET maxmemory 1gb", "CONFIG SET maxmemory 0"),
     ("CONFIG SET replica-ignore-maxmemory no", "CONFIG SET replica-ignore-maxmemory yes"),
@@ -36,6 +38,7 @@ REQUESTS = (
     "SET a 1", "SET a 2 PX 15", "GET a", "MGET a b", "INCR a", "PTTL a", "EXISTS a h", "DEL a h", "HSET h f 1",
     "HGET h f", "OBJECT ENCODING h", "RPUSH l 1", "BLPOP l 0.02", "DBSIZE", "SWAPDB 0 1", "FLUSHDB", "HELLO 3",
     "EVAL return(redis.call('incr',KEYS[1])) 1 a", "EVAL return(redis.call('get',KEYS[1])) 1 a", "SCRIPT FLUSH",
+    "PUBLISH c m", "PING", "LMOVE l m LEFT LEFT",
 )  # fmt: skip
 
 
@@ -58,6 +61,7 @@ def transcript(seed: int, way: str) -> Iterator[object]:
         client, words = clients[number], request.encode().split()
         if lane is None or lane.feed(client.session, wire.request(*words)):
             client.send(*words)
+        kv.engine.replication.downstream.check_min_replicas()
         kv.settle()
         kv.wait(2)
         yield number, request, [each.taken() for each in clients], list(stream)
@@ -66,7 +70,7 @@ def transcript(seed: int, way: str) -> Iterator[object]:
 
 @pytest.mark.parametrize("way", ["lane", "ungated"])
 def test_shortcuts_follow_every_change_of_state(way: str) -> None:
-    for seed in range(15):
+    for seed in range(25):
         for have, want in zip(transcript(seed, way), transcript(seed, "gates"), strict=True):
             assert have == want, f"seed {seed}"
 

@@ -42,6 +42,25 @@ def test_the_path_answers_without_the_python_function(words):
     assert not calls_the_python_function(kv, words)
 
 
+@pytest.mark.parametrize(
+    ("state", "spared"),
+    [
+        ("CONFIG SET maxmemory 1", "LPOP list"),
+        ("CONFIG SET min-replicas-to-write 1", "ECHO a"),
+        ("CLIENT PAUSE 1000 WRITE", "ECHO a"),
+    ],
+)
+def test_a_state_that_refuses_some_commands_leaves_the_others_to_their_paths(state, spared):
+    kv = LaneClient()
+    fill(kv, large=False)
+    kv(*state.split())
+    kv.engine.replication.downstream.check_min_replicas()
+    assert not calls_the_python_function(kv, ["GET", "text"])
+    assert not calls_the_python_function(kv, spared.split())
+    kv.pipeline(["SET", "text", "changed"])
+    assert kv.other()("GET", "text") == "hello"
+
+
 def test_without_the_lane_every_request_calls_its_python_function():
     kv = EngineClient()
     for words in REQUESTS:

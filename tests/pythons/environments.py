@@ -25,7 +25,7 @@ VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
 LAWS: Final = (
     "laws/test_lane*.py",
     "laws/test_inside.py",
-    "laws/test_lua_codecs.py",
+    "laws/test_compiled_lua_libraries.py",
     "laws/test_order.py",
     "laws/test_rdb_twins.py",
     "**/test_*kernels.py",

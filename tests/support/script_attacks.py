@@ -143,6 +143,17 @@ BOMBS: Final[dict[str, str]] = {
     "text to compile": "local s = ('x = 1 '):rep(100000) while true do loadstring(s) end",
     "JSON": "local s = '[' .. ('1,'):rep(200000) .. '1]' while true do cjson.decode(s) end",
     "msgpack": "local t = {} for i = 1, 200000 do t[i] = i end while true do cmsgpack.unpack(cmsgpack.pack(t)) end",
+    "JSON of tables that were emptied": """
+        local t, all = {}, {}
+        for i = 1, 500000 do t[i] = i end
+        for i = 1, 500000 do t[i] = nil end
+        for i = 1, 100000 do all[i] = t end
+        return #cjson.encode(all)""",
+    "msgpack of one table many times": """
+        local t = {}
+        for i = 1, 15 do t = {t, t, t, t, t, t} end
+        return #cmsgpack.pack(t)""",
+    "a set that is long": "return ('a'):rep(1000000):find('[' .. ('b'):rep(1000000) .. ']')",
     "slow commands": "while true do redis.call('lrange', 'attacks:list', 0, -1) end",
     "slow commands in a coroutine": """
         coroutine.wrap(function() while true do pcall(redis.call, 'sort_ro', 'attacks:list') end end)()""",

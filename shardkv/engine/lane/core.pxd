@@ -12,6 +12,11 @@ ctypedef int (*Path)(Lane lane, Request *request) except -1
 cdef enum:
     COUNTED = 16  #: commands whose calls are counted here before the engine's statistics are updated
 
+cdef enum:  #: traits of a command, for which a state of the node or the client may have to refuse it
+    NOT_A_READ = 1  #: a replica cannot answer it from its keys
+    MAY_WRITE = 2
+    TAKES_MEMORY = 4
+
 
 cdef class CommandEntry:
     """The lane's record of a command."""
@@ -24,7 +29,7 @@ cdef class CommandEntry:
     cdef long fewest, most
     cdef bint reads_entries  #: its path handles embedded values itself
     cdef bint writes
-    cdef bint reads  #: it only reads keys, so a replica may answer it
+    cdef int traits
     cdef bint scripted
     cdef bint keyed  #: the first word is a key
     cdef bint single  #: and the only one
@@ -55,6 +60,7 @@ cdef class Lane(Keyspace):
     # ---- the engine
     cdef Ahead ahead
     cdef public bint calm
+    cdef bint refuses_writes  #: ``Readiness.refuses_only_writes``
     cdef object readable_slots  #: ``ReplicaReads.slots_for`` while this is a replica that may serve reads, else None
     cdef public long long begun  #: the time of the engine's batch; 0 while it applies a primary's stream or an AOF
     cdef public bint routing
@@ -73,7 +79,7 @@ cdef class Lane(Keyspace):
     cdef Names names
     # ---- the client whose turn it is
     cdef PyObject *session
-    cdef bint reads_only  #: its other requests go through the gates
+    cdef int gated  #: its requests with one of these traits go through the gates
     cdef public bint clustered  #: all keys of a request have one slot
     cdef bint whole  #: ``Sharding.whole``: ``routing`` and ``clustered`` then depend on the client
     cdef object rest, engine_now

@@ -7,6 +7,7 @@ from ..engine import Engine
 
 class Lane:
     calm: bool
+    pressed: bool
     begun: int
     def __init__(self, engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> None: ...
     def learn_commands(self) -> None: ...

@@ -228,7 +228,8 @@ cdef class Lane(Keyspace):
     def configure(self):
         """Copy the engine's current state and options."""
         engine = self.engine
-        self.calm = engine.readiness.opens_lane
+        self.calm, self.refuses_writes = engine.readiness.opens_lane, engine.readiness.refuses_only_writes
+        self.pressed = engine.keys.memory.pressed
         self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
         self.routing = engine.sharding.routing
         self.clustered = engine.sharding.cluster is not None
@@ -414,7 +415,7 @@ cdef class Lane(Keyspace):
     cpdef bint accepts(self, object session) noexcept:
         """Whether the lane can run any of this session's requests now."""
         if field_get(<PyObject *>session, SESSION.on_lane) == Py_True:
-            return self.calm or self.readable_slots is not None
+            return self.calm or self.refuses_writes or self.readable_slots is not None
         return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
 
     cdef int route_for(self, PyObject *session) except -1:
@@ -440,17 +441,20 @@ cdef class Lane(Keyspace):
         session = self.session = turn.session
         self.route_for(session)
         slots = None
-        if self.applying_stream:
-            self.reads_only = False
-        else:
+        self.gated = 0
+        if not self.applying_stream:
             if field_get(session, SESSION.on_lane) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):
                 return False
-            self.reads_only = not self.calm or field_get(session, SESSION.readonly) == Py_True
-            if not self.calm:
+            if field_get(session, SESSION.readonly) == Py_True:
+                self.gated = NOT_A_READ
+            if self.refuses_writes:
+                self.gated |= MAY_WRITE
+            elif not self.calm:
                 if self.readable_slots is not None:
                     slots = self.readable_slots(<object>session)
                 if slots is None:
                     return False
+                self.gated = NOT_A_READ
         if PyList_GET_SIZE(field_get(session, SESSION.out)):
             turn.spilled = True
         self.resp3 = field_get(session, SESSION.resp3) == Py_True
@@ -462,6 +466,8 @@ cdef class Lane(Keyspace):
             self.served = ALL_SERVED
         elif slots is not None:
             self.served = PyByteArray_AS_STRING(<PyObject *>slots)
+        if self.full and not self.applying_stream:
+            self.gated |= TAKES_MEMORY
         return True
 
     cdef bint queueing(self, PyObject *session) noexcept:
@@ -481,7 +487,7 @@ cdef class Lane(Keyspace):
         cdef CommandEntry known = <CommandEntry>request.known
         if self.applying_stream:
             return self.follow(turn, request)
-        if (self.reads_only and not known.reads) or (
+        if known.traits & self.gated or (
             known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
         ):
             return perform(self, turn, words_of(self, request))
@@ -489,7 +495,7 @@ cdef class Lane(Keyspace):
             return self.record_call(turn, request, before)
         if is_elsewhere(self, known, request) and self.forward(self, turn, request):
             return 0
-        if self.reads_only or self.slot_counts is not None or (self.routing and has_locks(self)):
+        if self.gated or self.slot_counts is not None or (self.routing and has_locks(self)):
             return perform(self, turn, words_of(self, request))
         return call_plain(self, turn, request)
 

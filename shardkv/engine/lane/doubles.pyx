@@ -28,18 +28,20 @@ cdef char *in_redis_notation(char *text, char *end) noexcept:
     return digits(end + 2, point - first - 1)
 
 
+cdef char *write_double(char *text, double number) except NULL:
+    """``format_double``, in at most SCORE_MAX bytes. Returns their end."""
+    cdef char *end = shortest_decimal(text, number)
+    if end != NULL:
+        return in_redis_notation(text, end)
+    cdef bytes written = format_double(number)
+    memcpy(text, <char *>written, len(written))
+    return text + len(written)
+
+
 cdef int add_reply_double(Output output, double number) except -1:
     """A double in RESP3, a bulk string in RESP2."""
-    cdef char[SCORE_MAX] buffer
-    cdef char *text = buffer
-    cdef char *end = shortest_decimal(text, number)
-    cdef bytes written
-    if end != NULL:
-        end = in_redis_notation(text, end)
-    else:
-        written = format_double(number)
-        text = written
-        end = text + len(written)
+    cdef char[SCORE_MAX] text
+    cdef char *end = write_double(text, number)
     if not output.resp3:
         return add_reply_bulk(output, text, end - text)
     add_reply(output, b",", 1)

@@ -140,7 +140,7 @@ cdef class Forwarding:
             return False
         if field_get(session, MODE) == <PyObject *>REDIRECTED:
             return False
-        if field_get(session, TRACKING) != Py_None or lane.reads_only:
+        if field_get(session, TRACKING) != Py_None or lane.gated:
             return False
         cdef Run run = Run.__new__(Run)
         self.runs += 1
@@ -178,7 +178,7 @@ cdef class Forwarding:
         if len(run.parts) >= REQUESTS_MOST or run.size >= BYTES_MOST or not lane.cut(rest, &request, WORDS):
             return False
         cdef CommandEntry known = <CommandEntry>request.known
-        if known.single and known.fewest <= request.count <= known.most and lane.enter(turn) and not lane.reads_only:
+        if known.single and known.fewest <= request.count <= known.most and lane.enter(turn) and not lane.gated:
             key = words[1].text[: words[1].size]
             request.key, request.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
             if lane.permits(turn.session, known, &request):

@@ -23,9 +23,10 @@ cdef struct ScriptCall:
 
 cdef class LaneNestedCalls:
     cdef Lane lane
-    cdef object engine, run, codecs
+    cdef object engine, run
     cdef ScriptCall call
-    cdef bint reads_only, wrote
+    cdef int gated  #: calls with one of these traits go through the script's checks
+    cdef bint wrote
     cdef CommandEntry last
     cdef long count, samples
     cdef double seconds
@@ -40,5 +41,5 @@ cdef class LaneNestedCalls:
     cpdef list execute(self, session, list queue, plain)
     cdef int record_call(self) except -1
     cdef int flush_count(self) except -1
-    cpdef begin(self, run, bint free, bint reads_only)
+    cpdef begin(self, run, bint free, bint reads_only, bint starved)
     cpdef end(self)

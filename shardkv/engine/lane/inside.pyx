@@ -2,32 +2,35 @@
 
 Here ``redis.call`` is a Lua C function that reads the arguments in place and pushes the reply, without Python objects.
 Requests that the lane declines go to the plain function. Lua raises errors with ``longjmp``, which must never cross a
-frame that holds the GIL or an object. So only ``nogil`` functions call Lua.
+frame that holds the GIL or an object. So only ``nogil`` functions make calls that may raise.
 """
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
+from libc.math cimport isnan
 from libc.string cimport memchr
 
 from .borrowed cimport (
     Py_None, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add,
     field_get, field_offset,
 )
-from .core cimport CommandEntry, Lane
+from .core cimport NOT_A_READ, TAKES_MEMORY, CommandEntry, Lane
+from .doubles cimport write_double
 from .lua cimport *
 from .output cimport DONE, FALLBACK, digits
 from .requests cimport Request, Turn, Word, cut, new_request, new_turn
 from ...keyspace.hash_slots cimport slot_of
+from ...values.pack_format cimport SCORE_MAX
 
 from hiredis import Reader
 
-from ...keyspace.table.compact cimport Accounting, is_near_limit
 from ...state.call import Call
 from ...state.session import Session
 from ...state.statistics.instruments import EXACT_SECONDS
 
 cdef enum:
-    MOST = 64  #: maximum words; longer requests are left to Python
+    FEW = 64  #: words that have room on the C stack
     SMALL = 16 * 1024  #: bytes that Lua always has room for (``scripting.host.RESERVE``)
     ELEMENT = 64  #: bytes that an element of a reply takes in Lua beside its text
     SAMPLED = 16  #: one in this many consecutive calls is timed
@@ -44,6 +47,31 @@ cdef Py_ssize_t SESSION = field_offset(Call, b"session")
 cdef list as_list(Word *words, int count):
     cdef int i
     return [PyBytes_FromStringAndSize(words[i].text, words[i].size) for i in range(count)]
+
+
+cdef Word *allocate_words(int count, size_t bytes_each) except NULL:
+    """Room for words, followed by so many bytes for each."""
+    cdef Word *words = <Word *>PyMem_Malloc(count * (sizeof(Word) + bytes_each))
+    if words == NULL:
+        raise MemoryError
+    return words
+
+
+cdef int answer_queued(LaneNestedCalls inside, list request, bint resp3) except -1:
+    cdef Word[FEW] few
+    cdef int i, count = len(request)
+    cdef Word *words = &few[0] if count <= FEW else allocate_words(count, 0)
+    cdef PyObject *word
+    try:
+        for i in range(count):
+            word = PyList_GET_ITEM(<PyObject *>request, i)
+            if not PyBytes_CheckExact(word):
+                return FALLBACK
+            words[i].text, words[i].size = PyBytes_AS_STRING(word), PyBytes_GET_SIZE(word)
+        return inside.answer(words, count, resp3)
+    finally:
+        if words != few:
+            PyMem_Free(words)
 
 
 cdef class LaneNestedCalls:
@@ -67,15 +95,14 @@ cdef class LaneNestedCalls:
             self.lane.flush_propagation()
         self.lane.stale = True
         turn.session = <PyObject *>session
-        # Near maxmemory ``Lane.enter`` would evict, and no key may disappear during a script or transaction.
-        cdef bint near_limit = is_near_limit(<Accounting>self.lane.databases.accounting)
         cdef bint calm = self.lane.calm
         if not calm and self.run is not None:
             self.lane.calm = self.engine.readiness.calm_but_busy  # BUSY is for the other clients
+        self.lane.keeps_keys = True
         try:
-            self.call.stale = near_limit or not self.lane.enter(&turn)
+            self.call.stale = not self.lane.enter(&turn)
         finally:
-            self.lane.calm = calm
+            self.lane.calm, self.lane.keeps_keys = calm, False
         return not self.call.stale
 
     cdef int answer(self, Word *words, int count, bint resp3) except -1:
@@ -91,13 +118,13 @@ cdef class LaneNestedCalls:
         if found == NULL or count < 2:
             return FALLBACK
         known = <CommandEntry>found
-        if not known.nests or known.path == NULL or (self.reads_only and not known.reads):
+        if not known.nests or known.path == NULL or known.traits & self.gated:
             return FALLBACK
         if self.journal is not None and not known.keyed:  # its keeper has to know of SELECT and PUBLISH
             return FALLBACK
         if (self.call.stale or lane.stale) and not self.enter():
             return FALLBACK
-        if (lane.reads_only and not known.reads) or (lane.timed and lane.slow < EXACT):
+        if known.traits & lane.gated or (lane.timed and lane.slow < EXACT):
             return FALLBACK
         if known is not self.last:
             self.flush_count()
@@ -146,7 +173,7 @@ cdef class LaneNestedCalls:
     cdef int propagate_words(self, Word *words, int count) except -1:
         """Queue a write for propagation with the enclosing script or transaction."""
         cdef Lane lane = self.lane
-        cdef Word[MOST] rewritten
+        cdef Word[FEW] rewritten
         cdef Request effect = new_request()
         cdef Turn turn = new_turn()
         if not lane.propagation_size:
@@ -154,7 +181,7 @@ cdef class LaneNestedCalls:
             return 0
         turn.at, turn.end = lane.propagation_buffer, lane.propagation_buffer + lane.propagation_size
         effect.word = rewritten
-        while turn.at < turn.end and cut(&turn, &effect, MOST):
+        while turn.at < turn.end and cut(&turn, &effect, FEW):
             lane.propagation.add(<object>lane.db, as_list(rewritten, effect.count))
         if turn.at < turn.end:
             reader = Reader()
@@ -182,29 +209,12 @@ cdef class LaneNestedCalls:
 
     cpdef list execute(self, session, list queue, plain):
         """Run the queued commands and return their encoded replies. ``plain`` runs those that the lane declines."""
-        cdef Word[MOST] words
-        cdef PyObject *held
-        cdef PyObject *word
         cdef list replies = []
-        cdef int i, count
-        cdef bint done
         self.call.stale = True
-        self.reads_only = self.wrote = False
+        self.gated, self.wrote = 0, False
         try:
             for command, request in queue:
-                held = <PyObject *>request
-                count = PyList_GET_SIZE(held)
-                done = False
-                if count <= MOST:
-                    for i in range(count):
-                        word = PyList_GET_ITEM(held, i)
-                        if not PyBytes_CheckExact(word):
-                            break
-                        words[i].text = PyBytes_AS_STRING(word)
-                        words[i].size = PyBytes_GET_SIZE(word)
-                    else:
-                        done = self.answer(words, count, field_get(<PyObject *>session, RESP3) == Py_True)
-                if done:
+                if answer_queued(self, request, field_get(<PyObject *>session, RESP3) == Py_True):
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
                     self.record_call()
@@ -217,11 +227,11 @@ cdef class LaneNestedCalls:
 
     # ---- scripts
 
-    cpdef begin(self, run, bint free, bint reads_only):
+    cpdef begin(self, run, bint free, bint reads_only, bint starved):
         """Start a script. ``free``: its calls need no checks."""
         self.run = run
         self.call.open = free
-        self.reads_only = reads_only
+        self.gated = (NOT_A_READ if reads_only else 0) | (TAKES_MEMORY if starved else 0)
         self.call.stale = True
         self.wrote = False
         self.work = 0
@@ -264,12 +274,11 @@ cdef class LaneNestedCalls:
         next_call = &self.call
         return opened
 
-    def accelerator(self, runtime):
-        """After ``quickener``: a Lua C function that compiles cjson and cmsgpack when next called, or None."""
-        from .lua_codecs import Codecs
+    def libraries(self, runtime):
+        """After ``quickener``: see ``FastPath.libraries``."""
+        from .lua_libraries import libraries
 
-        self.codecs = Codecs(self)
-        return self.codecs.installer(runtime)
+        return libraries(runtime, self.library)
 
 
 # ---- Lua's side
@@ -277,15 +286,47 @@ cdef class LaneNestedCalls:
 cdef ScriptCall *next_call = NULL
 
 
-cdef int take(ScriptCall *call, Word *words, int count) noexcept with gil:
+cdef bint read_words(lua_State *L, Word *words, int count, char *numbers) except -1:
+    """The arguments of redis.call, with numbers written out in ``numbers``. Lua raises no error in these calls."""
+    cdef double number
+    cdef size_t size
+    cdef int i, kind
+    for i in range(count):
+        kind = lua_type(L, i + 1)
+        if kind == LUA_STRING:
+            words[i].text = lua_tolstring(L, i + 1, &size)
+            words[i].size = size
+            continue
+        if kind != LUA_NUMBER or isnan(number := lua_tonumber(L, i + 1)):
+            return False
+        words[i].text = numbers
+        if 0 <= number < PLAIN and number == <double>(<long long>number):
+            numbers = digits(numbers, <unsigned long long>number)
+        else:
+            numbers = write_double(numbers, number)
+        words[i].size = numbers - words[i].text
+    return True
+
+
+cdef int take(ScriptCall *call, lua_State *L, int count) noexcept with gil:
     """Try to serve a script's call in the lane."""
     cdef LaneNestedCalls inside = <LaneNestedCalls>call.inside
+    cdef Word[FEW] few
+    cdef char[FEW * SCORE_MAX] numbers
+    cdef Word *words = few
     try:
+        if count > FEW:
+            words = allocate_words(count, SCORE_MAX)
+        if not read_words(L, words, count, &numbers[0] if count <= FEW else <char *>(words + count)):
+            return FALLBACK
         if not inside.answer(words, count, False):
             return FALLBACK
     except Exception:  # a corrupt value: the plain function reports the error
         return FALLBACK
-    inside.work += call.size
+    finally:
+        if words != few:
+            PyMem_Free(words)
+    inside.work += call.size + count * ELEMENT
     if inside.work > MUCH:
         inside.work = 0
         call.long_since = True
@@ -372,42 +413,17 @@ cdef int call(lua_State *L) noexcept nogil:
     Upvalues: the call; the plain function; the time limit check; the out-of-memory error.
     """
     cdef ScriptCall *call = <ScriptCall *>lua_touserdata(L, UPVALUE_1)
-    cdef Word[MOST] words
-    cdef char[MOST * 20] numbers
-    cdef char *free = numbers
-    cdef double number
-    cdef size_t size
-    cdef int i, kind, count = lua_gettop(L)
-    if call.open and 1 < count <= MOST and lua_gc(L, GC_COUNT, 0) * 1024.0 < call.ceiling:
-        for i in range(count):
-            kind = lua_type(L, i + 1)
-            if kind == LUA_STRING:
-                words[i].text = lua_tolstring(L, i + 1, &size)
-                words[i].size = size
-                continue
-            if kind != LUA_NUMBER:
-                break
-            number = lua_tonumber(L, i + 1)
-            if not -PLAIN < number < PLAIN or number != <double>(<long long>number):
-                break
-            words[i].text = free
-            if number < 0:
-                free[0] = c"-"
-                free += 1
-                number = -number
-            free = digits(free, <unsigned long long>number)
-            words[i].size = free - words[i].text
-        else:
-            if take(call, words, count):
-                if call.size > SMALL and not has_room(L, call):
-                    lua_pushvalue(L, UPVALUE_4)
-                    lua_call(L, 0, 0)
-                push(L, call.reply)
-                if call.long_since:
-                    call.long_since = False
-                    lua_pushvalue(L, UPVALUE_3)
-                    lua_call(L, 0, 0)
-                return 1
+    cdef int count = lua_gettop(L)
+    if call.open and count > 1 and lua_gc(L, GC_COUNT, 0) * 1024.0 < call.ceiling and take(call, L, count):
+        if call.size > SMALL and not has_room(L, call):
+            lua_pushvalue(L, UPVALUE_4)
+            lua_call(L, 0, 0)
+        push(L, call.reply)
+        if call.long_since:
+            call.long_since = False
+            lua_pushvalue(L, UPVALUE_3)
+            lua_call(L, 0, 0)
+        return 1
     fall_back(call)
     lua_pushvalue(L, UPVALUE_2)
     lua_insert(L, 1)

@@ -32,6 +32,9 @@ cdef class Keyspace(Output):
     cdef dict observed  #: the keys that are watched or waited for
     cdef dict locked  #: the keys that only a transaction across shards may use
     cdef PyObject *accounting  #: the engine's count of memory; NULL before the first ``open``
+    cdef public bint pressed  #: ``MemoryLimit.pressed``
+    cdef bint full  #: the node is out of memory, and nothing can be evicted
+    cdef bint keeps_keys  #: ``open`` must not evict, because a script, transaction or another command is running
     cdef PyObject *usage  #: LRU or LFU data, NULL if off
     cdef long long recent  #: the LRU stamp of a key that is used now; 0 if Python stamps it
     cdef list copies  #: a ring that keeps the latest copies of embedded values alive for paths

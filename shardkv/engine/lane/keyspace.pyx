@@ -8,9 +8,9 @@ from libc.string cimport memcmp, memcpy
 
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport (
-    AS_OBJECT, Accounting, Entry, KeyTable, Lookup, Tally, delete_entry, expiry_of, find_entry, is_due, is_near_limit,
-    note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of, value_size_of, view_value,
-    weigh_later,
+    AS_OBJECT, Accounting, Entry, KeyTable, Lookup, Tally, counted_bytes, delete_entry, expiry_of, find_entry, is_due,
+    is_near_limit, note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of, value_size_of,
+    view_value, weigh_later,
 )
 from ...values.pack_format cimport AS_TIMED_HASH
 from .borrowed cimport (
@@ -88,10 +88,11 @@ cdef class Keyspace(Output):
         self.copies = [None] * 256  # all values of ``next_copy``: four times KEYS_MAX
 
     cdef bint open(self, PyObject *db) except -1:
-        """Select a database. False if memory is short, so that requests must pass the gates."""
+        """Select a database. False while eviction is unfinished, so that requests must pass the gates."""
         self.db = db
         self.accounting = <PyObject *>(<Tally>field_get(db, TALLY)).accounting
-        if is_near_limit(<Accounting>self.accounting) and not self.make_room():
+        self.full = False
+        if (self.pressed or is_near_limit(<Accounting>self.accounting)) and not self.keeps_keys and not self.make_room():
             return False
         self.values = field_get(db, VALUES)
         self.access = field_get(db, ACCESS)
@@ -109,12 +110,17 @@ cdef class Keyspace(Output):
         return True
 
     cdef bint make_room(self) except -1:
-        """Evict keys ahead of a run when memory is near the limit. False if that is not possible."""
+        """Evict keys ahead of a run when memory is near the limit, or find that the node is full."""
+        memory = self.engine.keys.memory
+        if counted_bytes(<Accounting>self.accounting) > (<Accounting>self.accounting).limit and memory.refuses_only:
+            self.full = True
+            return True
         if self.propagation_size:
             self.flush_propagation()
         self.called_python = True
-        self.engine.keys.memory.alarm()
-        return self.engine.keys.memory.relieve() and self.engine.readiness.opens_lane
+        memory.alarm()
+        self.full = not memory.relieve()
+        return (self.full or not self.pressed) and not self.engine.readiness.is_replica
 
     # ---- finding keys
 

@@ -3,7 +3,7 @@
 cdef extern from "lua_calls.h":
     ctypedef struct lua_State
     enum: REGISTRY, UPVALUE_1, UPVALUE_2, UPVALUE_3, UPVALUE_4
-    enum: LUA_NIL, LUA_BOOLEAN, LUA_NUMBER, LUA_STRING, LUA_TABLE, ALL_RESULTS, GC_COLLECT, GC_COUNT
+    enum: LUA_NIL, LUA_BOOLEAN, LUA_NUMBER, LUA_STRING, LUA_TABLE, LUA_FUNCTION, ALL_RESULTS, GC_COLLECT, GC_COUNT
     ctypedef int (*lua_CFunction)(lua_State *) noexcept nogil
     lua_CFunction opener
     int lua_symbols(const char *library) noexcept
@@ -38,5 +38,15 @@ cdef extern from "lua_calls.h":
     int lua_rawequal(lua_State *, int, int) noexcept nogil
     void lua_rawset(lua_State *, int) noexcept nogil
     void lua_getfield(lua_State *, int, const char *) noexcept nogil
-    lua_CFunction lua_tocfunction(lua_State *, int) noexcept nogil
-    const char *lua_getupvalue(lua_State *, int, int) noexcept nogil
+    int lua_isnumber(lua_State *, int) noexcept nogil
+    int lua_gethookcount(lua_State *) noexcept nogil
+    void lua_replace(lua_State *, int) noexcept nogil
+    void lua_gettable(lua_State *, int) noexcept nogil
+    void *lua_newuserdata(lua_State *, size_t) noexcept nogil
+    int lua_setmetatable(lua_State *, int) noexcept nogil
+    const char *lua_typename(lua_State *, int) noexcept nogil
+    const char *lua_pushfstring(lua_State *, const char *, ...) noexcept nogil
+    int luaL_error(lua_State *, const char *, ...) noexcept nogil
+    int luaL_argerror(lua_State *, int, const char *) noexcept nogil
+    double luaL_checknumber(lua_State *, int) noexcept nogil
+    const char *luaL_checklstring(lua_State *, int, size_t *) noexcept nogil

@@ -7,7 +7,7 @@ typedef struct lua_State lua_State;
 typedef int (*lua_CFunction)(lua_State *);
 
 enum { GLOBALS = -10002, UPVALUE_1 = GLOBALS - 1, UPVALUE_2 = GLOBALS - 2, UPVALUE_3 = GLOBALS - 3, UPVALUE_4 = GLOBALS - 4 };
-enum { LUA_NIL = 0, LUA_BOOLEAN = 1, LUA_NUMBER = 3, LUA_STRING = 4, LUA_TABLE = 5 };
+enum { LUA_NIL = 0, LUA_BOOLEAN = 1, LUA_NUMBER = 3, LUA_STRING = 4, LUA_TABLE = 5, LUA_FUNCTION = 6 };
 enum { REGISTRY = -10000, ALL_RESULTS = -1, GC_COLLECT = 2, GC_COUNT = 3 };
 
 /* result, name, arguments */
@@ -42,12 +42,26 @@ enum { REGISTRY = -10000, ALL_RESULTS = -1, GC_COLLECT = 2, GC_COUNT = 3 };
     F(int, rawequal, (lua_State *, int, int)) \
     F(void, rawset, (lua_State *, int)) \
     F(void, getfield, (lua_State *, int, const char *)) \
-    F(lua_CFunction, tocfunction, (lua_State *, int)) \
-    F(const char *, getupvalue, (lua_State *, int, int)) \
-    F(int, gc, (lua_State *, int, int))
+    F(int, gc, (lua_State *, int, int)) \
+    F(int, isnumber, (lua_State *, int)) \
+    F(int, gethookcount, (lua_State *)) \
+    F(void, replace, (lua_State *, int)) \
+    F(void, gettable, (lua_State *, int)) \
+    F(void *, newuserdata, (lua_State *, size_t)) \
+    F(int, setmetatable, (lua_State *, int)) \
+    F(const char *, typename, (lua_State *, int)) \
+    F(const char *, pushfstring, (lua_State *, const char *, ...))
+
+#define LUA_AUXILIARIES(F) \
+    F(int, error, (lua_State *, const char *, ...)) \
+    F(int, argerror, (lua_State *, int, const char *)) \
+    F(double, checknumber, (lua_State *, int)) \
+    F(const char *, checklstring, (lua_State *, int, size_t *))
 
 #define DECLARE(result, name, arguments) static result(*lua_##name) arguments;
 LUA_FUNCTIONS(DECLARE)
+#define DECLARE_AUXILIARY(result, name, arguments) static result(*luaL_##name) arguments;
+LUA_AUXILIARIES(DECLARE_AUXILIARY)
 
 static lua_CFunction opener;
 
@@ -63,6 +77,9 @@ static int lua_symbols(const char *library) {
 #define FIND(result, name, arguments) \
     if ((*(void **)&lua_##name = dlsym(handle, "lua_" #name)) == NULL) return 0;
     LUA_FUNCTIONS(FIND)
+#define FIND_AUXILIARY(result, name, arguments) \
+    if ((*(void **)&luaL_##name = dlsym(handle, "luaL_" #name)) == NULL) return 0;
+    LUA_AUXILIARIES(FIND_AUXILIARY)
     return 1;
 }
 

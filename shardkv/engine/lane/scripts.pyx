@@ -21,7 +21,7 @@ from ...scripting.shebang import ScriptFlags
 from ...state.call import Call
 from ...state.scripting.running import Running, RunningFunction
 from ...state.session import Session
-from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, field_get, field_offset, field_set
+from .borrowed cimport field_get, field_offset, field_set
 from .core cimport CommandEntry, Lane
 from .inside cimport ANY_SLOT, LaneNestedCalls
 from .lua cimport *
@@ -29,15 +29,17 @@ from .requests cimport Word, integer, word
 
 cdef extern from "Python.h":
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
+    PyObject *item_of "PyList_GET_ITEM"(PyObject *, Py_ssize_t) noexcept nogil
+    const char *text_of "PyBytes_AS_STRING"(PyObject *) noexcept nogil
+    Py_ssize_t size_of "PyBytes_GET_SIZE"(PyObject *) noexcept nogil
 
 cdef enum:
-    MAX_WORDS = 200  #: keys and arguments
     MAX_DEPTH = 4  #: of the arrays that are converted here; each takes two of Lua's 20 guaranteed stack slots
     MAX_ARRAY_BYTES = 64 * 1024  #: larger ones are encoded in Lua, where memory and time are limited
     ELEMENT_BYTES = 64
     LITTLE_GARBAGE = 16 * 1024  #: kilobytes (``host.COLLECT_ABOVE``)
 
-cdef enum:  # indexes in Lua's registry; ``sandbox.lua`` sets the first three
+cdef enum:  # indexes in Lua's registry; ``sandbox.lua`` sets the first three, and -5
     EXECUTE = -1
     FINISH = -2
     HANDLES = -3
@@ -48,7 +50,7 @@ cdef enum Source:
 
 cdef struct Launch:
     double handle
-    Word *words
+    PyObject *words  #: the list of the whole request
     int keys, count
 
 cdef int NO_WRITES = ScriptFlags.NO_WRITES, NO_CLUSTER = ScriptFlags.NO_CLUSTER, COMPATIBLE = ScriptFlags.COMPATIBLE
@@ -71,11 +73,13 @@ cdef inline object field(object owner, Py_ssize_t offset):
 
 # ---- below a protected call
 
-cdef void push_table(lua_State *L, Word *words, int count) noexcept nogil:
+cdef void push_table(lua_State *L, PyObject *words, int first, int count) noexcept nogil:
+    cdef PyObject *text
     cdef int i
     lua_createtable(L, count, 0)
     for i in range(count):
-        lua_pushlstring(L, words[i].text, words[i].size)
+        text = item_of(words, first + i)
+        lua_pushlstring(L, text_of(text), size_of(text))
         lua_rawseti(L, -2, i + 1)
 
 
@@ -86,8 +90,8 @@ cdef int start(lua_State *L) noexcept nogil:
     lua_rawgeti(L, REGISTRY, EXECUTE)
     lua_pushnumber(L, launch.handle)
     lua_rawget(L, 2)
-    push_table(L, launch.words, launch.keys)
-    push_table(L, launch.words + launch.keys, launch.count - launch.keys)
+    push_table(L, launch.words, 3, launch.keys)
+    push_table(L, launch.words, 3 + launch.keys, launch.count - launch.keys)
     lua_call(L, 3, 2)
     return 2
 
@@ -183,9 +187,8 @@ cdef class Launcher:
         self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
 
     def run(self, ctx, list words):
-        cdef Word[MAX_WORDS] arguments
         cdef Launch launch
-        launch.words = arguments
+        launch.words = <PyObject *>words
         script = self.find(words[1])
         if script is None or (self.inside is None and not self.connect()) or not self.parse(words, &launch):
             return self.fall_back(ctx, words)
@@ -262,23 +265,20 @@ cdef class Launcher:
         cdef Word count = word(<bytes>words[2], len(<bytes>words[2]))
         cdef long long keys
         cdef double needed = 1024.0 * (lua_gc(self.inside.call.state, GC_COUNT, 0) + 1)
-        cdef PyObject *text
         cdef int i
         launch.count = len(words) - 3
-        if launch.count > MAX_WORDS or not integer(&count, &keys) or not 0 <= keys <= launch.count:
+        if not integer(&count, &keys) or not 0 <= keys <= launch.count:
             return False
         launch.keys = <int>keys
         for i in range(launch.count):
-            text = PyList_GET_ITEM(<PyObject *>words, i + 3)
-            launch.words[i] = word(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
-            needed += 2 * launch.words[i].size + ELEMENT_BYTES
+            needed += 2 * size_of(item_of(launch.words, i + 3)) + ELEMENT_BYTES
         return needed <= self.inside.call.ceiling
 
     cdef object begin(self, name, words, session, declared, list journal, Launch *launch):
         """Returns the ``Running``."""
         cdef int i, flags = declared, slot = ANY_SLOT
         if self.lane.clustered and launch.keys:
-            slot = slot_of(launch.words[0].text, launch.words[0].size)
+            slot = slot_of(text_of(item_of(launch.words, 3)), size_of(item_of(launch.words, 3)))
         cdef bint read_only = self.read_only or flags & NO_WRITES != 0
         cdef bint free = not self.lane.routing and not field(session, RESTRICTED)
         cdef bint anywhere = journal is None and (not self.lane.routing or flags & CROSSES_SLOTS != 0)
@@ -292,7 +292,7 @@ cdef class Launcher:
             field_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
         self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
-        self.inside.begin(run, direct, read_only)
+        self.inside.begin(run, direct, read_only, False)
         if not anywhere:
             self.inside.only_slot = slot
         self.inside.journal = journal

@@ -15,7 +15,7 @@ from ...keyspace.table.compact cimport Entry, Key, KeyTable, expiry_of, find_ent
 from .borrowed cimport (
     Py_None, Py_True, PyByteArray_AS_STRING, PyBytes_AS_STRING, allocate_bytes, field_get, field_int, field_offset, field_set,
 )
-from .core cimport CommandEntry, Lane
+from .core cimport TAKES_MEMORY, CommandEntry, Lane
 from .inside cimport LaneNestedCalls
 from .keyspace cimport VALUES, table_at
 from .output cimport FALLBACK, add_reply, digits
@@ -86,8 +86,7 @@ cdef int queue_up(Lane lane, Turn *turn, Request *request) except -1:
     cdef int i
     if turn.answered:
         lane.sync(turn)  # their last command is not the client's
-    readiness = lane.readiness  # ``lane.calm`` stays set while maxmemory is exceeded; locks concern only EXEC
-    if not (readiness.calm or (readiness.opens_lane and lane.slot_counts is None)):
+    if lane.slot_counts is not None or (lane.pressed and (known.traits & TAKES_MEMORY or not lane.engine.keys.memory.refuses_only)):
         return lane.perform(turn, words)
     lane.served = PyByteArray_AS_STRING(field_get(field_get(turn.session, DB), SERVED))
     if not known.fewest <= request.count <= known.most or not lane.permits(turn.session, known, request):

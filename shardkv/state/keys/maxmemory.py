@@ -1,8 +1,8 @@
 """Enforces ``maxmemory``.
 
 The memory of all keys is always counted (``keyspace/table/tally_pure.py``), and ``footprint.py`` adds the rest. LRU and
-LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit raises an objection, so the next request
-passes the gates, where ``relieve`` evicts keys.
+LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit raises an objection, so ``relieve``
+evicts keys before the next request. If it cannot, only the requests that need memory leave the fast path.
 """
 
 from __future__ import annotations
@@ -65,6 +65,7 @@ class MemoryLimit:
         self._room = inf  #: the bytes that keys may take
         self.pressed = False  #: the limit is exceeded
         self.starved = False  #: the limit is exceeded and nothing can be evicted
+        self.refuses_only = False  #: starved under a policy that never evicts, so ``relieve`` has nothing to try
         self._exceeded_since: float | None = None
         self._exceeded_seconds = 0.0
 
@@ -81,6 +82,7 @@ class MemoryLimit:
         self._known = known
         policy = Policy.named(str(config.maxmemory_policy))
         self._evicting.obey(policy)
+        self.refuses_only = False
         kind = policy.order if policy.order == "lfu" or (policy.order == "lru" and config.maxmemory) else ""
         kind = "lrm" if policy.writes_only else kind
         if has_loaded:
@@ -179,6 +181,7 @@ class MemoryLimit:
         else:
             self.starved = True
         self.starved = self.starved and accounting.size > accounting.limit
+        self.refuses_only = self.starved and not self._evicting.policy.order
         if accounting.size <= accounting.limit:
             self._relieved()
         elif self._exceeded_since is None:
@@ -195,7 +198,7 @@ class MemoryLimit:
         )
 
     def _relieved(self) -> None:
-        self.pressed = self.starved = False
+        self.pressed = self.starved = self.refuses_only = False
         if self._exceeded_since is not None:
             self._exceeded_seconds += self._time.stopwatch() - self._exceeded_since
             self._exceeded_since = None

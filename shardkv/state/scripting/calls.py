@@ -70,7 +70,7 @@ class ScriptCalls:
         self.interpreter = interpreter
         self._call.script_resp3 = False
         if interpreter.fast_path is not None:
-            interpreter.fast_path.begin(run, run.direct, run.read_only)
+            interpreter.fast_path.begin(run, run.direct, run.read_only, run.starved)
 
     def speak(self, resp3: bool) -> None:
         """The protocol in which the script is answered; the lane answers scripts in RESP2 only."""

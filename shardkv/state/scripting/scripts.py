@@ -267,7 +267,7 @@ class Scripts:
         calm = session.on_lane and not session.readonly and self._readiness.calm
         routed = self._sharding.routes(session)
         run.free = calm and not routed and not session.restricted
-        run.direct = calm and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
+        run.direct = session.on_lane and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []
         self._calls.begin(run, sandbox)

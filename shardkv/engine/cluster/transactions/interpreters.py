@@ -101,7 +101,7 @@ class Interpreter:
         """Let the lane answer the calls that it can, and note them in ``journal``."""
         if self._lane is not None:
             self._lane.journal = journal
-            self._lane.begin(run, True, run.read_only)
+            self._lane.begin(run, True, run.read_only, run.starved)
 
     def close_lane(self) -> None:
         """From now on the script is suspended for each call."""

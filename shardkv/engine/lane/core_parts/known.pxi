@@ -17,7 +17,7 @@ cdef class CommandEntry:
         self.keyless = not command.keys
         self.keyed = command.simple_range and command.first == 1
         self.single = self.keyed and command.last == 1
-        self.reads = self.keyed and command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) == Flags.READONLY
+        self.traits = traits_of(command, self.keyed)
         if command.simple_range:
             self.first, self.last, self.step = command.first, command.last, command.step
         self.event = None if command.module else EVENTS.get(command.name)
@@ -25,6 +25,17 @@ cdef class CommandEntry:
         self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"  # its reply differs
         self.nests = self.keyed and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING)
         self.path = NULL
+
+
+cdef int traits_of(command, bint keyed) except -1:
+    cdef int traits = 0
+    if not keyed or command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) != Flags.READONLY:
+        traits |= NOT_A_READ
+    if command.is_write or command.flags & Flags.MAY_REPLICATE or command.name in ("exec", "ping"):  # PING shows disk faults
+        traits |= MAY_WRITE
+    if command.flags & Flags.DENYOOM or command.runs_script or command.name == "exec":
+        traits |= TAKES_MEMORY
+    return traits
 
 
 class Nothing:
@@ -35,6 +46,7 @@ class Nothing:
     run = None
     fewest = most = 1 << 62
     first = last = 0
+    flags = Flags(0)
     keys = ()
     is_write = runs_script = simple_range = queueable = False
 

@@ -12,6 +12,17 @@ cdef inline PyObject *channels_field(Lane lane, Py_ssize_t field) noexcept:
     return field_get(field_get(<PyObject *>lane.messages, MESSAGES.channels), field)
 
 
+cdef inline bint begins_alike(Word pattern, Word channel) noexcept:
+    """Whether the channel begins with the pattern's text before its first special character."""
+    cdef Py_ssize_t i
+    for i in range(pattern.size):
+        if pattern.text[i] in b"*?[\\":
+            return True
+        if i == channel.size or pattern.text[i] != channel.text[i]:
+            return False
+    return True
+
+
 cdef long publish(Lane lane, bytes channel, Word payload) except -1:
     """Returns the number of subscribers."""
     cdef Word[4] items
@@ -21,7 +32,7 @@ cdef long publish(Lane lane, bytes channel, Word payload) except -1:
         items[0], items[1], items[2] = word(b"message", 7), word_of(channel), payload
         count = spread(lane, sessions, items, 3)
     for pattern, matches in (<dict>channels_field(lane, MATCHERS)).items():
-        if matches(channel):
+        if begins_alike(word_of(<bytes>pattern), word_of(channel)) and matches(channel):
             items[0], items[1], items[2], items[3] = word(b"pmessage", 8), word_of(pattern), word_of(channel), payload
             count += spread(lane, PyDict_GetItemWithError(channels_field(lane, BY_PATTERN), <PyObject *>pattern), items, 4)
     return count
