@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -69,6 +71,22 @@ def test_a_transaction_is_applied_whole_however_the_stream_is_cut(size: int, clu
         assert state_of(lane) == state_of(plain), stream[: at + size]
     assert lane.engine.replication.history.offset == len(stream)
     assert lane.engine.statistics.stats.unexpected_errors == 2
+
+
+@pytest.mark.parametrize("size", [9, 4099, 70_000])
+@pytest.mark.parametrize("value", [b"v", pack_request((b"EXEC",))], ids=["plain", "like its end"])
+def test_a_long_transaction_is_applied_when_its_end_arrives(size: int, value: bytes) -> None:
+    writes = [pack_request((b"SET", b"%d" % number, b"v" * 700)) for number in range(100)]
+    writes += [pack_request((b"SET", b"last", value))] * 2
+    transaction = b"".join([pack_request((b"MULTI",)), *writes, pack_request((b"EXEC",))])
+    client, feed = replica(LaneClient)
+    if value == b"v":
+        client.engine.answer = None  # type: ignore[assignment]  # all of it stays on the fast path
+    stream, cuts = transaction * 2, [0, *range(66_000, 2 * len(transaction), size), 2 * len(transaction)]
+    for begin, end in pairwise(cuts):
+        feed.feed(stream[begin:end])
+        assert client.engine.replication.history.offset == end - end % len(transaction)
+        assert client.db.size == (101 if end >= len(transaction) else 0)
 
 
 def test_a_replica_logs_a_transaction_as_one() -> None:

@@ -21,9 +21,11 @@ from ...state.replication.upstream import Upstream
 if TYPE_CHECKING:
     from ..engine import Engine
 
-#: The longest incomplete request or transaction that is kept for the lane. It is copied each time more of it arrives.
+#: The longest incomplete request or transaction that is kept for the lane. It is copied each time more of it
+#: arrives. A longer transaction collects in pieces until its end is among them.
 _HALF_MOST: Final = 1 << 16
 _MULTI: Final = b"MULTI"
+_OPENING: Final = b"*1\r\n$5\r\nMULTI\r\n"
 _EXEC: Final = b"*1\r\n$4\r\nEXEC\r\n"
 _ENDS: Final = frozenset((b"EXEC", b"DISCARD"))
 #: Prefixes of errors for a command that is not understood, as opposed to one that does not fit the data.
@@ -70,6 +72,9 @@ class PrimaryFeed:
 
     def _feed(self, data: bytes) -> None:
         self._upstream.received += len(data)
+        awaited = self._upstream.awaits_exec
+        if awaited and not (data := self._collect(data)):
+            return
         data = self._upstream.half + data
         self._upstream.half = b""
         at = 0
@@ -90,6 +95,11 @@ class PrimaryFeed:
             if end == 0 and len(data) - done <= _HALF_MOST:
                 self._upstream.half = data[done:]
                 return
+            # If the awaited EXEC was part of an argument, the parser takes over, so that nothing is scanned again.
+            if end == 0 and data.startswith(_OPENING, done) and (done or not awaited):
+                self._upstream.raw, self._upstream.raw_size = [data[done:]], len(data) - done
+                self._upstream.awaits_exec = True
+                return
             if end <= 0:
                 at = done
                 break
@@ -97,6 +107,19 @@ class PrimaryFeed:
             at = end
         if at < len(data) or not data:
             self._take(data[at:])
+
+    def _collect(self, data: bytes) -> bytes:
+        """Add a piece to a long transaction. Returns all that has collected if it may be complete, else nothing."""
+        upstream = self._upstream
+        last = upstream.raw.pop()
+        seam = last[-len(_EXEC) :] + data[: len(_EXEC)]
+        upstream.raw += [last, data] if len(data) >= len(_EXEC) else [last[: -len(_EXEC)], seam]
+        upstream.raw_size += len(data)
+        if _EXEC not in seam and _EXEC not in data:
+            return b""
+        data = b"".join(upstream.raw)
+        upstream.raw, upstream.raw_size, upstream.awaits_exec = [], 0, False
+        return data
 
     @property
     def _at_boundary(self) -> bool:

@@ -12,6 +12,7 @@ class Upstream:
     __slots__ = (
         "ack_wanted",
         "announced",
+        "awaits_exec",
         "fsynced",
         "half",
         "held",
@@ -39,6 +40,7 @@ class Upstream:
         self.half = b""  #: the start of a request that the lane will apply
         self.raw: list[bytes] = []  #: bytes given to the parser and not applied yet
         self.raw_size = 0
+        self.awaits_exec = False  #: ``raw`` is not parsed: it begins a long transaction that the lane will apply
         self.held: list[list[bytes]] = []  #: an unfinished transaction, or requests received during a pause
         self.paused = False  #: ``held`` waits for the end of a pause
         self.announced = False  #: the primary has been told which copy this is
