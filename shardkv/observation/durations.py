@@ -6,8 +6,8 @@ adds to directly; longer ones in 128 buckets for each power of two of nanosecond
 
 from __future__ import annotations
 
-from bisect import bisect_left
-from collections.abc import Iterator, Sequence
+from bisect import bisect_left, bisect_right
+from collections.abc import Sequence
 from itertools import accumulate
 from typing import Final
 
@@ -21,16 +21,19 @@ LONGEST: Final = 1_000_000_000
 DIGITS: Final = 8  #: significant bits
 #: The buckets of LATENCY HISTOGRAM in nanoseconds: powers of two from one microsecond.
 _SHOWN: Final = tuple(1024 << power for power in range(21))
+#: The upper bound of each fine bucket in nanoseconds.
+_FINE_BOUNDS: Final = list(range(_EIGHTH - 1, FINE * _EIGHTH, _EIGHTH))
 
 
 class Durations:
     """The histogram of one command."""
 
-    __slots__ = ("coarse", "fine")
+    __slots__ = ("_bounds", "coarse", "fine")
 
     def __init__(self) -> None:
         self.fine: list[int] = []  #: empty until the first call
-        self.coarse: dict[int, int] = {}
+        self.coarse: dict[int, int] = {}  #: by upper bound; buckets are only added until ``reset``
+        self._bounds: list[int] = []  #: the keys of ``coarse``, as they were last sorted
 
     def prepare(self) -> list[int]:
         """The fine part, ready to be added to."""
@@ -50,13 +53,18 @@ class Durations:
         """Clear in place, because the hot path keeps a reference to the list."""
         self.fine[:] = [0] * len(self.fine)
         self.coarse.clear()
+        self._bounds = []
 
-    def classes(self) -> Iterator[tuple[int, int]]:
-        """The upper bound in nanoseconds and the count of each non-empty bucket, in ascending order."""
-        for place, count in enumerate(self.fine):
-            if count:
-                yield (place + 1) * _EIGHTH - 1, count
-        yield from sorted(self.coarse.items())
+    def _passed(self) -> tuple[list[int], list[int]]:
+        """The buckets' upper bounds in nanoseconds, ascending, and the number of calls up to each."""
+        if len(self._bounds) != len(self.coarse):
+            self._bounds = sorted(self.coarse)
+        counts = [*self.fine, *map(self.coarse.__getitem__, self._bounds)]
+        return _FINE_BOUNDS[: len(self.fine)] + self._bounds, list(accumulate(counts))
+
+    def __bool__(self) -> bool:
+        """Whether any call is recorded."""
+        return bool(self.coarse) or any(self.fine)
 
     @property
     def calls(self) -> int:
@@ -65,19 +73,18 @@ class Durations:
 
     def percentiles(self, wanted: Sequence[float]) -> list[float]:
         """The durations at these percentiles, in microseconds. Requires at least one call."""
-        durations, counts = zip(*self.classes(), strict=True)
-        passed = list(accumulate(counts))
+        durations, passed = self._passed()
         needed = [max(1, int(share / 100 * passed[-1] + 0.5)) for share in wanted]
         return [durations[min(bisect_left(passed, calls), len(passed) - 1)] / 1000 for calls in needed]
 
     def cumulative(self) -> list[tuple[int, int]]:
         """(microseconds, cumulative calls) for each non-empty bucket of LATENCY HISTOGRAM."""
-        classes = list(self.classes())
+        durations, passed = self._passed()
         shown: list[tuple[int, int]] = []
-        for bound in _SHOWN:
-            calls = sum(count for duration, count in classes if duration <= _highest(bound))
-            if calls > (shown[-1][1] if shown else 0):
-                shown.append((_highest(bound) // 1000, calls))
+        for bound in map(_highest, _SHOWN):
+            below = bisect_right(durations, bound)
+            if below and passed[below - 1] > (shown[-1][1] if shown else 0):
+                shown.append((bound // 1000, passed[below - 1]))
         return shown
 
 

@@ -44,13 +44,14 @@ class ChannelKind(Enum):
 class Channels(Generic[S]):
     """All subscriptions of one node. An exact name costs O(1) to look up, patterns O(number of patterns)."""
 
-    __slots__ = ("_matchers", "_subscribers", "by_pattern", "exact")
+    __slots__ = ("_matchers", "_subscribers", "by_pattern", "exact", "subscribed")
 
     def __init__(self) -> None:
         self._subscribers: dict[ChannelKind, dict[bytes, dict[S, None]]] = {kind: {} for kind in ChannelKind}
         self.exact = self._subscribers[ChannelKind.EXACT]  #: subscribers by channel name
         self.by_pattern = self._subscribers[ChannelKind.PATTERN]
         self._matchers: dict[bytes, Matcher] = {}
+        self.subscribed: set[S] = set()  #: those with any subscription
 
     # ---- changing
 
@@ -60,6 +61,7 @@ class Channels(Generic[S]):
         if name in own:
             return False
         own[name] = None
+        self.subscribed.add(subscriber)
         held = self._subscribers[kind]
         if kind is ChannelKind.PATTERN and name not in held:
             self._matchers[name] = glob(name)
@@ -73,6 +75,8 @@ class Channels(Generic[S]):
             return False
         del own[name]
         self._remove(subscriber, name, kind)
+        if not (subscriber.channels or subscriber.patterns or subscriber.shard_channels):
+            self.subscribed.discard(subscriber)
         return True
 
     def forget(self, subscriber: S) -> None:
@@ -82,6 +86,7 @@ class Channels(Generic[S]):
             for name in own:
                 self._remove(subscriber, name, kind)
             own.clear()
+        self.subscribed.discard(subscriber)
 
     def drop_shards(
         self, gone: Callable[[bytes], bool], stays: Callable[[S], bool] = lambda subscriber: False
@@ -140,6 +145,7 @@ class Channels(Generic[S]):
             assert all(held.values()), "a name without subscribers is kept"
             pairs = {(subscriber, name) for name, several in held.items() for subscriber in several}
             assert pairs == {(subscriber, name) for subscriber in subscribers for name in own_names(subscriber, kind)}
+        assert self.subscribed == {each for each in subscribers if any(own_names(each, kind) for kind in ChannelKind)}
         assert self._matchers.keys() == self._subscribers[ChannelKind.PATTERN].keys()
 
 

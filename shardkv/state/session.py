@@ -44,6 +44,7 @@ class Blocked:
     spent: float = 0.0  #: execution time in seconds, excluding the wait
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
     needs_key: bool = False  #: a key that does not exist cannot end the wait
+    group: bytes | None = None  #: it waits at its only key for what the group has not delivered, and for nothing else
     elsewhere: bool = False  #: it was forwarded to another node
     pinning: bool = False  #: such an XREAD whose ``$`` has yet to be read there
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
@@ -132,6 +133,7 @@ class Session:
     last_command: str = "NULL"
     commands: int = 0
     query_pending: int = 0
+    notable: set[Session] = field(default_factory=set, repr=False)  #: ``Sessions.notable``
     # ---- HIMPORT
     fieldsets: dict[bytes, tuple[bytes, ...]] = field(default_factory=dict)
     fieldsets_bytes: int = 0
@@ -164,6 +166,13 @@ class Session:
     def shown_blocked(self) -> bool:
         """Whether CLIENT LIST and INFO say that it waits. Others rely on that to mean that it misses nothing."""
         return self.postponed or (self.blocked is not None and not self.blocked.pinning)
+
+    @property
+    def is_notable(self) -> bool:
+        """Whether INFO has to look at this client, because no running total covers its state."""
+        buffers = self.query_pending or self.unsent or self.unsent_peak
+        pinning = self.blocked is not None and self.blocked.pinning
+        return bool(buffers or pinning or self.postponed or self.is_replica) and not self.closed
 
     @property
     def kind(self) -> str:
@@ -200,6 +209,8 @@ class Session:
         self.restricted = (self.user is not None and not self.user.unrestricted) or (
             not self.resp3 and bool(self.channels or self.patterns or self.shard_channels)
         )
+        if (self.postponed or self.is_replica) and not self.closed:
+            self.notable.add(self)
         self.queues_on_lane = free and not self.readonly
         self.on_lane = free and self.queue is None
         self.plain = self.on_lane and not self.readonly and not self.restricted and self.tracking is None

@@ -63,6 +63,8 @@ class Reader:
             session.query_pending = 0
             connection.partial_request = lane.feed(session, data, connection)
             session.query_pending += len(connection.partial_request)
+            if session.is_notable:
+                session.notable.add(session)
             self.answered(connection)
         else:
             self._parse_and_run(connection, data)

@@ -505,6 +505,8 @@ cdef class Rounds(ClientTable):
                 if turn.rest != NULL:
                     field_set(turn.owner, PARTIAL_REQUEST, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
                     field_set(turn.session, QUERY_PENDING, turn.end - turn.rest)
+                    if self.is_connected(i):
+                        (<set>(<object>turn.session).notable).add(<object>turn.session)
             if PyDict_GET_SIZE(<PyObject *>self.woken):
                 self.queue_replies()
             self.end_round()

@@ -33,7 +33,7 @@ from .names import COUNTERS, GAUGES, INSTANCE, WORDS
 #: A piece of a family has about this many samples.
 PIECE: Final = 50
 #: The number of command histograms built per step.
-COMMANDS: Final = 8
+COMMANDS: Final = 2
 #: Sections whose fields are metrics by their names.
 _PLAIN: Final = ("Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Cluster")
 #: The format: the one that every version of Prometheus reads. (redis_exporter's quantiles, from 0 to 100, are invalid
@@ -227,7 +227,7 @@ def _was_sent(stats: Any) -> bool:
 
 def _durations(engine: Engine) -> Iterator[Metric]:
     """As LATENCY HISTOGRAM and INFO latencystats show them, in microseconds; a few commands at a time."""
-    timed = [(name, stats) for name, stats in engine.statistics.stats.by_command.items() if stats.durations.calls]
+    timed = [(name, stats) for name, stats in engine.statistics.stats.by_command.items() if stats.durations]
     for start in range(0, len(timed), COMMANDS):
         histogram = HistogramMetricFamily(
             "redis_commands_latencies_usec", "Command latency histogram.", labels=("cmd",)

@@ -87,8 +87,8 @@ def latency_histogram(ctx: Context, *names: bytes) -> dict[bytes, Any]:
     shown: dict[bytes, Any] = {}
     for found in asked if names else table.values():
         durations = counted[found.name].durations
-        if calls := durations.calls:
-            shown[found.name.encode()] = {b"calls": calls, b"histogram_usec": dict(durations.cumulative())}
+        if durations:
+            shown[found.name.encode()] = {b"calls": durations.calls, b"histogram_usec": dict(durations.cumulative())}
     return shown
 
 

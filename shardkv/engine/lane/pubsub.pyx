@@ -70,6 +70,11 @@ cdef int confirm(Lane lane, Request *request, const char *verb, size_t size) exc
     cdef bint restricted = not lane.resp3 and (count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)))
     if not restricted and field_get(session, USER) != Py_None:
         restricted = not (<object>field_get(session, USER)).unrestricted
+    cdef set subscribed = lane.messages.channels.subscribed
+    if count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)):
+        subscribed.add(<object>session)
+    else:
+        subscribed.discard(<object>session)
     field_set(session, RESTRICTED, restricted)
     field_set(session, PLAIN, not restricted and field_get(session, TRACKING) == Py_None)
     add_reply(lane, b">3\r\n" if lane.resp3 else b"*3\r\n", 4)

@@ -52,7 +52,7 @@ class Clients:
         facts.setdefault("offered", self._sharding.own_ports)
         session = Session(id=self.next_session, db=self._databases.open(0), created=self._time.now, **facts)
         self.next_session += 1
-        session.last_seen = self._time.now
+        session.last_seen, session.notable = self._time.now, self.sessions.notable
         self.access.greet(session)
         self.sessions[session.id] = session
         self._stats.connections += 1
@@ -64,6 +64,7 @@ class Clients:
         session.refresh()  # requests that were already read must not run
         self.on_disconnect(session)
         self.sessions.pop(session.id, None)
+        self.sessions.notable.discard(session)
         self._observers.monitors.remove(session)
         self.transactions.unwatch(session)
         if session.blocked is not None:

@@ -120,6 +120,7 @@ class ClientLimits:
         self.total += weight - self._weights.get(session, 0)
         if weight:
             self._weights[session] = weight
+            session.notable.add(session)
         else:
             self._weights.pop(session, None)
 

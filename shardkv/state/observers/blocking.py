@@ -7,15 +7,17 @@ after the command, transaction or script that touched them.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import OrderedDict
+from collections.abc import Callable, Iterator
 from heapq import heapify, heappop, heappush
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ...cluster.proxy.waiting import Timeout
 from ...declaration.flags import Flags
 from ...errors import ReplyError
 from ...resp.encoder import respond
 from ...resp.replies import NO_REPLY
+from ...values.streams import StreamValue
 from ..batch_time import BatchTime
 from ..call import Call, restore_call, switch_call
 from ..clients.access_control import Access
@@ -39,6 +41,19 @@ _ENDED_KEPT: Final = 64
 #: The polling interval of a client that could be served, but has to wait for a pause or a migration.
 _RETRY_MS: Final = 10
 
+#: What a client waits for at a key: True for the key to exist, the name of a consumer group, or None for anything else.
+Need: TypeAlias = bool | bytes | None
+#: A database's number and a key.
+Place: TypeAlias = tuple[int, bytes]
+
+
+class Waiters(OrderedDict[Session, Need]):
+    """The clients of one key, in order. A plain dict would be slow to find its first after many deletions."""
+
+    __slots__ = ("needs",)
+
+    needs: dict[Need, int]  #: how many clients have each need
+
 
 class BlockedClients:
     """The blocked clients of one engine."""
@@ -60,8 +75,10 @@ class BlockedClients:
         "_world",
         "after_fault",
         "deferred",
+        "group_readers",
         "ready",
         "serve_on_lane",
+        "timed",
     )
 
     def __init__(
@@ -88,11 +105,13 @@ class BlockedClients:
         self._statistics = statistics
         self._access = access
         self._blocked: dict[Session, Blocked] = {}
-        self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
+        self._by_key: dict[Place, Waiters] = {}
+        self.timed = 0  #: clients that have a timeout
+        self.group_readers: dict[Place, int] = {}  #: clients in XREADGROUP, which the deletion of their key unblocks
         self._begun = 0  #: a sequence number that orders equal deadlines
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
-        self.ready: dict[tuple[int, bytes], None] = {}
-        self.deferred: dict[tuple[int, bytes], None] = {}  #: ready, but their next client waits for a locked key
+        self.ready: dict[Place, None] = {}
+        self.deferred: dict[Place, None] = {}  #: ready, but their next client waits for a locked key
         #: ends a wait as ``_try`` would, or returns False
         self.serve_on_lane: Callable[[Session, Blocked], bool] | None = None
         self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed
@@ -119,8 +138,18 @@ class BlockedClients:
         session.refresh()
         self._blocked[session] = blocked
         self._plan(session, blocked)
+        self.timed += blocked.deadline is not None
+        need = blocked.needs_key or blocked.group
         for key in blocked.keys:
-            self._by_key.setdefault((blocked.db.index, key), {})[session] = None
+            place = (blocked.db.index, key)
+            waiters = self._by_key.get(place)
+            if waiters is None:
+                waiters = self._by_key[place] = Waiters()
+                waiters.needs = {}
+            waiters[session] = need
+            _count(waiters.needs, need, 1)
+            if blocked.command.name == "xreadgroup":
+                _count(self.group_readers, place, 1)
             self._observed.add(key)
 
     def _plan(self, session: Session, blocked: Blocked) -> None:
@@ -141,12 +170,15 @@ class BlockedClients:
         blocked = self._blocked.pop(session, None)
         if blocked is None:
             return
+        self.timed -= blocked.deadline is not None
         for key in blocked.keys:
             place = (blocked.db.index, key)
-            held = self._by_key[place]
-            del held[session]
+            waiters = self._by_key[place]
+            _count(waiters.needs, waiters.pop(session), -1)
+            if blocked.command.name == "xreadgroup":
+                _count(self.group_readers, place, -1)
             self._observed.remove(key)
-            if not held:
+            if not waiters:
                 del self._by_key[place]
         session.blocked = None
         session.refresh()
@@ -214,21 +246,32 @@ class BlockedClients:
         while self.ready:
             place = next(iter(self.ready))
             del self.ready[place]
-            gone = False  # the key does not exist, usually because a client before has taken its last element
-            for session in list(self._by_key.get(place, ())):
-                blocked = self._blocked.get(session)
-                if blocked is None or (blocked.needs_key and (gone := gone or blocked.db.get(place[1]) is None)):
-                    continue
-                blocked.woken_by, gone = place[1], False
-                if self._is_locked(blocked):
-                    self.deferred[place] = None
-                    break
-                if self.serve_on_lane is not None and self.serve_on_lane(session, blocked):
-                    continue
-                if self._must_wait(session, blocked):
-                    self._remember(session, blocked, self._time.now + _RETRY_MS)
-                else:
-                    self._try(session, blocked)
+            if place in self._by_key:
+                self._serve_key(place, self._by_key[place])
+
+    def _serve_key(self, place: Place, waiters: Waiters) -> None:
+        """The walk ends as soon as every need of the remaining clients is known to be unmet."""
+        unmet: set[Need] = set()
+        for session in _in_turn(waiters):
+            blocked, need = self._blocked.get(session), waiters.get(session)
+            if blocked is None or need in unmet:
+                continue
+            if need is not None and not _is_met(need, blocked.db.get(place[1])):
+                unmet.add(need)
+                if unmet.issuperset(waiters.needs):
+                    return
+                continue
+            blocked.woken_by = place[1]
+            unmet.discard(True)  # this client may create the key
+            if self._is_locked(blocked):
+                self.deferred[place] = None
+                return
+            if self.serve_on_lane is not None and self.serve_on_lane(session, blocked):
+                continue
+            if self._must_wait(session, blocked):
+                self._remember(session, blocked, self._time.now + _RETRY_MS)
+            else:
+                self._try(session, blocked)
 
     def serve_deferred(self) -> None:
         """Locks were released: try the keys that have waited for them."""
@@ -308,7 +351,13 @@ class BlockedClients:
                 self.end(session, refusal)
 
     def check_permissions(self) -> None:
-        """Users have changed: unblock the clients that may no longer wait at other nodes, which would not check."""
+        """Users have changed: unblock the clients that may no longer wait at other nodes, which would not check.
+        The clients of consumer groups are checked at the next change of their key, even if that brings them nothing."""
+        for waiters in self._by_key.values():
+            for session in [session for session, need in waiters.items() if type(need) is bytes]:
+                _count(waiters.needs, waiters[session], -1)
+                _count(waiters.needs, None, 1)
+                waiters[session] = None
         for session, blocked in list(self._blocked.items()):
             command = blocked.command
             waits = blocked.elsewhere and Flags.BLOCKING in command.flags
@@ -340,3 +389,28 @@ class BlockedClients:
         reply = ReplyError("UNBLOCKED client unblocked via CLIENT UNBLOCK") if error else blocked.on_timeout
         self.end(session, reply)
         return True
+
+
+def _count(counts: dict[Any, int], what: object, change: int) -> None:
+    """Change a count, and keep none that is zero."""
+    if count := counts.pop(what, 0) + change:
+        counts[what] = count
+
+
+def _in_turn(waiters: Waiters) -> Iterator[Session]:
+    """Each client once. They are not copied as long as each one that is tried leaves."""
+    while waiters:
+        first = next(iter(waiters))
+        yield first
+        if first in waiters:
+            yield from [session for session in waiters if session is not first]
+            return
+
+
+def _is_met(need: Need, value: object) -> bool:
+    """Whether a client with this need is worth an attempt. A group that is gone unblocks it with an error."""
+    if type(need) is not bytes:
+        return value is not None
+    if not isinstance(value, StreamValue) or (group := value.groups.get(need)) is None:
+        return True
+    return value.last_id > group.last_id

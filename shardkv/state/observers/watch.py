@@ -19,6 +19,11 @@ class Watches:
         self._observed = observed
         self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
 
+    @property
+    def clients(self) -> int:
+        """How many clients watch a key."""
+        return len(set().union(*self._by_key.values()))
+
     def __len__(self) -> int:
         return len(self._by_key)
 

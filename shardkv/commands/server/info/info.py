@@ -215,7 +215,7 @@ def _latencystats(ctx: Context, facts: Facts) -> Fields:
     wanted = ctx.config.latency_tracking_info_percentiles
     for name, stats in ctx.statistics.stats.by_command.items():
         durations = stats.durations
-        if wanted and durations.calls:
+        if wanted and durations:
             found = zip(wanted, durations.percentiles(wanted), strict=True)
             yield f"latency_percentiles_usec_{name}", ",".join(f"p{share:g}={value:.3f}" for share, value in found)
 

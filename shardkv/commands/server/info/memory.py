@@ -85,7 +85,7 @@ def _buffers(ctx: Context) -> Fields:
     backlog = ctx.replication.history.backlog
     kept = 0 if backlog is None else backlog.length
     normal, held = 0, [0]
-    for session in ctx.clients.sessions.values():
+    for session in ctx.clients.sessions.notable_ones():
         if not session.is_replica:
             normal += session.unsent + session.query_pending
         elif session.replica is not None:
