@@ -171,7 +171,7 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(BIN)/python -m tests.faults.histories
 
 .PHONY: bench
-bench: servers ## side by side with redis-server: throughput and CPU, held to the budget
+bench: servers $(VENV)/.group-bench ## side by side with redis-server: throughput and CPU, held to the budget
 	$(BIN)/python -m tests.bench $(ARGS)
 
 .PHONY: projects

@@ -40,6 +40,7 @@ from . import (
     scripts,
     search,
     search_scale,
+    settings,
     shards,
     sizing,
     small_keys,
@@ -130,6 +131,12 @@ def _sweep(chosen: argparse.Namespace) -> list[str]:
         return [f"no request of --sweep matches {chosen.cases!r}"]
     print(f"\n{sweep.as_table(swept)}")
     return sweep.missed(swept)
+
+
+def _settings(chosen: argparse.Namespace) -> list[str]:
+    found = settings.measure(chosen.rounds or (1 if chosen.quick else 3), _progress, chosen.cases)
+    print(f"\n{settings.as_table(found)}")
+    return settings.missed(found)
 
 
 def _threads(chosen: argparse.Namespace) -> list[str]:
@@ -316,6 +323,7 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "applications": ("CPU per job of BullMQ, Celery, RQ and others; their rate on three shards", _applications),
     "endpoint": ("the same jobs on one shard with endpoint ports; relaying beside HAProxy", _endpoint),
     "sweep": ("CPU for a request of each of 160 kinds", _sweep),
+    "settings": ("the same in scripts, in MULTI, on a replica, with large arguments, beside idle things", _settings),
     "conditions": ("with an AOF, a replica, a memory limit, expiry, large values, many clients", _conditions),
     "large-values": ("SET and GET of 100 KB to 1 MB in pipelines", _large_values),
     "threads": ("io-threads 1, 2 and 4 beside Valkey 9.1, by CPU time per thread", _threads),
@@ -369,7 +377,8 @@ def main(words: Sequence[str] | None = None) -> int:
     parser.add_argument(
         "--cases",
         default="",
-        help="part of a row's name; with --modules also a file of module_cases; with --sweep: commands, by commas",
+        help="part of a row's name; with --modules also a file of module_cases; with --sweep: commands, by commas; "
+        "with --settings: commands and settings",
     )
     parser.add_argument("--pin", action="store_true", help="servers on core 0, redis-benchmark on core 1")
     form = parser.add_mutually_exclusive_group()

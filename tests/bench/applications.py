@@ -44,7 +44,15 @@ APPLICATIONS: Final = {
     "dramatiq": ("with_dramatiq.py", 1000),
     "RQ": ("with_rq.py", 1000),
     "Sidekiq": ("with_sidekiq.rb", 3000),
+    "FastStream": ("with_faststream.py", 2000),
+    "streaq": ("with_streaq.py", 1000),
+    "docket": ("with_docket.py", 1000),
+    "taskiq": ("with_taskiq.py", 1000),
+    "bee-queue": ("with_bee_queue.js", 3000),
 }
+#: The budgets of the last five: on one node or with replicas, and in production.
+QUEUES: Final = dict.fromkeys(("FastStream", "streaq", "docket", "taskiq", "bee-queue"), (1.5, 2.2))
+INTERPRETERS: Final = {".py": sys.executable, ".rb": "ruby", ".js": "node"}
 #: Their programs take only a port.
 WITHOUT_TLS: Final = ("a connection for each page", "Sidekiq")
 
@@ -131,16 +139,23 @@ def chosen(
             continue
         if cases in name and program.endswith(".rb") and not shutil.which("sidekiq"):
             progress("Sidekiq is left out: it is not installed (Debian package: ruby-sidekiq)")
+        elif cases in name and program.endswith(".js") and not _has_bee_queue():
+            progress("bee-queue is left out: install it with npm, and name its node_modules in NODE_PATH")
         elif cases in name:
             progress(name)
             yield name, program, round(jobs * scale)
+
+
+def _has_bee_queue() -> bool:
+    probe = ["node", "-e", "require('bee-queue')"]
+    return bool(shutil.which("node")) and not subprocess.run(probe, capture_output=True, check=False).returncode
 
 
 def run_jobs(server: Server, program: str, jobs: int, replicas: Sequence[Server] = (), url: str = "") -> Sample:
     """One run of a program on an emptied server."""
     with server.client() if isinstance(server, Host) else Client(server.host, server.port) as client:
         client.must("FLUSHALL")
-    command = ["ruby" if program.endswith(".rb") else sys.executable, program]
+    command = [INTERPRETERS[Path(program).suffix], program]
     environment = os.environ | {"PORT": str(server.port), "JOBS": str(jobs), "C_FORCE_ROOT": "1"}
     environment["URL"] = url or f"redis://127.0.0.1:{server.port}/{{}}"
     folder, before = Path(__file__).with_name("jobs"), sum(map(cpu_seconds, [server, *replicas]))
@@ -157,8 +172,9 @@ def missed(rows: Sequence[Row]) -> list[str]:
     """One sentence for each missed target."""
     found = []
     for row in rows:
-        if (cpu := row.ours.cpu_us / row.theirs.cpu_us) > CPU_MAX:
-            found.append(f"{row.application}: {cpu:.2f} times Redis 8.8's CPU per job, promised {CPU_MAX}")
+        most = QUEUES[row.application][0] if row.application in QUEUES else CPU_MAX
+        if (cpu := row.ours.cpu_us / row.theirs.cpu_us) > most:
+            found.append(f"{row.application}: {cpu:.2f} times Redis 8.8's CPU per job, promised {most}")
         if (rate := row.sharded.rps / row.ours.rps) < RATE_MIN:
             found.append(f"{row.application}: three shards run {rate:.2f} of one node's jobs, promised {RATE_MIN}")
     return found
@@ -179,10 +195,11 @@ def as_table(rows: Sequence[Row]) -> str:
 def missed_replicated(found: dict[str, tuple[Sample, Sample]], *, in_production: bool = False) -> list[str]:
     """One sentence for each missed target."""
     how, most = ("in production", PRODUCTION_MAX) if in_production else ("with replicas", REPLICATED_MAX)
+    budgets = dict.fromkeys(found, most) | {name: both[in_production] for name, both in QUEUES.items()}
     return [
-        f"{name} {how}: {cpu:.2f} times Redis 8.8's CPU per job, promised {most}"
+        f"{name} {how}: {cpu:.2f} times Redis 8.8's CPU per job, promised {budgets[name]}"
         for name, (ours, theirs) in found.items()
-        if (cpu := ours.cpu_us / theirs.cpu_us) > most
+        if (cpu := ours.cpu_us / theirs.cpu_us) > budgets[name]
     ]
 
 

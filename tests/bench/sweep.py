@@ -21,6 +21,7 @@ MEDIAN_MOST: Final = 0.8
 MOST: Final = 2.0
 _BATCH: Final = 50
 _END: Final = b"the very last reply"
+LAST_REQUEST: Final = request("ECHO", _END)
 _COUNT: Final = 2000
 _SLOW: Final = frozenset({"INFO", "SORT", "GEOSEARCH", "BITCOUNT"})
 _SLOW_COUNT: Final = 400
@@ -72,9 +73,9 @@ def _measure(other: type[Redis], kinds: Sequence[str], rounds: int, progress: Ca
     costs = []
     with Node(**SETTINGS) as node, other(**SETTINGS) as redis, node.client() as ours, redis.client() as theirs:
         for client in (ours, theirs):
-            _prepare(client)
+            prepare(client)
             if other is Redis88:
-                _prepare_recent(client)
+                prepare_recent(client)
         progress(f"{len(kinds)} kinds of requests")
         for kind in kinds:
             count = _SLOW_COUNT if kind.split()[0] in _SLOW else _COUNT
@@ -96,10 +97,10 @@ def _median(kind: str, taken: Sequence[tuple[float, float]]) -> Cost:
 def _cost(server: Server, client: Client, kind: str, numbers: range) -> float:
     measured, _, setup = kind.partition(" <= ")
     if setup:
-        _send(client, _batches(setup, numbers))
+        send(client, _batches(setup, numbers))
     batches = _batches(measured, numbers)
     before = cpu_seconds(server)
-    _send(client, batches)
+    send(client, batches)
     return (cpu_seconds(server) - before) / len(numbers) * 1e6
 
 
@@ -109,10 +110,11 @@ def _batches(line: str, numbers: range) -> list[bytes]:
         requests = [request(*(word.replace("#", str(number + 1)) for word in words)) for number in numbers]
     else:
         requests = [request(*words)] * len(numbers)
-    return [b"".join(requests[at : at + _BATCH]) + request("ECHO", _END) for at in range(0, len(requests), _BATCH)]
+    return [b"".join(requests[at : at + _BATCH]) + LAST_REQUEST for at in range(0, len(requests), _BATCH)]
 
 
-def _send(client: Client, batches: Sequence[bytes]) -> None:
+def send(client: Client, batches: Sequence[bytes]) -> None:
+    """Send each batch, and discard its replies. It must end with ``LAST_REQUEST``."""
     for batch in batches:
         client.send_bytes(batch)
         # Parsing the replies would take longer than making them, and the idle server's own work would count.
@@ -123,7 +125,7 @@ def _send(client: Client, batches: Sequence[bytes]) -> None:
             tail = tail[-len(_END) :] + received
 
 
-def _prepare(client: Client) -> None:
+def prepare(client: Client) -> None:
     """Something of every type, short and long."""
 
     def must(*words: Word) -> None:
@@ -153,7 +155,8 @@ def _prepare(client: Client) -> None:
     must("XGROUP", "CREATE", "x", "grp", 0)
 
 
-def _prepare_recent(client: Client) -> None:
+def prepare_recent(client: Client) -> None:
+    """What the requests of ``RECENT`` need."""
     client.must("ARINSERT", "a", *range(5000))
     client.must("XADD", "jobs", "1-1", "f", "v")
     client.must("XGROUP", "CREATE", "jobs", "grp", 0)

@@ -1,0 +1,218 @@
+"""The sweep of ``sweep.py`` again, in each setting that could take a request off the fast path, beside Redis 8.8.
+
+A setting is one row of ``SETTINGS_BY_NAME``: what is done to both servers first, how requests are wrapped, which
+requests are sent, and whose CPU time counts.
+"""
+
+from __future__ import annotations
+
+import resource
+import statistics
+from collections.abc import Callable, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from tests.support.oracle import Redis88
+from tests.support.processes import Node, Server, wait_for
+from tests.support.replication import link_to
+from tests.support.wire import Client, request
+
+from . import sweep
+from .measure import SETTINGS, cpu_seconds
+
+#: The cases above this multiple of Redis's CPU time are listed; one above ``MOST`` misses the budget.
+LISTED: Final = 5.0
+MOST: Final = 10.0
+IDLE: Final = 1000
+ARGUMENTS: Final = 10_000
+#: Requests in one script, transaction or pipeline.
+_BATCH: Final = 50
+_SCRIPT: Final = """
+local at = 1
+while ARGV[at] do
+  local last = at + ARGV[at]
+  redis.pcall(unpack(ARGV, at + 1, last))
+  at = last + 1
+end"""
+#: Where Redis takes less than this many microseconds, the clock's noise would decide the ratio.
+_LEAST: Final = 0.2
+
+Words = list[str]
+
+
+def _lines(name: str) -> tuple[str, ...]:
+    return tuple(Path(__file__).with_name(name).read_text().splitlines())
+
+
+def _pipeline(requests: Sequence[Words]) -> bytes:
+    return b"".join(request(*words) for words in requests)
+
+
+def _script(requests: Sequence[Words]) -> bytes:
+    return request("EVAL", _SCRIPT, 0, *(word for words in requests for word in (str(len(words)), *words)))
+
+
+def _transaction(requests: Sequence[Words]) -> bytes:
+    return _pipeline([["MULTI"], *requests, ["EXEC"]])
+
+
+def _fill(server: Server, client: Client, stack: ExitStack) -> None:
+    client.must("CONFIG", "SET", "maxmemory", "1mb")
+
+
+def _connections(*line: str) -> Callable[[Server, Client, ExitStack], None]:
+    """Idle clients, each of which has sent this request."""
+
+    def connect(server: Server, client: Client, stack: ExitStack) -> None:
+        for number in range(IDLE):
+            stack.enter_context(server.client()).send(*(word.replace("@", str(number)) for word in line))
+        wait_for(lambda: client.must("CLIENT", "LIST").count(b"cmd=" + line[0].lower().encode()) == IDLE, what="all")
+
+    return connect
+
+
+def _things(*line: str) -> Callable[[Server, Client, ExitStack], None]:
+    """Idle things, each of which this request makes. Redis 8.8 is built without search, and refuses indexes."""
+
+    def make(server: Server, client: Client, stack: ExitStack) -> None:
+        for number in range(IDLE):
+            send = client if line[0] == "FT.CREATE" and isinstance(server, Redis88) else client.must
+            send(*(word.replace("@", str(number)) for word in line))
+
+    return make
+
+
+@dataclass(frozen=True, slots=True)
+class Setting:
+    """``count`` requests of each kind are measured in a round."""
+
+    arrange: Callable[[Server, Client, ExitStack], None] = lambda server, client, stack: None
+    wrap: Callable[[Sequence[Words]], bytes] = _pipeline
+    kinds: tuple[str, ...] = (*sweep.REQUESTS, *sweep.RECENT, *_lines("sweep-queues.txt"))
+    count: int = 400
+    on_replica: bool = False
+    leaves_out: tuple[str, ...] = ()  #: commands that are not allowed in this setting
+
+
+_LIBRARY: Final = "#!lua name=library@\nredis.register_function('function@', function() return 1 end)"
+SETTINGS_BY_NAME: Final = {
+    "plain": Setting(),
+    "script": Setting(wrap=_script, leaves_out=("EVAL", "CLIENT", "CONFIG")),
+    "multi": Setting(wrap=_transaction),
+    "replica": Setting(on_replica=True),
+    "megabyte": Setting(kinds=_lines("sweep-megabyte.txt"), count=8),
+    "arguments": Setting(kinds=_lines("sweep-arguments.txt"), count=3),
+    "full": Setting(_fill),
+    "clients": Setting(_connections("PING")),
+    "waiters": Setting(_connections("BLPOP", "idle", "idle:@", "0")),
+    "patterns": Setting(_connections("PSUBSCRIBE", "idle:@:*")),
+    "groups": Setting(_things("XGROUP", "CREATE", "x", "idle@", "$")),
+    "consumers": Setting(_things("XGROUP", "CREATECONSUMER", "x", "grp", "idle@")),
+    "indexes": Setting(_things("FT.CREATE", "idle@", "PREFIX", "1", "idle:@:", "SCHEMA", "f", "TAG")),
+    "users": Setting(_things("ACL", "SETUSER", "idle@", "on", "nopass", "~idle:*", "+@read")),
+    "functions": Setting(_things("FUNCTION", "LOAD", _LIBRARY)),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Side:
+    """A server that gets the requests, and the one whose time counts."""
+
+    client: Client
+    counted: Server
+    setting: Setting
+
+    def cost(self, kind: str, numbers: range) -> float:
+        """Microseconds for one request; 0 if the setting's replica gets nothing to apply."""
+        measured, _, setup = kind.partition(" <= ")
+        for line in filter(None, setup.split(" | ")):
+            self._send([_pipeline([_words(line, number) for number in numbers])])
+        requests = [_words(measured, number) for number in numbers]
+        batches = [self.setting.wrap(requests[at : at + _BATCH]) for at in range(0, len(requests), _BATCH)]
+        written, before = self._written(), cpu_seconds(self.counted)
+        self._send(batches)
+        used = cpu_seconds(self.counted) - before
+        return 0 if self.setting.on_replica and self._written() - written < len(numbers) else used / len(numbers) * 1e6
+
+    def _send(self, batches: Sequence[bytes]) -> None:
+        sweep.send(self.client, [batch + sweep.LAST_REQUEST for batch in batches])
+        if self.setting.on_replica:
+            self.client.must("WAIT", 1, 0)
+
+    def _written(self) -> int:
+        return self.client.must("ROLE")[1] if self.setting.on_replica else 0
+
+
+def _words(line: str, number: int) -> Words:
+    """As in ``sweep.REQUESTS``. Further, ``<MB>`` is a megabyte, and what follows ``...`` is repeated to 10,000
+    arguments, with ``@`` for the number of the repetition."""
+    head, _, tail = line.replace("#", str(number + 1)).partition(" ... ")
+    words = [word.replace("_", " ").replace("<MB>", "m" * 1_000_000) for word in head.split()]
+    for turn in range(ARGUMENTS // len(tail.split()) if tail else 0):
+        words += tail.replace("@", str(turn + 1)).split()
+    return words
+
+
+def _side(stack: ExitStack, kind: type[Server], setting: Setting) -> Side:
+    server = counted = stack.enter_context(kind(**SETTINGS, repl_diskless_sync_delay=0))
+    client = stack.enter_context(server.client())
+    if setting.on_replica:
+        counted = stack.enter_context(kind(**SETTINGS))
+        with counted.client() as follower:
+            link_to(server, follower)
+    sweep.prepare(client)
+    sweep.prepare_recent(client)
+    setting.arrange(server, client, stack)
+    return Side(client, counted, setting)
+
+
+def measure(rounds: int, progress: Callable[[str], None], cases: str = "") -> dict[str, list[sweep.Cost]]:
+    """The costs by setting. ``cases`` may name settings in lower case and commands in upper case, with commas."""
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    named = set(filter(None, cases.split(",")))
+    commands, found = named - SETTINGS_BY_NAME.keys(), {}
+    for name, setting in SETTINGS_BY_NAME.items():
+        if name not in named and named != commands:
+            continue
+        progress(name)
+        kinds = [kind for kind in setting.kinds if not commands or kind.split()[0] in commands]
+        with ExitStack() as stack:
+            sides = [_side(stack, kind, setting) for kind in (Node, Redis88)]
+            costs = [_compare(sides, kind, rounds) for kind in kinds if kind.split()[0] not in setting.leaves_out]
+        found[name] = sorted((cost for cost in costs if cost.ours), key=lambda cost: -cost.ratio)
+    return found
+
+
+def _compare(sides: Sequence[Side], kind: str, rounds: int) -> sweep.Cost:
+    count = sides[0].setting.count
+    turns = [range(turn * count, (turn + 1) * count) for turn in range(rounds)]
+    ours, theirs = map(
+        statistics.median, zip(*([side.cost(kind, turn) for side in sides] for turn in turns), strict=True)
+    )
+    return sweep.Cost(kind.partition(" <= ")[0], ours if theirs else 0, max(theirs, _LEAST))
+
+
+def missed(found: dict[str, list[sweep.Cost]]) -> list[str]:
+    """One sentence for each missed target."""
+    return [
+        f"{name}, {cost.request}: {cost.ratio:.0f} times Redis 8.8's CPU, promised {MOST:.0f} at most"
+        for name, costs in found.items()
+        for cost in costs
+        if cost.ratio > MOST
+    ]
+
+
+def as_table(found: dict[str, list[sweep.Cost]]) -> str:
+    """For each setting its median, and the cases above ``LISTED``."""
+    lines = [f"{'':<60}{'shardkv us':>11}{'redis us':>10}{'times':>7}"]
+    for name, costs in found.items():
+        median = statistics.median(cost.ratio for cost in costs) if costs else 0
+        lines.append(f"{f'{name}: median of {len(costs)}':<81}{median:>7.1f}")
+        lines += [
+            f"  {cost.request[:57]:<58}{cost.ours:>11.1f}{cost.theirs:>10.1f}{cost.ratio:>7.1f}"
+            for cost in costs
+            if cost.ratio > LISTED
+        ]
+    return "\n".join(lines)
