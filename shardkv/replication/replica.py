@@ -240,6 +240,11 @@ class ReplicaLink:
         self._failure_delay = min(self._failure_delay * 2, FAILURE_DELAY_MAX)
         return effects
 
+    def restart(self, now: float) -> None:
+        """The caller closes the connection, which is stuck. The next one is made at once."""
+        self.lost(now, "")
+        self._retry_at = now
+
     def cancel(self) -> list[Effect]:
         """Close the link permanently."""
         was, self.state = self.state, State.CONNECT

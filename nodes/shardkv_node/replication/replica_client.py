@@ -87,6 +87,13 @@ class ReplicaClient:
             except OSError:
                 pass  # already disconnected
 
+    def redial(self) -> None:
+        """Give up the connection, or the attempt to make one, and dial again at once."""
+        link = self._replication.link
+        if link is not None:
+            link.restart(clock.stopwatch())
+            self.follow()
+
     def part_from(self, addresses: frozenset[tuple[str, int]]) -> None:
         """Simulate a partition from these addresses (DEBUG PARTITION)."""
         self._unreachable = addresses
