@@ -272,6 +272,8 @@ def durability_of(node: NodeReport, primary: NodeReport | None) -> str:
         return node.durability or ""
     if primary.durability is None:
         return ""
+    if node.standby:
+        return "standby (slower)"
     return "in sync" if node.is_in_sync_with(primary) else "not in sync"
 
 
@@ -296,6 +298,7 @@ def node_document(node: NodeReport) -> dict[str, Any]:
         "data_plane": node.data_plane,
         "durability": node.durability,
         "in_sync": list(node.in_sync),
+        "standby": node.standby,
         "voter": node.votes,
         "endpoint_port": node.endpoint_port,
         "state": node.state,

@@ -236,7 +236,7 @@ class Cluster(Started):
 
     def is_ok(self) -> bool:
         """Whether all running nodes report ok and agree on the slot owners, the owners are running, and every replica
-        is connected to its primary and could take over."""
+        is connected to its primary and could take over on request."""
         tables, running = set(), {node.id for node in self.nodes if not node.ended}
         try:
             for node in self.nodes:
@@ -249,7 +249,7 @@ class Cluster(Started):
                     return False  # it is about to change its primary or be promoted
                 if facts["cluster_state"] != "ok" or facts.get("master_link_status", "up") != "up":
                     return False
-                if facts.get("durability_in_sync") == "0":
+                if facts.get("durability_in_sync") == "0" and facts.get("durability_standby") != "1":
                     return False
                 tables.add(frozenset((line.id, line.slots) for line in lines if line.slots))
         except (OSError, ReplyError):

@@ -65,7 +65,7 @@ groups:
         expr: redis_cluster_copy == 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "The replica has no link, is outside the in-sync set, or must not fail over." }
+        annotations: { summary: "The replica has no link, has not caught up, or must not fail over." }
       - alert: ShardkvDurabilityDiffers
         expr: min by (job) (redis_durability_quorum) < max by (job) (redis_durability_quorum)
         for: 10m

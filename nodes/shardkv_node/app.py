@@ -307,6 +307,7 @@ class Node:
             )
             self.cluster.open()
             self.replication.client.may_dial = self.cluster.may_sync
+            self.cluster.redial = self.replication.client.redial
         self._open_endpoint()
         self.engine.time.begin(clock.unix_ms())
         self.engine.readiness.snapshots.last_save = self.world.started // 1000

@@ -23,7 +23,7 @@ from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Pace, Peer, Search
 from .phases import Health, Phase, Standing
 from .promises import Promises
-from .quorum.leadership import Leadership
+from .quorum.leadership import Leadership, Standbys
 from .replica_lag import ReplicaLag
 from .view import ClusterView
 from .voters.state import Change, Leases
@@ -66,6 +66,7 @@ class Core:
         self.leases = Leases(owned_slots=view.me.owns_slots)
         self.change: Change | None = None
         self.leadership = Leadership()
+        self.standbys = Standbys()
         # Slots that move
         self.succession = Succession()
         self.doubts = Doubts(dict.fromkeys(view.offered, now), now if view.offered else float("inf"))
@@ -255,6 +256,7 @@ class Core:
         self.strays.named = 0
         self.promises.take_back_all(self.view.myself)
         self.election.called_until = 0.0
+        self.standbys = Standbys()
         if self.manual.pausing_for is None:
             self.end_takeover()  # it was meant for the former primary
         self.replica_staleness.forget()

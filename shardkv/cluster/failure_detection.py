@@ -39,9 +39,16 @@ def reports(core: Core, peer: Peer) -> int:
 def suspect(core: Core, peer: Peer) -> None:
     """Mark a node PFAIL, or FAIL if that completes a majority."""
     core.view = core.view.flag(peer.id, on=PFAIL)
-    core.suspects[peer.id] = None
+    core.suspects[peer.id], peer.suspected_at = None, core.now
     core.log("verbose", f"*** NODE {peer.id} possibly failing")
     mark_failed_if_agreed(core, peer)
+
+
+def is_lost_alone(core: Core, node: Node) -> bool:
+    """Whether this node has suspected another for so long that most voters would have agreed, if they had lost it
+    too."""
+    peer = core.peers.get(node.id)
+    return peer is not None and bool(node.flags & PFAIL) and core.now >= peer.suspected_at + core.settings.node_timeout
 
 
 def trust(core: Core, peer: Peer) -> None:

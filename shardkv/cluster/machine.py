@@ -75,7 +75,7 @@ from .events import (
 )
 from .failover.manual_failover import send_paused_offset, time_out
 from .failover.position import Position
-from .failure_detection import reports
+from .failure_detection import is_lost_alone, reports
 from .links import deadline, link_lost, link_up, tend
 from .message_handling import handle_message
 from .migration.handover import tend_doubts
@@ -85,8 +85,8 @@ from .migration.succession import receive_slot_state, tend_succession
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .phases import Standing
-from .quorum.durability import is_member
-from .quorum.leading import leads
+from .quorum.durability import is_member, is_standby
+from .quorum.leading import admits, leads
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
 from .serving import advance
@@ -182,6 +182,16 @@ class ClusterMachine:
     def is_in_sync(self) -> bool:
         """Whether this copy is in its shard's in-sync set, or the shard has none."""
         return is_member(self._core)
+
+    @property
+    def is_standby(self) -> bool:
+        """Whether this replica is outside that set only because another replica is faster."""
+        return is_standby(self._core)
+
+    @property
+    def is_admitting(self) -> bool:
+        """Whether ``Progress`` is needed promptly, because this primary waits for a replica in order to admit it."""
+        return bool(self._core.leadership.joining and self._core.leadership.settled)
 
     @property
     def copies_in_sync(self) -> int:
@@ -298,7 +308,9 @@ class ClusterMachine:
         if core.view.me.is_replica:
             core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
             core.replica_lag.reached(event.offset, linked=event.linked)
-        elif core.manual.pausing_for is not None and not event.transferring:
+        elif (
+            core.manual.pausing_for is not None and not event.transferring and not admits(core, core.manual.pausing_for)
+        ):
             core.manual.paused = True
             send_paused_offset(core)
         if core.losses.successor is not None:
@@ -359,6 +371,15 @@ class ClusterMachine:
         known(self._core, node, f"ERR Unknown node {node}")
         peer = self._core.peers.get(node)
         return 0 if peer is None else reports(self._core, peer)
+
+    def has_lost_alone(self, node: NodeId) -> bool:
+        """Whether this node cannot reach another, although most voters can."""
+        return node in self.view.nodes and is_lost_alone(self._core, self.view.nodes[node])
+
+    def offset_of(self, node: NodeId) -> int:
+        """The replication offset that another node has last told; 0 if there is none."""
+        peer = self._core.peers.get(node)
+        return 0 if peer is None else peer.offset
 
     def relay_key(self, node: NodeId) -> bytes | None:
         """The key for greetings to a node: empty if it has no endpoint port, None if it has not been heard."""

@@ -44,7 +44,7 @@ from .events import Received
 from .failover.election import receive_vote, receive_vote_request
 from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
 from .failover.primary_watch import primary_answered, receive_alert
-from .failover.resignation import receive_resignation
+from .failover.resignation import receive_leave, receive_resignation
 from .failure_detection import receive_fail, trust
 from .gossip import absorb, apply_forgotten, compose, forgotten, ping
 from .migration.handover import hear_target
@@ -133,6 +133,8 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
         receive_paused(core, header)
         if header.mflags & RESIGNING:
             receive_resignation(core, peer)
+    elif header.mflags & RESIGNING and header.primary is not None:
+        receive_leave(core, peer)
     if link < 0 and peer.inbound != link:
         peer.inbound = link
         core.inbound[link] = peer.id

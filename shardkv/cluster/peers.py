@@ -68,8 +68,12 @@ class Peer:
     """That of its last header; None: it has not been heard."""
     knows_voters: bool = False
     """Its release can go by a voter list."""
+    knows_standby: bool = False
+    """Its release counts itself as healthy when it is outside the in-sync set only for its speed."""
     discovered: bool = False
     """A Sentinel client has asked it for an address."""
+    suspected_at: float = 0.0
+    """When it was last marked PFAIL."""
     fail_time: float = 0.0
     reports: dict[NodeId, float] = field(default_factory=dict)
     """Failure reports: each reporter and the time of its last report, oldest first."""

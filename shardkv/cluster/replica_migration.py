@@ -7,13 +7,14 @@ Each replica evaluates Redis's rule once a second, and migrates if all of these 
   us.
 - Our id is the smallest among the replicas of primaries with that many.
 
-With quorum durability, in-sync copies never migrate.
+With quorum durability, in-sync copies and standbys never migrate.
 """
 
 from __future__ import annotations
 
 from .core import Core
 from .nodes import FAIL, FAILING, HANDSHAKE, MIGRATE_TO, Node, NodeId
+from .quorum.durability import is_standby
 
 _EVERY = 1.0
 _ORPHANED_SECONDS = 5.0
@@ -29,8 +30,8 @@ def adopt(core: Core) -> None:
     if me.primary is None or not core.settings.allow_replica_migration or core.manual.until is not None:
         return
     noted = view.in_sync.get(me.shard_id)
-    if noted is not None and noted.names(me.id):
-        return  # it may be the last copy that has every acknowledged write
+    if is_standby(core) or (noted is not None and noted.names(me.id)):
+        return  # it may be, or have to become, the last copy that has every acknowledged write
     working = _working_replicas(core)
     orphan = _longest_orphaned(core, working)
     if orphan is None or view.state != "ok":

@@ -24,10 +24,11 @@ from .failover.election import campaign
 from .failover.manual_failover import tend_manual
 from .failover.primary_watch import watch
 from .failover.resignation import resign_if_unable
-from .failure_detection import assess_if_due
+from .failure_detection import assess_if_due, is_lost_alone
+from .front import serving
 from .migration.losses import follow_failed_heir
 from .phases import Phase, Standing
-from .quorum.durability import is_member
+from .quorum.durability import is_member, is_standby
 from .quorum.leading import await_copies, has_leadership, lead_shard
 from .voters.leases import renew_lease
 
@@ -54,19 +55,30 @@ def _standing(core: Core) -> Standing:
     down = "" if view.state == "ok" else "the cluster is down, as this node sees it"
     if core.data.loading:
         return Standing(Phase.LOADING, "it is loading its data")
+    cut = _cut_from_primary(core) if core.suspects else ""
     if view.me.is_replica:
         candidacy = core.election.candidacy
         phase = Phase.CAMPAIGNING if candidacy is not None and candidacy.epoch else Phase.FOLLOWING
-        return Standing(phase, down or ("" if is_member(core) else "its copy is not in the in-sync set"))
+        outside = "" if is_member(core) or is_standby(core) else "its copy is not in the in-sync set"
+        return Standing(phase, down or cut or outside)
     if not view.me.slots:
-        return Standing(Phase.IDLE, down if view.assigned else "it has not joined a cluster with slots")
+        return Standing(Phase.IDLE, down or cut if view.assigned else "it has not joined a cluster with slots")
     if core.comparison.pending:
         return Standing(Phase.COMPARING, core.comparison.reason)
     if down and not core.health.backed:
         return Standing(Phase.AWAITING_LEASE, "most voters have not confirmed that it is the primary")
     if core.settings.quorum and not has_leadership(core):
         return Standing(Phase.AWAITING_LEADERSHIP, "no majority of nodes agrees which copies are in sync")
-    return Standing(Phase.SERVING if core.manual.pausing_for is None else Phase.RESIGNING, down)
+    return Standing(Phase.SERVING if core.manual.pausing_for is None else Phase.RESIGNING, down or cut)
+
+
+def _cut_from_primary(core: Core) -> str:
+    """Why this node is of no use to clients, if it alone has lost its primary or the one that it relays to."""
+    view = core.view
+    for node in (view.my_shard_primary, serving(view) if core.settings.endpoint_port else None):
+        if node is not None and is_lost_alone(core, node):
+            return f"it cannot reach the primary {node.address}, although other nodes can"
+    return ""
 
 
 def _enter(core: Core, standing: Standing) -> None:

@@ -120,7 +120,7 @@ def assemble(
     )
 
     downstream = Downstream(
-        config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation
+        config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation, names
     )
     ctx.replication = replication = Replication(
         config, world, rng, readiness, time, stats, sessions, sharding, propagation, waiting, clients, keys, downstream

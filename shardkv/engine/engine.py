@@ -18,6 +18,8 @@ from ..persist.loading import LoadProgress
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY
 from ..state.ports import ClusterPort, DataPlane, ForwarderPort, Peers
+from ..state.replication.held_replies import read_reply
+from ..state.replication.key_scopes import keys_in, revealed_by
 from ..state.session import Session
 from ..state.world import World
 from .assembly import assemble
@@ -105,9 +107,22 @@ class Engine:
         ctx = self.context
         outer, ctx.requester = ctx.requester, session
         try:
-            self._run_each(session, requests)
+            if self.replication.quorum_acks.holds:
+                self._run_and_mark(session, requests)
+            else:
+                self._run_each(session, requests)
         finally:
             ctx.requester = outer
+
+    def _run_and_mark(self, session: Session, requests: list[list[bytes]]) -> None:
+        """Run requests, and mark their replies if they can reveal only the keys that they name (``held_replies.py``).
+        Those of a client that gets messages stay unmarked, because a message may come between them."""
+        listens = session.tracking is not None or session.subscribed or session.monitoring
+        keys = None if listens else keys_in(requests, self.commands.look_up, revealed_by)
+        out, before = session.out, len(session.out)
+        self._run_each(session, requests)
+        if keys is not None and len(out) > before:
+            out[before:] = [read_reply(b"".join(out[before:]), keys)]
 
     def _run_each(self, session: Session, requests: list[list[bytes]]) -> None:
         """Run requests, with or without the gates."""
@@ -197,6 +212,8 @@ class Engine:
         for due in (self.readiness.pausing.until, self.observers.waiting.deadline, self.keys.memory.deadline):
             if due is not None:
                 times.append(due)
+        if (look := self.replication.downstream.deadline) is not None:
+            times.append(look)
         if self.proxy is not None and (at := self.proxy.transactions.deadline) is not None:
             times.append(at)
         return min(times) if times else None
@@ -210,6 +227,7 @@ class Engine:
         self.sharding.migrating_keys.time_out(now)
         if self.proxy is not None:
             self.proxy.transactions.tick(now)
+        self.replication.downstream.check_pace()
         self.keys.memory.tick()
         self.keys.services.tick()
 

@@ -88,9 +88,12 @@ def durable(ctx: Context, session: Session, command: Command, words: list[bytes]
 
 
 def enough_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """NOREPLICAS for writes while ``min-replicas-to-write`` is not met."""
+    """NOREPLICAS for writes while ``min-replicas-to-write`` is not met. A new primary postpones them instead, while
+    its replicas connect."""
     if not ctx.readiness.lacks_replicas or session.is_primary or not ctx.scripts.store.writes(session, command, words):
         return None
+    if ctx.replication.quorum_acks.order.gathering and not_paused(ctx, session, command, words):
+        return POSTPONED
     return ReplyError(NO_REPLICAS)
 
 

@@ -8,6 +8,7 @@ The list also has the primary's slot states. Replies are held by the node's own 
 
 from __future__ import annotations
 
+from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -19,7 +20,9 @@ from shardkv.cluster.events import Event, Inherited, Progress, Tick
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.cluster.slot_state import SlotState
-from shardkv.state.replication.held_replies import HeldReplies
+from shardkv.commands import TABLE
+from shardkv.resp.request_bytes import pack_request
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient
 from shardkv.state.replication.quorum_acks import QuorumAcks
 from tests.support.history import Operation
 
@@ -29,13 +32,17 @@ STATE = -1
 """The key of a ``SlotState`` in a log."""
 
 
-@dataclass(slots=True, eq=False)
-class Reply:
+class Reply(Recipient):
     """A client's reply: when it was produced, in true time, and under which ballot."""
 
-    moment: float
-    ballot: tuple[int, str]
-    operation: Operation
+    def __init__(self, moment: float, ballot: tuple[int, str], operation: Operation) -> None:
+        super().__init__()
+        self.moment, self.ballot, self.operation = moment, ballot, operation
+
+
+def no_replies() -> HeldReplies[Reply]:
+    """The queue of a node that has just started."""
+    return HeldReplies(QuorumAcks(lambda words: TABLE.get(words[0].decode().lower())))
 
 
 @dataclass
@@ -53,13 +60,17 @@ class Data:
     loaded_at: float = 0.0
     logged_at: float = 0.0
     """From when its AOF has the data of the last full sync."""
-    held: HeldReplies[Reply] = field(default_factory=lambda: HeldReplies(QuorumAcks()))
+    held: HeldReplies[Reply] = field(default_factory=no_replies)
     unanswered: list[Reply] = field(default_factory=list)
     """Those of a round that has not ended."""
     frozen_until: float = 0.0
     state: SlotState | None = None
     """The last one in the log, which ends at the offset ``stated``."""
     stated: int = 0
+    distance: float = 0.0
+    """As a replica: seconds by which the stream reaches it later than a near one."""
+    under_way: deque[tuple[float, int]] = field(default_factory=deque)
+    """The lengths of its primary's log that have not reached it, each with when that will be."""
     loaded: int | None = None
     """The length of a restarted primary's log, while it compares that with its replicas'."""
 
@@ -89,6 +100,8 @@ class DurableWorld(Cluster):
         """By key: when the last released reply was produced, and its leader."""
         self.overlaps: list[str] = []
         self.syncs = syncs
+        self.jitter = 0.3
+        """How often a replica gets only a part of the writes that it lacks."""
         super().__init__(count, seed, **{"quorum": True, **settings})
 
     # Nodes ----------------------------------------------------------------------------------------------------------
@@ -96,7 +109,7 @@ class DurableWorld(Cluster):
     def _boot(self, host: Host) -> None:
         store = self.stores.setdefault(host.name, Data())
         store.log = list(store.disk)
-        store.held, store.unanswered = HeldReplies(QuorumAcks()), []
+        store.held, store.unanswered = no_replies(), []
         store.logged_at = store.frozen_until = 0.0
         host.skew = self.rng.uniform(-7200, 7200) if self.skews else 0.0
         store.whole, store.linked = False, ""
@@ -134,6 +147,12 @@ class DurableWorld(Cluster):
         """SIGSTOP, and SIGCONT later."""
         self.stores[name].frozen_until = self.now + seconds
 
+    def heal(self) -> None:
+        """All replicas are near again too."""
+        super().heal()
+        for store in self.stores.values():
+            store.distance = 0.0
+
     def is_frozen(self, name: str) -> bool:
         """Whether it is stopped."""
         return self.now < self.stores[name].frozen_until
@@ -158,7 +177,8 @@ class DurableWorld(Cluster):
         """A primary writes."""
         store = self.stores[name]
         store.log.append((key, value))
-        store.quorum_acks.written = len(store.log)
+        words = (b"REPLCONF", b"ACK") if key == STATE else (b"SET", b"%d" % key, b"value")
+        store.quorum_acks.wrote(len(store.log), pack_request(words))
 
     def _thaw(self, host: Host, life: int, event: Event) -> None:
         if host.lives == life and host.machine is not None:
@@ -221,8 +241,8 @@ class DurableWorld(Cluster):
                 return
         if not store.whole and self.now < store.loaded_at:
             return
-        news = source.log[there:]
-        if len(news) > 1 and self.rng.random() < 0.3:
+        news = source.log[there : self._arrived(store, len(source.log))]
+        if len(news) > 1 and self.rng.random() < self.jitter:
             news = news[: self.rng.randrange(len(news))]
         store.log += news
         store.whole = True
@@ -240,6 +260,17 @@ class DurableWorld(Cluster):
                 Copy(self.id(host.name), store.copy_id),
                 len(store.log),
             )
+
+    def _arrived(self, store: Data, length: int) -> int:
+        """How much of its primary's log has reached a replica."""
+        if not store.whole:
+            store.under_way.clear()
+            return length
+        store.under_way.append((self.now + store.distance, length))
+        arrived = 0
+        while store.under_way and store.under_way[0][0] <= self.now:
+            arrived = store.under_way.popleft()[1]
+        return arrived
 
     def is_offered(self, store: Data) -> bool:
         """As ``Replication.announce_copy``."""
@@ -259,6 +290,7 @@ class DurableWorld(Cluster):
             if other.linked == host.name and self.is_offered(other) and self.hosts[name].machine is not None
         ]
         silence = self.now - host.byte_at if store.whole else None
+        store.quorum_acks.look(self.now)
         states = store.quorum_acks.states(linked, self.now)
         serial = store.quorum_acks.order.serial
         size, state = len(store.log), store.state
@@ -347,11 +379,13 @@ class DurableWorld(Cluster):
     def _end_round(self, host: Host) -> None:
         store, now = self.stores[host.name], self.now + host.skew
         replies, store.unanswered = store.unanswered, []
-        if replies and not store.held.may_send(now):
-            store.held.keep([(reply, b"") for reply in replies], now)
-        else:
-            for reply in replies:
+        for reply in replies:
+            keys = [b"%d" % reply.operation.key] if reply.operation.reads else None
+            offset = store.held.awaited_offset(reply, keys, now)
+            if offset == AT_ONCE:
                 self._reply(host, reply)
+            else:
+                store.held.keep(reply, b"reply", offset, now)
 
     def _release(self, host: Host) -> None:
         if not self.is_frozen(host.name):

@@ -23,6 +23,11 @@ def answer_too_early(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(QuorumAcks, "safe", property(lambda acks: acks.written))
 
 
+def read_too_early(patch: pytest.MonkeyPatch) -> None:
+    """A read does not wait for the last write to its key."""
+    patch.setattr(QuorumAcks, "last_write", lambda acks, keys: 0)
+
+
 def answer_without_a_lease(patch: pytest.MonkeyPatch) -> None:
     """A reply leaves though another may have led when it was made."""
     release = QuorumAcks.release
@@ -117,7 +122,7 @@ def compare_offsets_only(patch: pytest.MonkeyPatch) -> None:
 
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
 
-OBVIOUS: tuple[Mutation, ...] = (answer_too_early, change_the_set_alone, let_anybody_lead)
+OBVIOUS: tuple[Mutation, ...] = (answer_too_early, read_too_early, change_the_set_alone, let_anybody_lead)
 """Detected within the first few histories."""
 SUBTLE: tuple[Mutation, ...] = (answer_without_a_lease, trust_the_restarted, admit_who_lags)
 """Detected only by rare histories."""

@@ -40,8 +40,10 @@ def disturb(world: DurableWorld, dice: Random) -> None:
         world.partition(side, [name for name in names if name not in side])
     elif what < 0.65:
         world.cut(dice.sample(names, dice.randrange(1, 4)), dice.sample(names, dice.randrange(1, 4)))
-    elif what < 0.8:
+    elif what < 0.75:
         world.heal()
+    elif what < 0.8:
+        world.stores[dice.choice(names)].distance = dice.choice((0.03, 0.15, 0.4))
     elif what < 0.85:
         world.loss, world.delay = dice.random() * 0.3, dice.random() * 0.2
     elif what < 0.92 and running:

@@ -20,7 +20,7 @@ from shardkv.state.replication.held_replies import HeldReplies
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
 from tests.sim.liveness import Stuck, expect_service
-from tests.sim.test_durability import disturb, faults
+from tests.sim.test_durability import KEYS, disturb, faults
 from tests.sim.test_voter_rules import disable, expect, histories
 from tests.sim.voter_world import Violation, give_voters
 
@@ -328,7 +328,7 @@ def load(world, dice, seconds):
         world.wait(0.05)
         for name in world.serving(0):
             slow = dice.random() * 2 * NODE_TIMEOUT if dice.random() < 0.005 else 0.0
-            world.ask(name, 0, next(VALUES) if dice.random() < 0.5 else None, slow=slow)
+            world.ask(name, dice.choice(KEYS), next(VALUES) if dice.random() < 0.5 else None, slow=slow)
 
 
 def cut_the_power(world, dice):

@@ -37,7 +37,7 @@ from shardkv.persist.rdb.payload import dump
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.reply_cutter import ReplyCutter
 from shardkv.resp.request_bytes import pack_request
-from shardkv.state.replication.held_replies import HeldReplies
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Claim
 
@@ -169,8 +169,11 @@ class Process(NoWorld):
         now, replies = self.world.now / 1000, list(self.held.due())
         for session, connection in list(self.connections.items()):
             if session.out:
-                reply = [(connection, b"".join(session.out))]
-                replies.extend(reply) if self.held.may_send(now) else self.held.keep(reply, now)
+                data, offset = b"".join(session.out), self.held.awaited_offset(connection, None, now)
+                if offset == AT_ONCE:
+                    replies.append((connection, data))
+                else:
+                    self.held.keep(connection, data, offset, now)
                 session.out.clear()
             if session.close_after_reply:
                 connection.cut()
@@ -199,12 +202,13 @@ class Process(NoWorld):
             connection.cut()
 
 
-class Connection:
+class Connection(Recipient):
     """An ordered connection from a client, or from another node, to a node."""
 
     def __init__(
         self, world: TransactionWorld, source: Process | None, target: Process, *, shared: bool = False
     ) -> None:
+        super().__init__()
         self.world, self.source, self.target = world, source, target
         self.open = True
         self.pushed: Callable[[bytes], None] = lambda push: None

@@ -61,6 +61,7 @@ def test_the_in_sync_set_is_read_from_a_primary_and_shown_at_its_replicas() -> N
     assert durability_of(NodeReport(r, r.address), primary) == "in sync"
     assert durability_of(NodeReport(r, r.address), replace(primary, in_sync=())) == "not in sync"
     assert durability_of(NodeReport(r, r.address, outside_set=True), primary) == "not in sync"
+    assert durability_of(NodeReport(r, r.address, outside_set=True, standby=True), primary) == "standby (slower)"
     assert durability_of(NodeReport(r, r.address), NodeReport(b, b.address)) == "", "durability is local"
 
 

@@ -80,7 +80,8 @@ async def copies(client: Client) -> str | None:
     """A replica has finished its sync, is replicating, and could take over."""
     info = parse_info(await client.text("INFO", "replication"))
     if info.get("master_link_status") == "up":
-        return "is not in its shard's in-sync set" if info.get("durability_in_sync") == "0" else None
+        outside = info.get("durability_in_sync") == "0" and info.get("durability_standby") != "1"
+        return "is not in its shard's in-sync set" if outside else None
     if info.get("master_sync_in_progress") == "1":
         return "is copying its primary's data"
     return "has no link to its primary (see its log)"

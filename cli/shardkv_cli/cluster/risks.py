@@ -74,8 +74,9 @@ def _never_elected(replica: NodeReport, primary: NodeReport) -> str:
 
 
 def is_catching_up(replica: NodeReport, primary: NodeReport) -> bool:
-    """Whether a replica has yet to join the in-sync set of ``durability quorum``."""
-    return replica.quorum and primary.quorum and bool(primary.line.slots) and not replica.is_in_sync_with(primary)
+    """Whether a replica has yet to join the in-sync set of ``durability quorum``. A standby has caught up."""
+    outside = not (replica.is_in_sync_with(primary) or replica.standby)
+    return replica.quorum and primary.quorum and bool(primary.line.slots) and outside
 
 
 def _outside_the_set(replica: NodeReport, primary: NodeReport) -> Obstacle | None:
@@ -118,7 +119,8 @@ def failover_obstacle(seen: Survey, replica: NodeReport, *, force: bool = False)
     if not replica.linked and not force:
         reason = "it is still copying its primary's data" if replica.copying else "it has no link to its primary"
         return Obstacle(f"{reason} (see its log)", passing=True)
-    return _outside_the_set(replica, primary)
+    # A primary admits a standby that asks to take over. With --force it is not asked.
+    return None if replica.standby and not force else _outside_the_set(replica, primary)
 
 
 # Hosts --------------------------------------------------------------------------------------------------------------

@@ -21,6 +21,7 @@ class NodeReport:
     ``memory`` in bytes, ``operations`` per second, ``offset`` of replication; ``linked``: a replica's link is up;
     ``copying``: a full sync is running. ``durability`` is a primary's state under quorum durability, and ``in_sync``
     has the ids of the replicas that it waits for. ``outside_set``: a replica has not joined the in-sync set.
+    ``standby``: only because another replica is faster.
     """
 
     line: NodeLine
@@ -47,6 +48,7 @@ class NodeReport:
     outside_set: bool = False
     phase: str = ""
     not_ready: str = ""  #: why it does not answer as its role requires; earlier releases do not say
+    standby: bool = False
 
     def is_in_sync_with(self, primary: NodeReport) -> bool:
         """Whether this replica is in its primary's in-sync set. A primary waits for it a moment before it joins."""
@@ -136,6 +138,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     endpoint_port=int(facts.get("endpoint_port", "0")),
                     quorum=facts.get("durability") == "quorum",
                     outside_set=facts.get("durability_in_sync") == "0",
+                    standby=facts.get("durability_standby") == "1",
                     phase=facts.get("shardkv_phase", ""),
                     not_ready=facts.get("shardkv_not_ready", ""),
                 )

@@ -10,6 +10,8 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final, cast
 
+from shardkv.state.replication.held_replies import Recipient
+
 from .poller import READ, WRITE
 
 if TYPE_CHECKING:
@@ -27,13 +29,12 @@ JOIN: Final = 32 * 1024
 PIECES: Final = 256
 
 
-class Connection:
+class Connection(Recipient):
     """One client socket: its parser, its session, and its unsent replies."""
 
     __slots__ = (
         "ended",
         "follow",
-        "held",
         "interest",
         "parser",
         "partial_request",
@@ -48,6 +49,7 @@ class Connection:
     )
 
     def __init__(self, sock: socket.SocketType | SecureSocket, session: Session, parser: RequestParser) -> None:
+        super().__init__()
         self.sock = sock
         self.receive = sock.recv
         self.send: Callable[[bytes | memoryview], int] = sock.send
@@ -55,7 +57,6 @@ class Connection:
         self.parser = parser
         self.unsent: deque[bytes] = deque()
         self.unsent_at = 0  #: bytes of the first piece that are sent already
-        self.held = 0  #: bytes of replies that wait until they are safe
         self.interest = READ
         self.ended = 0.0  #: after the end of its input: when its requests last made progress
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
@@ -93,7 +94,6 @@ class Connection:
 
     def cut_off(self) -> None:
         """Let no further byte reach the client, whoever sends it. The poller then reports the connection's end."""
-        self.held = 0
         self.session.close_after_reply = True
         self.session.refresh()
         with suppress(OSError):

@@ -37,6 +37,7 @@ from shardkv.engine.lane.replication import aof_marks
 from shardkv.persist.aof.flushing import ALWAYS, Flushing
 from shardkv.persist.aof.state import AofState
 from shardkv.replication.replica import ReplicaLink
+from shardkv.state.replication.held_replies import ReadReply, read_reply, revealed_in
 from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Locks
@@ -214,7 +215,7 @@ cdef class Rounds(ClientTable):
         if self.lane.called_python:
             self.lane.called_python = False
             self.tasks_due = now + <double>self.reactor.seconds_to_deadline()
-        return self.tasks_due - now
+        return min(self.tasks_due, self.quorum.look_at()) - now
 
     cdef int flush_stats(self) except -1:
         cdef PyObject *stats = <PyObject *>self.stats
@@ -333,15 +334,17 @@ cdef class Rounds(ClientTable):
         cdef int fd = field_int(session, FD)
         cdef list out = <list>field_get(session, OUT)
         cdef Py_ssize_t size = 0, sent
+        cdef double now
         if not out or self.clients[fd].session != session:
             return 0
         for piece in out:
             size += len(piece)
         if size <= PUSHED_MOST and size < self.lane.long_output:
             data = b"".join(out)
-            if must_hold(self):
+            now = holding_since(self)
+            keys = REVEALED_IN(out) if now and type(out[0]) is MARKED else None
+            if now and hold(self, self.clients[fd].connection, keys, <bytes>data, size, now):
                 sent = size
-                hold(self, [(<object>self.clients[fd].connection, data)])
             else:
                 sent = self.write(fd, <bytes>data, size)
             out.clear()
@@ -528,7 +531,7 @@ cdef class Rounds(ClientTable):
         for i in range(self.count):
             turn = &self.turns[i]
             if turn.last > turn.first and self.is_connected(i):
-                (<object>field_get(turn.session, OUT)).insert(0, self.lane.out[turn.first:turn.last])
+                (<object>field_get(turn.session, OUT)).insert(0, replies_of_turn(self, turn, 0))
                 self.answered.append(<object>turn.owner)
                 turn.last = turn.first
         return 0
@@ -538,7 +541,7 @@ cdef class Rounds(ClientTable):
         cdef Turn *turn
         cdef const char *reply
         cdef size_t size, sent
-        cdef list held = [] if must_hold(self) else None
+        cdef double now = holding_since(self)
         for i in range(self.count):
             turn = &self.turns[i]
             reply = self.lane.out + turn.first
@@ -546,17 +549,13 @@ cdef class Rounds(ClientTable):
             if not size or not self.is_connected(i):
                 continue
             sent = 0
-            if size < self.lane.long_output:
-                if held is None:
-                    sent = self.write(self.fds[i], reply, size)
-                elif not PyList_GET_SIZE(field_get(turn.session, OUT)):
-                    held.append((<object>turn.owner, reply[:size]))
+            if size < self.lane.long_output and not (now and PyList_GET_SIZE(field_get(turn.session, OUT))):
+                if now and hold(self, turn.owner, keys_of_turn(self, turn), reply, size, now):
                     continue
+                sent = self.write(self.fds[i], reply, size)
             if sent < size:
-                (<object>field_get(turn.session, OUT)).append(reply[sent:size])
+                (<object>field_get(turn.session, OUT)).append(replies_of_turn(self, turn, sent))
                 self.sender.send(<object>turn.owner)
-        if held:
-            hold(self, held)
         return 0
 
     cdef inline Py_ssize_t write(self, int fd, const char *reply, size_t size) except -1:

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from shardkv.state.replication.held_replies import HeldReplies
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, revealed_in
 
 from ..process.clock import stopwatch
 from .connection import JOIN, SEND, SEND_LEAST
@@ -46,7 +46,6 @@ class Sender:
             connections.rounds.send_due()
         elif self.held.queue:
             for connection, data in self.held.due():
-                connection.held -= len(data)
                 self.release(connection, data)
         self._send_each(answered)
 
@@ -66,13 +65,13 @@ class Sender:
             return
         if self._stream:
             self._engine.replication.flush()
-        if held.may_send(now := stopwatch()):
+        out, now = connection.session.out, stopwatch()
+        offset = held.awaited_offset(connection, revealed_in(out), now)
+        if offset == AT_ONCE:
             self._send_now(connection)
             return
-        data = b"".join(connection.session.out)
-        connection.session.out.clear()
-        connection.held += len(data)
-        held.keep([(connection, data)], now)
+        held.keep(connection, b"".join(out), offset, now)
+        out.clear()
         if connection.held >= UNREAD_MAX:
             self._connections.watch(connection)
 
@@ -146,14 +145,18 @@ class Sender:
         """Change what replies wait for, and cut off the clients whose replies will never be safe."""
         connections, downstream = self._connections, self._engine.replication.downstream
         downstream.flush()
-        for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._connections_of(unanswered())):
+        for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._at_risk(unanswered())):
             if not connection.session.closed:
                 connection.cut_off()
                 connections.woken[connection.session] = None
         downstream.await_copies(order)
 
-    def _connections_of(self, sessions: Iterable[Session]) -> Iterable[Connection]:
-        return filter(None, (self._connections.by_session.get(session.id) for session in sessions))
+    def _at_risk(self, unanswered: Iterable[Session]) -> Iterator[Connection]:
+        """The connections of these sessions, and those of caching clients with held replies. During a refusal an
+        invalidation does not wait, so it could overtake such a reply on another connection."""
+        by_session = self._connections.by_session
+        yield from filter(None, (by_session.get(session.id) for session in unanswered))
+        yield from (each for each in by_session.values() if each.held and each.session.tracking is not None)
 
     def release(self, connection: Connection, data: bytes) -> None:
         """Send a held reply, but none of the client's later replies."""

@@ -32,7 +32,7 @@ from shardkv.cluster.events import (
 from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration_tasks import MigrationTask
-from shardkv.cluster.nodes import ALL_SLOTS, Node, NodeId, bitmap_of, slots_of
+from shardkv.cluster.nodes import ALL_SLOTS, FAILING, Node, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
@@ -43,6 +43,7 @@ from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
+from shardkv.replication.stuck_link import OutageWatch
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
 
@@ -110,10 +111,14 @@ class ClusterNode:
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
+        self._outages = OutageWatch()
+        self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
         self._relay_key = secrets.token_bytes(KEY_SIZE)
-        self.endpoint = EndpointPort(engine, reactor, tls, log, self._relay_key, self._relay_key_of, self._reconfigure)
+        self.endpoint = EndpointPort(
+            engine, reactor, tls, log, self._relay_key, self._relay_key_of, self._has_lost_alone, self._reconfigure
+        )
         self.dialler = Dialler(config, tls, lambda node: login_of(config, by_secret=self.machine.shares_secret(node)))
         self.shared = ConfigSync(
             SharedConfig(shared), shared_path(self._path), self.dialler, reactor, log, self._reconfigure
@@ -165,6 +170,7 @@ class ClusterNode:
             clock=self._clock,
         )
         self._slot_states = SlotStateStream(self._engine, self.machine)
+        self._engine.replication.downstream.copies_changed = self._report_progress_soon
         self._jobs = SlotJobs(self, self._engine, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
         if view.newborn:
@@ -192,6 +198,9 @@ class ClusterNode:
 
     def _relay_key_of(self, node: NodeId) -> bytes | None:
         return self.machine.relay_key(node)
+
+    def _has_lost_alone(self, node: NodeId) -> bool:
+        return self.machine.has_lost_alone(node)
 
     def _passwords(self) -> list[bytes]:
         """The hashes of ``masterauth`` and of the default user's passwords, which include ``requirepass``."""
@@ -251,10 +260,29 @@ class ClusterNode:
         self._jobs.look()
         self._proxy.announce()
         self._forget_empty_strays()
+        self._redial_if_stuck()
         still_idle()
         self._reactor.flush_woken()
-        if self.machine.failover_pending:
+        if self.machine.failover_pending or (self.machine.is_admitting and self.driver.persisted):
             self._progress_needed.set()
+
+    def _report_progress_soon(self) -> None:
+        self._progress_needed.set()
+        self._reactor.yield_soon()
+
+    def _redial_if_stuck(self) -> None:
+        """Replace a link to the primary that has not recovered from an outage, although the bus has."""
+        machine, replication = self.machine, self._engine.replication
+        primary = machine.view.my_shard_primary
+        if replication.link is not None and self._outages.finds_stuck(
+            replication.link,
+            clock.stopwatch(),
+            (replication.history.offset, machine.offset_of(primary.id)),
+            suspected=bool(primary.flags & FAILING),
+            heard=machine.is_in_sync or machine.is_standby,
+        ):
+            self._log("notice", "The primary is reachable again, but the link to it is stuck: reconnecting.")
+            self.redial()
 
     def _forget_empty_strays(self) -> None:
         """Report the inherited stray slots that the primary has finished deleting."""
@@ -419,6 +447,8 @@ class ClusterNode:
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
         self._slot_states.write()
+        if self.machine.is_admitting:
+            self._report_progress_soon()
         until = order.until - self._clock() + clock.stopwatch()
         # A CLUSTER command that takes the node's slots away has exposed no write, and gets its reply.
         self._reactor.await_copies(

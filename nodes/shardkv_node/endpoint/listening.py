@@ -1,7 +1,8 @@
 """Which of a node's ports for standalone clients are open.
 
-A node that is cut off closes its endpoint port, so that a client with several addresses tries the next. The replica
-port follows from the endpoint port, as the bus port does from the node's own. A node that cannot have it runs without.
+A node that is cut off from most voters or from the front closes its endpoint port, so that a client with several
+addresses tries the next. The replica port follows from the endpoint port, as the bus port does from the node's own. A
+node that cannot have it runs without.
 """
 
 from __future__ import annotations

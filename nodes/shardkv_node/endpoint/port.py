@@ -36,11 +36,11 @@ if TYPE_CHECKING:
 
 #: Seconds between two checks of the ports and of the connections that wait.
 _LOOK_SECONDS: Final = 0.5
-_CUT_OFF: Final = "this node reaches no majority"
 
 
 class EndpointPort:
-    """``key``: what relays sign their greetings with. ``key_of`` returns another node's. See also ``Listening``."""
+    """``key``: what relays sign their greetings with. ``key_of`` returns another node's. ``is_lost``: whether this
+    node cannot reach one that most voters can. See also ``Listening``."""
 
     def __init__(
         self,
@@ -50,6 +50,7 @@ class EndpointPort:
         log: Log,
         key: bytes,
         key_of: Callable[[NodeId], bytes | None],
+        is_lost: Callable[[NodeId], bool],
         announce: Callable[[], None],
     ) -> None:
         self._engine = engine
@@ -59,13 +60,16 @@ class EndpointPort:
         self._log = log
         self._key = key
         self._key_of = key_of
+        self._is_lost = is_lost
         self._relays = Relays(engine.config, reactor, log, key_of)
         listeners = self._listeners(self._arrive), self._listeners(self._arrive_to_read)
         self.listening = Listening(engine.config, log, *listeners, announce)
         self._view: ClusterView | None = None
         self._remote: Node | None = None  #: the front, if that is another node and reachable
         self._relayed_by: dict[NodeId, bytes | None] = {}  #: the nodes that have brought clients, with their keys
-        self._has_all_keys = self._cut_off = self._running = False
+        self._has_all_keys = self._running = False
+        self._suspected: Node | None = None  #: the front, if this node suspects it and no majority has agreed
+        self._cut_off = ""  #: why the endpoint port is closed
         self.is_front = False
 
     def _listeners(self, door: Callable[[socket.socket, tuple[str, int]], None]) -> Listeners:
@@ -108,7 +112,7 @@ class EndpointPort:
     def update_ports(self) -> None:
         """Call after the options have changed."""
         if self._running:
-            self.listening.update(cut_off=self._cut_off)
+            self.listening.update(cut_off=bool(self._cut_off))
 
     # ---- the cluster changes
 
@@ -116,8 +120,10 @@ class EndpointPort:
         """``view_changed`` if it has. Suspicions begin and end without a new route, and they count here."""
         if view is not self._view:
             self.view_changed(view)
-        else:
-            self._forget_lost_relays(view)
+            return
+        self._forget_lost_relays(view)
+        if self._suspected is not None and self._is_lost(self._suspected.id):
+            self._close_for(f"this node cannot reach the primary {self._suspected.address}, although other nodes can")
 
     def view_changed(self, view: ClusterView) -> None:
         """Follow the front. A node becomes it once it may serve, and then stays it while its lease is renewed."""
@@ -134,12 +140,20 @@ class EndpointPort:
         if (is_front, _place(remote)) != (self.is_front, _place(self._remote)):
             self._move(view, remote, is_front=is_front)
         self._forget_lost_relays(view)
-        if self._cut_off != (cut_off := node is None and bool(view.size) and front.is_cut_off(view)):
-            self._cut_off = cut_off
+        before, self._suspected = self._suspected, node if node is not None and node.flags & FAILING else None
+        if node is None and view.size and front.is_cut_off(view):
+            self._close_for("this node reaches no majority")
+        elif self._suspected is None or _place(self._suspected) != _place(before):
+            self._close_for("")
+
+    def _close_for(self, reason: str) -> None:
+        """Close the endpoint port, so that clients try another node. Without a reason, open it."""
+        if reason != self._cut_off:
+            self._cut_off = reason
             self.update_ports()
-            if cut_off:
-                self._log("warning", f"The endpoint port is closed while {_CUT_OFF}.")
-                self._relays.turn_away(_CUT_OFF)
+            if reason:
+                self._log("warning", f"The endpoint port is closed while {reason}.")
+                self._relays.turn_away(reason)
 
     def _move(self, view: ClusterView, remote: Node | None, *, is_front: bool) -> None:
         if self.is_front:
@@ -178,7 +192,7 @@ class EndpointPort:
         else:
             self._relays.take(sock, peer)
             if self._cut_off:
-                self._relays.turn_away(_CUT_OFF)
+                self._relays.turn_away(self._cut_off)
 
     def _arrive_to_read(self, sock: socket.socket, peer: tuple[str, int]) -> None:
         """Take a client of the replica port."""

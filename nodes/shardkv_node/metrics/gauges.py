@@ -11,7 +11,10 @@ from shardkv.engine.engine import Engine
 #: The gauges of a cluster node, with their labels and meanings.
 STANDING: Final = {
     "cluster_voter": (("ip",), "1 if the node votes in elections, else 0."),
-    "cluster_copy": (("ip", "shard"), "1 for a primary and a replica that could replace it, 0 for another replica."),
+    "cluster_copy": (
+        ("ip", "shard"),
+        "1 for a primary and a healthy replica that may be elected, 0 for another replica.",
+    ),
     "cluster_failing_nodes": ((), "Nodes that this one suspects or has marked as failed."),
     "cluster_open_slots": ((), "Slots in migrating or importing state."),
     "durability_quorum": ((), "1 with durability quorum, else 0."),
@@ -36,7 +39,8 @@ def readings(engine: Engine) -> Iterator[Reading]:
     view, me = machine.view, machine.view.me
     yield Reading("cluster_voter", int(view.votes(me)), (me.ip,))
     if view.my_shard_primary.slots:
-        able = me.is_primary or (engine.replication.linked and machine.is_in_sync and not me.flags & NOFAILOVER)
+        current = engine.replication.linked and (machine.is_in_sync or machine.is_standby)
+        able = me.is_primary or (current and not me.flags & NOFAILOVER)
         yield Reading("cluster_copy", int(able), (me.ip, view.my_shard_primary.shard_id))
     yield Reading("cluster_failing_nodes", sum(bool(node.flags & FAILING) for node in view.nodes.values()))
     yield Reading("cluster_open_slots", len(view.migrating) + len(view.importing))

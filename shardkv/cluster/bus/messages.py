@@ -23,7 +23,8 @@ FORCEACK: Final = 2
 UNSETTLED: Final = 4
 """Header.mflags: a replica that could replace the sender may know other slots than it claims (``succession.py``)."""
 RESIGNING: Final = 16
-"""Header.mflags: the sender stops or cannot write, and asks the receiver to take over (``resignation.py``)."""
+"""Header.mflags: the sender stops or cannot write, and asks the receiver to take over. From a replica: it
+stops, and asks its primary to admit a standby in its place (``resignation.py``)."""
 DISCOVERED: Final = 32
 """Header.mflags: a Sentinel client has asked the sender for an address since it started."""
 
@@ -219,7 +220,8 @@ class SyncRequest:
     ``number`` counts the leader's changes of the set. Number 0 requests leadership; ``copies`` is then the sender's
     copy, or a whole set in which no surviving copy has more data, and ``known`` is the newest set that the sender
     knows. ``term`` 0 only queries the receiver's copy id. ``sent`` is the sender's time, echoed in the reply.
-    ``forced``: the operator promoted the sender regardless of its data."""
+    ``forced``: the operator promoted the sender regardless of its data. ``standby``: the replicas that are outside the
+    set only for their speed."""
 
     header: Header
     term: int
@@ -229,12 +231,13 @@ class SyncRequest:
     lease: float
     forced: bool = False
     known: InSync | None = None
+    standby: tuple[Copy, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class SyncAck:
     """The reply to the ``SyncRequest`` with the same three numbers. ``copy_id``: the sender's copy id. ``known``: its
-    record for the shard, if it refuses."""
+    record for the shard, if it refuses. ``knows_standby``: its release reads ``SyncRequest.standby``."""
 
     header: Header
     term: int
@@ -243,6 +246,7 @@ class SyncAck:
     agreed: bool
     copy_id: str
     known: InSync | None = None
+    knows_standby: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -123,12 +123,14 @@ def _queue_before(core: Core, primary: NodeId) -> int:
 
 
 def rank_of(core: Core, primary: NodeId) -> int:
-    """How many siblings go first: those with more data, or with equal data and a smaller id."""
-    mine = (-core.data.offset, core.view.myself)
+    """How many siblings go first: those with more data, or with equal data and a smaller id. A sibling outside
+    the in-sync set cannot stand."""
+    mine, noted = (-core.data.offset, core.view.myself), guarding_set(core)
     rank = 0
     for node in core.view.replicas_of(primary):
         peer = core.peers.get(node.id)
-        if peer is not None and not node.flags & (FAIL | NOFAILOVER) and (-peer.offset, node.id) < mine:
+        may_win = not node.flags & (FAIL | NOFAILOVER) and (noted is None or noted.names(node.id))
+        if peer is not None and may_win and (-peer.offset, node.id) < mine:
             rank += 1
     return rank
 

@@ -3,6 +3,9 @@
 It asks one replica to begin an ordinary manual failover, which loses no write, and keeps running meanwhile: it has to
 report its final offset, and perhaps to vote. The request is a flag in a ping, which earlier releases ignore. A replica
 that cannot take over ignores it too, so each gets a short turn.
+
+A replica that is about to stop sends the same flag to its primary, if it is in the in-sync set and its shard has a
+standby (``quorum/selection.py``). It keeps acknowledging until the standby has taken its place.
 """
 
 from __future__ import annotations
@@ -14,11 +17,11 @@ from shardkv.resp.replies import Reply
 from ..bus.messages import RESIGNING, Ping
 from ..core import Core
 from ..gossip import ping
-from ..nodes import FAIL, FAILING, NOFAILOVER
+from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..orders import Failover, Resign
 from ..peers import Peer
 from ..phases import Phase
-from ..quorum.durability import is_member
+from ..quorum.durability import guarding_set, is_member, is_standby, standbys
 from .manual_failover import fail_over
 
 _TURN = 0.25
@@ -30,6 +33,9 @@ _PATIENCE = 1.0
 def resign(core: Core, order: Resign) -> Reply:
     """Ask a replica to take over. Returns 1 while that may still happen, and is called again until it returns 0."""
     view = core.view
+    if view.me.is_replica and standbys(core) and is_member(core):
+        _ask(core, view.my_shard_primary.id)
+        return int(order.waited < _PATIENCE)
     if not view.me.slots:
         replaced = 0 < order.waited < core.settings.manual_failover_timeout
         return int(replaced and (_tell_peers(core) or _is_still_needed(core)))
@@ -41,7 +47,7 @@ def resign(core: Core, order: Resign) -> Reply:
         return 1
     if not replicas or order.waited >= max(_PATIENCE, _TURN * len(replicas)):
         return 0
-    _ask(core, replicas[int(order.waited / _TURN) % len(replicas)])
+    _ask(core, replicas[int(order.waited / _TURN) % len(replicas)].id)
     return 1
 
 
@@ -51,20 +57,25 @@ def resign_if_unable(core: Core) -> None:
     if not (core.data.disk_fault and core.standing.phase is Phase.SERVING):
         return
     if core.now >= resignation.asked_at + _PATIENCE and (replicas := _candidates(core)):
-        _ask(core, replicas[resignation.turns % len(replicas)])
+        _ask(core, replicas[resignation.turns % len(replicas)].id)
         resignation.turns += 1
 
 
 def _candidates(core: Core) -> list[Peer]:
-    """The replicas that can be asked, the one with the most data first."""
+    """The replicas that can be asked, the one with the most data first, and members of the in-sync set before
+    others."""
     replicas = (node for node in core.view.replicas_of(core.view.myself) if not node.flags & (FAILING | NOFAILOVER))
     peers = (core.peers[node.id] for node in replicas)
-    return sorted((peer for peer in peers if peer.link_up), key=lambda peer: (-peer.offset, peer.id))
+    noted = guarding_set(core)
+    return sorted(
+        (peer for peer in peers if peer.link_up),
+        key=lambda peer: (noted is not None and not noted.names(peer.id), -peer.offset, peer.id),
+    )
 
 
-def _ask(core: Core, replica: Peer) -> None:
+def _ask(core: Core, node: NodeId) -> None:
     core.resignation.asked_at = core.now
-    core.send_to(replica.id, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
+    core.send_to(node, Ping(replace(core.header, mflags=core.header.mflags | RESIGNING), briefly=True))
 
 
 def _tell_peers(core: Core) -> bool:
@@ -87,11 +98,17 @@ def _is_still_needed(core: Core) -> bool:
     return successor.link_up and noted.since[1] == me.id
 
 
+def receive_leave(core: Core, replica: Peer) -> None:
+    """A replica is about to stop: prefer an in-sync set without it."""
+    if core.view.nodes[replica.id].primary == core.view.myself:
+        core.leadership.leaving[replica.id] = core.now + 2 * _PATIENCE
+
+
 def receive_resignation(core: Core, primary: Peer) -> None:
     """Begin a manual failover, if this replica follows the primary's stream and may be elected."""
     view = core.view
     willing = not view.me.flags & NOFAILOVER and core.manual.until is None and not core.data.disk_fault
     reachable = primary.link is not None and not view.nodes[primary.id].flags & FAIL
-    if willing and reachable and core.replica_staleness.linked and is_member(core):
+    if willing and reachable and core.replica_staleness.linked and (is_member(core) or is_standby(core)):
         core.log("notice", f"Primary {primary.id} is stopping or cannot write: taking over.")
         fail_over(core, Failover())

@@ -5,10 +5,13 @@ Each shard has an *in-sync set*: the copies that have every acknowledged write. 
 each shard in its nodes.conf.
 
 1. Replies wait for the set. The primary sends a reply, also to a read, once every copy in the set has acknowledged all
-   writes that preceded it.
+   writes that the reply could reveal. For a read of named keys those are the writes up to the last one that changed
+   these keys; for any other reply with data, all that preceded it (``state/replication/held_replies.py``). A write
+   counts as acknowledged as soon as any reply has waited for it.
 2. The set changes by majority. The primary proposes a new set to all nodes; it takes effect once a majority has
    recorded it. To add a copy, the primary first starts waiting for it, and proposes it only once it has every
-   acknowledged write. To remove a copy, it keeps waiting for it until the change takes effect.
+   acknowledged write. To remove a copy, it keeps waiting for it until the change takes effect. Which
+   copies it adds and removes does not matter to the proof (``selection.py``).
 3. The leader comes from the set. The owner of the slots asks all nodes to accept it as the shard's leader. A node
    refuses a copy that is not in the latest set it knows; once it accepts, it rejects changes from earlier leaders.
 4. A restart creates a new copy. A node that restarts or replaces its data must be added to the set again, and offers
@@ -41,6 +44,7 @@ from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
 from ..promises import LEASE_MAX
 from .in_sync import Copy, InSync
+from .leadership import Standbys
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -58,6 +62,16 @@ def is_member(core: Core) -> bool:
     """Whether this node's present copy is in its shard's in-sync set, or the shard has none."""
     noted = core.view.in_sync.get(core.view.me.shard_id)
     return noted is None or not noted.copies or Copy(core.view.myself, core.data.copy_id) in noted.copies
+
+
+def standbys(core: Core) -> tuple[Copy, ...]:
+    """On a replica: the copies that its leader leaves out of the set only for their speed."""
+    return core.standbys.copies if core.now < core.standbys.until else ()
+
+
+def is_standby(core: Core) -> bool:
+    """Whether this replica is one of them. It is healthy, and is admitted as soon as its shard needs it."""
+    return Copy(core.view.myself, core.data.copy_id) in standbys(core) and not is_member(core)
 
 
 def may_stand(core: Core) -> bool:
@@ -92,8 +106,10 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
         learn(core, shard, request.known)
     agreed = _sound(request) and _note(core, shard, leader.id, request)
     known = None if agreed else core.view.in_sync.get(shard)
-    copy_id = core.data.copy_id
-    core.send(link, SyncAck(core.header, request.term, request.number, request.sent, agreed, copy_id, known))
+    if agreed and request.number and leader.id == core.view.me.primary:
+        core.standbys = Standbys(request.standby, core.now + request.lease)
+    numbers = (request.term, request.number, request.sent)
+    core.send(link, SyncAck(core.header, *numbers, agreed, core.data.copy_id, known, knows_standby=True))
 
 
 def _sound(request: SyncRequest) -> bool:

@@ -59,25 +59,30 @@ class InSync:
 
 @dataclass(frozen=True, slots=True)
 class AwaitCopies:
-    """Release a reply once these copies have all writes that preceded it, provided it was produced before ``until``.
-    ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until further
-    notice. ``serial`` counts the changes of ``copies``. ``abandon``: the replies so far will never be
-    safe, because another node leads the shard now or too few copies are left. A refusal implies that."""
+    """Release a reply once these copies have the writes that it could reveal, provided it was produced before
+    ``until``. ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until
+    further notice. ``serial`` counts the changes of ``copies``. ``abandon``: the replies so far will never be safe,
+    because another node may lead the shard now or too few copies are left. ``gathering``: postpone writes that lack
+    ``min-replicas-to-write``, because the replicas of a new primary are still connecting."""
 
     copies: tuple[Copy, ...] | None
     serial: int
     until: float
     refusal: str = ""
     abandon: bool = False
+    gathering: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
     """The progress of a connected replica that has identified its copy. ``caught_up``: it lacks only the latest writes.
     ``whole``: the last ``AwaitCopies`` includes it, and it has every write that may have been acknowledged. ``late``:
-    seconds for which its acknowledgement has been outstanding."""
+    seconds for which its acknowledgement has been outstanding. ``behind``: it does not keep pace with another replica
+    at this moment. ``steady``: seconds since that was last so."""
 
     copy: Copy
     caught_up: bool
     whole: bool
     late: float
+    behind: bool = False
+    steady: float = float("inf")

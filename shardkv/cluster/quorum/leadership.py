@@ -19,6 +19,10 @@ class Leadership:
     """When it became a primary with slots, or lost the right to lead; 0: not such a primary."""
     trouble_at: float = 0.0
     """When to start refusing clients if no majority has agreed."""
+    patient_until: float = 0.0
+    """Until when the replies that it holds may wait for its first agreement; 0 once it has had one."""
+    gathering_until: float = 0.0
+    """Until when writes wait for the replicas of ``min-replicas-to-write``; 0 once those have come."""
     term: int = 0
     """The epoch since which it leads; 0: it does not."""
     claim: int = 0
@@ -31,6 +35,16 @@ class Leadership:
     """The copies of all sets proposed since then."""
     acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
     """By node: the last change number it acknowledged in this term, and when that request was sent."""
+    joining: tuple[Copy, ...] = ()
+    """The replicas that it waits for in order to admit them (``selection.py``, as for the next four)."""
+    outside: dict[Copy, float] = field(default_factory=dict)
+    """The replicas that have caught up and are not in the set, each with since when."""
+    standby: tuple[Copy, ...] = ()
+    """Those of them that are left out only for their speed."""
+    departures: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
+    """By node: how often it was dropped for its speed, and when last."""
+    leaving: dict[NodeId, float] = field(default_factory=dict)
+    """The replicas that are about to stop, each with until when that counts."""
     ask_at: float = 0.0
     due: float = float("inf")
 
@@ -41,3 +55,12 @@ class Leadership:
         self.ask_at = 0.0
         self.forced = False
         self.settled, self.asked, self.acks = None, {}, {}
+        self.joining, self.outside, self.standby = (), {}, ()
+
+
+@dataclass(frozen=True, slots=True)
+class Standbys:
+    """On a replica: the standbys that its leader has last named, and until when that counts."""
+
+    copies: tuple[Copy, ...] = ()
+    until: float = 0.0

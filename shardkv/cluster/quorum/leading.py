@@ -15,13 +15,20 @@ from ..phases import Phase
 from ..voters.leases import DRIFT, RENEWAL
 from .durability import guarding_set, learn
 from .in_sync import Copy, InSync
+from .selection import choose, note_choice, usable
 
 if TYPE_CHECKING:
     from ..core import Core
+    from ..nodes import NodeId
     from ..peers import Peer
 
 _GRACE = 1.0
-"""Seconds for which a new primary lets clients wait for the first agreement, rather than refuse them."""
+"""Seconds for which a new primary takes key commands before its first agreement, and holds their replies. It refuses
+later ones."""
+_PATIENCE = 2
+"""Node timeouts for which those replies go on waiting. The lease of the former leader has ended by then."""
+_GATHERING = 2.0
+"""Seconds after that agreement for which writes wait for ``min-replicas-to-write``, rather than fail."""
 _ASK_SOON = 0.05
 _ASK_AGAIN = 0.2
 _NEVER = float("inf")
@@ -53,6 +60,7 @@ def lead_shard(core: Core) -> None:
         return
     if not lead.since:
         lead.since, lead.trouble_at = core.now, core.now + _GRACE
+        lead.patient_until, lead.gathering_until = lead.trouble_at + _PATIENCE * core.settings.node_timeout, _NEVER
     if lead.term and (noted is None or noted.ballot != (lead.term, view.myself)):
         lead.resign(core.now)
     if core.data.copy_id and not lead.term and (not core.comparison.pending or _sponsored(core)):
@@ -62,8 +70,8 @@ def lead_shard(core: Core) -> None:
 
 
 def _sponsored(core: Core) -> Copy | None:
-    """A copy outside the set that has more than all members have left. This node leads only to admit it, so that it
-    can be elected."""
+    """The replica outside the set, if any, that has more data than every surviving member. This node leads only to
+    admit it, so that it can be elected."""
     comparison, noted = core.comparison, guarding_set(core)
     if comparison.best is None or noted is None:
         return None
@@ -88,6 +96,7 @@ def _retire(core: Core) -> None:
 def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
+    sender.knows_standby = ack.knows_standby
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
@@ -152,6 +161,7 @@ def _maintain_set(core: Core) -> None:
     """Have the nodes record the in-sync set, and renew the lease."""
     lead, view = core.leadership, core.view
     noted = view.in_sync[view.me.shard_id]
+    lead.joining = ()
     wanted = _wanted(core, noted) if core.settings.quorum else ()
     if not noted.number or frozenset(wanted) != frozenset(noted.copies):
         noted = InSync(*noted.ballot, wanted, (*noted.ballot, noted.number + 1))
@@ -172,27 +182,39 @@ def _maintain_set(core: Core) -> None:
 
 
 def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
-    """The desired set: this copy, members that keep up, and replicas that have caught up."""
+    """The next set. A chosen replica is first awaited, and the set stays as it is until all of those have every
+    acknowledged write. So a standby joins no later than the member that it replaces leaves."""
     lead = core.leadership
     members = noted.copies if noted.number else ()
-    patience = core.settings.node_timeout / 2
     certain = core.data.awaited == lead.last_order.serial
     mine = Copy(core.view.myself, core.data.copy_id)
     if sponsored := _sponsored(core):
         return mine, sponsored
-    keeping_up = (
-        state.copy
-        for state in core.data.copies
-        if state.late < patience and (state.copy in members or (state.whole and certain))
-    )
-    # A replica that takes over closes its link before this node hears of the election, and could not lead if dropped.
-    successor = (copy for copy in members if copy.node == core.manual.pausing_for)
-    return mine, *dict.fromkeys((*keeping_up, *successor))
+    replicas = usable(core, members)
+    chosen = choose(core, members, replicas)
+    if all(state.copy in members or (state.whole and certain) for state in chosen):
+        # A successor closes its link before this node hears of the election, and could not lead if it were dropped.
+        successor = (copy for copy in members if copy.node == core.manual.pausing_for)
+        others = (*(state.copy for state in chosen), *successor)
+    else:
+        lead.joining = tuple(state.copy for state in chosen if state.copy not in members)
+        others = tuple(copy for copy in members if copy.node != mine.node)
+    wanted = (mine, *dict.fromkeys(others))
+    note_choice(core, members, replicas, wanted)
+    return wanted
+
+
+def admits(core: Core, node: NodeId) -> bool:
+    """Whether this leader is about to have a replica in its set, and a majority has yet to record that."""
+    lead = core.leadership
+    coming = (*lead.joining, *lead.asked, *lead.outside)
+    return any(copy.node == node and copy not in (lead.settled or ()) for copy in coming)
 
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
     """Ask all nodes to record the set and grant a lease."""
-    request = SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease)
+    standby = core.leadership.standby
+    request = SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease, standby=standby)
     for node in core.view.nodes:
         core.send_to(node, request)
 
@@ -219,23 +241,38 @@ def await_copies(core: Core) -> None:
         return
     until, others = _leased_until(core), None
     if lead.settled:
-        caught_up = (state.copy for state in core.data.copies if state.caught_up)
-        awaited = dict.fromkeys((*lead.settled, *lead.asked, *caught_up))
+        awaited = dict.fromkeys((*lead.settled, *lead.asked, *lead.joining))
         others = tuple(sorted(copy for copy in awaited if copy.node != core.view.myself))
         if until > core.now:
-            lead.trouble_at = until
-    if core.now < lead.trouble_at < _NEVER:
-        lead.due = min(lead.due, lead.trouble_at)
+            lead.trouble_at, lead.patient_until = until, 0.0
+            lead.gathering_until = min(lead.gathering_until, core.now + _GATHERING)
+    lacks = len(others or ()) < core.settings.min_replicas
+    if others is not None and not lacks:
+        lead.gathering_until = 0.0
+    for moment in (lead.trouble_at, lead.patient_until, lead.gathering_until):
+        if core.now < moment:
+            lead.due = min(lead.due, moment)
     refuses = core.now >= lead.trouble_at or phase in (Phase.LOADING, Phase.COMPARING)
-    too_few = len(others or ()) < core.settings.min_replicas <= len(last.copies or ())
-    _answer(core, others, until, reason if refuses else "", abandon=too_few)
+    refusal = reason if refuses else ""
+    # Only a node that is about to lead keeps replies through a refusal. One that compares may lack writes.
+    waits = core.now < lead.patient_until and phase in (Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP)
+    too_few = lacks and core.settings.min_replicas <= len(last.copies or ())
+    gathering = lacks and not refusal and core.now < lead.gathering_until
+    _answer(core, others, until, refusal, gathering, abandon=too_few or bool(refusal and not waits))
 
 
 def _answer(
-    core: Core, copies: tuple[Copy, ...] | None, until: float, refusal: str = "", *, abandon: bool = False
+    core: Core,
+    copies: tuple[Copy, ...] | None,
+    until: float,
+    refusal: str = "",
+    gathering: bool = False,
+    *,
+    abandon: bool = False,
 ) -> None:
-    last_order = core.leadership.last_order
-    if (copies, until, refusal) != (last_order.copies, last_order.until, last_order.refusal):
-        serial = last_order.serial + (copies != last_order.copies)
-        core.leadership.last_order = AwaitCopies(copies, serial, until, refusal, abandon)
+    last = core.leadership.last_order
+    changed = (copies, until, refusal, gathering) != (last.copies, last.until, last.refusal, last.gathering)
+    if changed or (abandon and not last.abandon):
+        serial = last.serial + (copies != last.copies)
+        core.leadership.last_order = AwaitCopies(copies, serial, until, refusal, abandon, gathering)
         core.out.append(core.leadership.last_order)

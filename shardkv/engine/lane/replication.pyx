@@ -24,6 +24,7 @@ from ...state.call import Call
 from ...state.replication.downstream import Downstream
 from ...state.replication.propagation import AOF, EVERYBODY, REPLICAS, Propagation
 from ...state.replication.quorum_acks import QuorumAcks
+from ...state.replication.recent_writes import UNPARSED_MOST, RecentWrites
 from ...state.replication.upstream import Upstream
 from ...state.session import Session
 from .borrowed cimport (
@@ -46,6 +47,10 @@ cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects"), SESSION = field_offset
 cdef Py_ssize_t SESSION_WRITTEN = field_offset(Session, b"written")
 cdef Py_ssize_t COMMAND = field_offset(Call, b"command"), ROAMS = field_offset(Command, b"roams")
 cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order"), QUORUM_WRITTEN = field_offset(QuorumAcks, b"written")
+cdef Py_ssize_t HOLDS = field_offset(QuorumAcks, b"holds"), RELEASED = field_offset(QuorumAcks, b"released")
+cdef Py_ssize_t RECENT = field_offset(QuorumAcks, b"recent"), FLOOR = field_offset(RecentWrites, b"floor")
+cdef Py_ssize_t UNPARSED = field_offset(RecentWrites, b"unparsed"), TABLE = field_offset(RecentWrites, b"table")
+cdef Py_ssize_t KEPT_UNPARSED = UNPARSED_MOST
 cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies"), ASKED = field_offset(Downstream, b"_asked")
 cdef Py_ssize_t REPLICA_ID = field_offset(Replica, b"id"), PHASE = field_offset(Replica, b"phase")
 cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack"), DIVERGES = field_offset(Propagation, b"diverges")
@@ -94,6 +99,23 @@ cdef inline bytes select_of(object index):
 
 cdef inline bint ends_with(bytes data, Py_ssize_t end, bytes tail) noexcept:
     return end >= len(tail) and memcmp(<char *>data + end - len(tail), <char *>tail, len(tail)) == 0
+
+
+cdef int note_writes(object acks, object offset, bytes data) except -1:
+    """``QuorumAcks.wrote``."""
+    recent = field(acks, RECENT)
+    unparsed = field(recent, UNPARSED)
+    cdef long long safe = field_int(<PyObject *>acks, RELEASED)
+    field_set(<PyObject *>acks, QUORUM_WRITTEN, offset)
+    if field(acks, HOLDS) is True:
+        while len(unparsed) and (<long long>(<tuple>unparsed[0])[0] <= safe or len(unparsed) >= KEPT_UNPARSED):
+            field_set(<PyObject *>recent, FLOOR, (<tuple>pop_chunk(unparsed))[0])
+        append_chunk(unparsed, (offset, data))
+    elif len(unparsed) or len(field(recent, TABLE)):
+        recent.begin(offset)
+    else:
+        field_set(<PyObject *>recent, FLOOR, offset)
+    return 0
 
 
 cdef class LaneReplication:
@@ -215,13 +237,14 @@ cdef class LaneReplication:
     cdef bytes gather(self):
         """``Downstream.flush``, except that the caller sends the returned bytes to ``streaming_sessions``."""
         cdef bint asks = bool(field(field(self.quorum_acks, ORDER), COPIES))
-        field_set(<PyObject *>self.quorum_acks, QUORUM_WRITTEN, field(self.history, OFFSET))
+        offset = field(self.history, OFFSET)
         field_set(<PyObject *>self.downstream, ASKED, asks)
         if asks:
             self.feed(ASKS)
         cdef bytes data = b"".join(self.pieces)
         del self.pieces[:]
         self.record(data)
+        note_writes(self.quorum_acks, offset, data)
         return data
 
     cdef int pass_on(self, bytes data) except -1:

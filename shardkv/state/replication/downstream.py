@@ -3,6 +3,8 @@ writes."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING
 
 from ...cluster.nodes import FAIL
@@ -14,7 +16,9 @@ from ...replication.history import History
 from ...replication.primary import Primary, Replica, Rules
 from ...replication.stream import GETACK
 from ..batch_time import BatchTime
+from ..client_pause import FOREVER, Reason
 from ..clients.sessions import Sessions
+from ..command_lookup import Names
 from ..readiness import Objection, Readiness
 from ..session import Session
 from ..sharding.sharding import Sharding
@@ -46,6 +50,7 @@ class Downstream:
         primary: Primary,
         sharding: Sharding,
         propagation: Propagation,
+        names: Names,
     ) -> None:
         self._config = config
         self._world = world
@@ -59,7 +64,9 @@ class Downstream:
         self.history = history
         self.primary = primary
         self.transport: Transport = NoTransport()
-        self.quorum_acks = QuorumAcks()
+        self.quorum_acks = QuorumAcks(names.look_up)
+        #: called when a replica has come, gone or fallen behind, so that the in-sync set changes without delay
+        self.copies_changed: Callable[[], None] = lambda: None
         self._asked = False  #: GETACK was sent after the last write
         self._sink = propagation.stream_sink = self.feed
 
@@ -82,16 +89,16 @@ class Downstream:
     def flush(self, *, ask: bool = False) -> None:
         """Pass the appended commands to the backlog and the replicas. Called once a round, before replies are sent.
         A GETACK follows them if replies wait for the replicas, or with ``ask``."""
-        if self.history.stream.pieces:
-            self.quorum_acks.written = self.history.offset
-            self._asked = ask = ask or bool(self.quorum_acks.order.copies)
-        elif ask:
-            self._asked = True
-        else:
+        wrote, offset = bool(self.history.stream.pieces), self.history.offset
+        if not (wrote or ask):
             return
-        if ask:
+        self._asked = ask or bool(self.quorum_acks.order.copies)
+        if self._asked:
             self.feed_raw(GETACK)
-        self.share(self.history.gather())
+        data = self.history.gather()
+        if wrote:
+            self.quorum_acks.wrote(offset, data)
+        self.share(data)
 
     def share(self, data: bytes) -> None:
         """Send bytes of the stream to the replicas, or buffer them for those that await a snapshot."""
@@ -155,11 +162,30 @@ class Downstream:
             self.ask()
         self._readiness.object_if(Objection.NO_QUORUM, bool(order.refusal))
         self.check_min_replicas()
+        if order.gathering and not before.gathering:
+            self._readiness.pause(FOREVER, True, Reason.REPLICAS)
+        elif before.gathering and not order.gathering:
+            self._readiness.unpause(Reason.REPLICAS)
 
     def confirmed(self, session: Session, copy: Copy, offset: int) -> None:
         """Record a replica's acknowledgement, which may release replies."""
+        if self.quorum_acks.acknowledged_by(copy) < 0:
+            self.copies_changed()
         self.quorum_acks.acknowledged(copy, offset, self._time.stopwatch())
         self._world.wake(session)  # starts a round, which sends them
+
+    @property
+    def deadline(self) -> float | None:
+        """When ``check_pace`` is due, in Unix milliseconds."""
+        look_at = self.quorum_acks.look_at if self.quorum_acks.holds else inf
+        if look_at == inf:
+            return None
+        return self._world.microseconds() / 1000 + (look_at - self._time.stopwatch()) * 1000
+
+    def check_pace(self) -> None:
+        """Report an in-sync replica that has fallen behind another replica."""
+        if self.quorum_acks.holds and self.quorum_acks.look(self._time.stopwatch()):
+            self.copies_changed()
 
     def copies(self) -> tuple[CopyState, ...]:
         """The progress of the replicas that have identified their copy."""

@@ -1,6 +1,11 @@
-"""Replies that wait until the writes before them are safe (``durability quorum``).
+"""Replies that wait until the writes that they could reveal are safe (``durability quorum``).
 
-A reply leaves this queue in one of two ways: ``QuorumAcks.release`` allows it, or it is abandoned and its client is
+Output waits for all writes before it, unless it is known to reveal less. The reply to a read of named keys waits for
+the last write to those keys (``key_scopes.py``, ``recent_writes.py``), and the reply to PING waits for nothing. No
+output overtakes earlier output for the same client. Output that waits for all writes overtakes none at all, so an
+invalidation still follows the reply that it invalidates, also on another connection.
+
+A reply leaves the queue in one of two ways: ``QuorumAcks.release`` allows it, or it is abandoned and its client is
 disconnected. A change of the node's state releases nothing. It only decides whether *later* replies wait: once key
 commands are refused, none of them can expose a write. Times are monotonic seconds.
 """
@@ -9,44 +14,109 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from typing import Generic, TypeVar
+from typing import Final, Generic, TypeVar
 
 from ...cluster.quorum.in_sync import AwaitCopies
 from .quorum_acks import QuorumAcks
 
-Client = TypeVar("Client")
+#: In place of an offset: the output need not wait.
+AT_ONCE: Final = -1
+
+
+class Recipient:
+    """A client whose output may have to wait."""
+
+    __slots__ = ("awaits", "held")
+
+    def __init__(self) -> None:
+        self.held = 0  #: bytes of its output in the queue
+        self.awaits = 0  #: the offset that the last of them wait for
+
+
+class ReadReply(bytes):
+    """A piece of a session's output that can reveal only these keys."""
+
+    keys: list[bytes]
+
+
+def read_reply(data: bytes, keys: list[bytes]) -> ReadReply:
+    """Mark output as depending only on these keys."""
+    reply = ReadReply(data)
+    reply.keys = keys
+    return reply
+
+
+def revealed_in(out: list[bytes]) -> list[bytes] | None:
+    """The keys that a session's output can reveal; None if it can reveal any."""
+    keys: list[bytes] = []
+    for piece in out:
+        if not isinstance(piece, ReadReply):
+            return None
+        keys += piece.keys
+    return keys
+
+
+Client = TypeVar("Client", bound=Recipient)
 
 
 class HeldReplies(Generic[Client]):
-    """One queue serves all clients, because replies become safe in the order in which they were made. The caller
-    passes all writes to the replicas before it asks."""
+    """One queue serves all clients. The caller passes all writes to the replicas before it asks."""
 
     __slots__ = ("acks", "queue")
 
     def __init__(self, acks: QuorumAcks) -> None:
         self.acks = acks
-        #: the offset after the last write, the time, and the replies that were made by then
+        #: an offset, a time, and the replies of that time that wait for that offset; sorted by offset, then by age
         self.queue: deque[tuple[int, float, list[tuple[Client, bytes]]]] = deque()
 
     def may_send(self, now: float) -> bool:
-        """Whether the replies that were made by now can be sent at once."""
+        """Whether all output that was made by now can be sent at once, whatever it reveals."""
         return not self.queue and (not self.acks.holds or self.acks.release(self.acks.written, now))
 
-    def keep(self, replies: list[tuple[Client, bytes]], now: float) -> None:
-        """Hold replies that cannot."""
-        self.queue.append((self.acks.written, now, replies))
+    def awaited_offset(self, client: Client, keys: list[bytes] | None, now: float) -> int:
+        """The offset that a client's next output has to wait for, or ``AT_ONCE``. The output can reveal these keys, or
+        any if they are None."""
+        acks = self.acks
+        if keys == [] or acks.order.refusal:
+            return client.awaits if client.held else AT_ONCE
+        if keys is None or not acks.holds:
+            return AT_ONCE if not client.held and self.may_send(now) else acks.written
+        offset = acks.last_write(keys)
+        if client.held:
+            return max(offset, client.awaits)
+        return AT_ONCE if acks.release(offset, now) else offset
+
+    def keep(self, client: Client, data: bytes, offset: int, now: float) -> None:
+        """Hold output for its ``awaited_offset``."""
+        client.held += len(data)
+        client.awaits = offset
+        queue, at = self.queue, len(self.queue)
+        while at and queue[at - 1][0] > offset:
+            at -= 1
+        if at and queue[at - 1][:2] == (offset, now):
+            queue[at - 1][2].append((client, data))
+        else:
+            queue.insert(at, (offset, now, [(client, data)]))
 
     def due(self) -> Iterator[tuple[Client, bytes]]:
         """Remove and yield the replies that are safe now."""
         queue = self.queue
         while queue and self.acks.release(queue[0][0], queue[0][1]):
-            yield from queue.popleft()[2]
+            for client, data in queue.popleft()[2]:
+                client.held -= len(data)
+                yield client, data
 
     def abandoned_by(self, order: AwaitCopies, now: float, unanswered: Callable[[], Iterable[Client]]) -> list[Client]:
         """The clients that must get no further byte if this order is obeyed. ``unanswered`` returns those whose replies
-        have not come here yet, or whose requests are still running."""
-        if not (order.abandon or order.refusal) or self.may_send(now):
+        have not come here yet, or whose requests are still running. After a refusal those replies would not wait."""
+        if not (order.abandon or (order.refusal and self.acks.holds)) or self.may_send(now):
             return []
-        clients = [client for _, _, replies in self.queue for client, _ in replies]
-        self.queue.clear()
-        return list(dict.fromkeys([*clients, *unanswered()]))
+        queue = self.queue
+        waiting = [client for _, _, replies in queue for client, _ in replies] if order.abandon else []
+        lost = dict.fromkeys([*waiting, *unanswered()])
+        kept = [(offset, made, [each for each in replies if each[0] not in lost]) for offset, made, replies in queue]
+        queue.clear()
+        queue.extend(entry for entry in kept if entry[2])
+        for client in lost:
+            client.held = 0
+        return list(lost)

@@ -1,42 +1,43 @@
 """When replies may be sent under ``durability quorum``.
 
-A reply waits until all in-sync replicas have acknowledged the writes before it, since a read may expose them. It also
-waits until this node is known to have been the only primary at that time. Both bounds only grow, so replies keep their
-order. The cluster (``shardkv.cluster.quorum.leading``) names the in-sync replicas in ``AwaitCopies``.
+A reply waits until all in-sync replicas have acknowledged the writes that it could reveal. It also waits until this
+node is known to have been the only primary when the reply was made. The cluster (``shardkv.cluster.quorum.leading``)
+names the in-sync replicas in ``AwaitCopies``.
 
 ``engine/lane/quorum.pyx`` has the same comparison, compiled. Times are monotonic seconds.
 """
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
-from dataclasses import dataclass
+from math import inf
+from typing import Final
 
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
+from .key_scopes import LookUp
+from .pace import PACE, Acked, compare
+from .recent_writes import RecentWrites
 
+#: A replica has caught up if it lacks only the writes of this many seconds.
+_NEAR: Final = 0.15
+#: So has one that has lacked less than this many seconds for as long. It is far away, and will come no closer.
+_CLOSE: Final = 1.0
 _OPEN = AwaitCopies((), 0, float("inf"))
-
-
-@dataclass(slots=True)
-class Acked:
-    """How far one copy has come."""
-
-    offset: int = -1
-    moved: float = 0.0
-    """When it last made progress or was fully caught up."""
 
 
 class QuorumAcks:
     """The acknowledged offsets on one primary. ``written`` is the offset after the last write."""
 
-    __slots__ = ("_awaited", "_copies", "_last_look", "holds", "order", "released", "written")
+    __slots__ = ("_awaited", "_copies", "_looks", "holds", "order", "recent", "released", "written")
 
-    def __init__(self) -> None:
+    def __init__(self, look_up: LookUp) -> None:
         self.order = _OPEN  #: the latest instruction from the cluster
         self.holds = False  #: new replies may have to wait. While key commands are refused, none can expose a write
         self._copies: dict[Copy, Acked] = {}
         self._awaited: list[Acked] = []  #: those of the order's copies
-        self._last_look = 0
+        self._looks = deque([(-inf, 0)])  #: the recent values of ``written``, each with when ``states`` first saw it
+        self.recent = RecentWrites(look_up)
         self.written = 0
         self.released = 0  #: no reply has exposed writes beyond this offset
 
@@ -52,13 +53,28 @@ class QuorumAcks:
     def begin(self, offset: int) -> None:
         """Start a new history at this offset. Earlier writes count as released."""
         self._copies.clear()
-        self.written = self.released = self._last_look = offset
+        self.written = self.released = offset
+        self._looks = deque([(-inf, offset)])
+        self.recent.begin(offset)
         self.obey(self.order)
+
+    def wrote(self, offset: int, data: bytes) -> None:
+        """Record a piece of the stream whose last write ends at this offset."""
+        self.written = offset
+        if self.holds:
+            self.recent.add(offset, data, self.released)
+        else:
+            self.recent.begin(offset)
+
+    def last_write(self, keys: list[bytes]) -> int:
+        """The offset that the reply to a read of these keys has to wait for."""
+        return self.recent.last_write(keys, self.safe)
 
     def obey(self, order: AwaitCopies) -> None:
         """Set the replicas to wait for."""
-        if not self.waits:
-            self.released = self.written  # nothing has waited so far
+        if not self.waits or self.order.copies is None:
+            # These writes may have been acknowledged without a wait, or before this node led its shard.
+            self.released = self.written
         self.order = order
         self.holds = self.waits and not order.refusal
         self._awaited = [self._copies.setdefault(copy, Acked()) for copy in order.copies or ()]
@@ -68,6 +84,7 @@ class QuorumAcks:
         known = self._copies.setdefault(copy, Acked())
         if offset > known.offset:
             known.offset, known.moved = offset, now
+            compare(known, self._copies.values(), self.written)
 
     def acknowledged_by(self, copy: Copy) -> int:
         """A replica's acknowledged offset, or -1."""
@@ -88,18 +105,37 @@ class QuorumAcks:
         self.released = max(self.released, offset)
         return True
 
+    @property
+    def look_at(self) -> float:
+        """When ``look`` is due; infinite if all awaited replicas are level."""
+        return min([known.look_at for known in self._awaited], default=inf)
+
+    def look(self, now: float) -> bool:
+        """Whether an awaited replica has just been found behind another replica."""
+        found = [known for known in self._awaited if known.look(now)]
+        return bool(found)
+
     def states(self, linked: Iterable[Copy], now: float) -> tuple[CopyState, ...]:
         """The progress of the connected replicas. Disconnected ones are dropped unless they are still awaited."""
         linked = dict.fromkeys(linked)
         awaited = self.order.copies or ()
         for copy in [copy for copy in self._copies if copy not in linked and copy not in awaited]:
             del self._copies[copy]
-        before, self._last_look = self._last_look, self.written
-        found = []
-        for copy in linked:
-            known = self._copies.setdefault(copy, Acked(-1, now))
-            if known.offset >= self.written:
-                known.moved = now
-            whole = copy in awaited and known.offset >= self.released
-            found.append(CopyState(copy, known.offset >= before, whole, now - known.moved))
-        return tuple(found)
+        looks = self._looks
+        if looks[-1][1] != self.written:
+            looks.append((now, self.written))
+        while len(looks) > 1 and looks[1][0] <= now - _CLOSE:
+            looks.popleft()
+        return tuple(self._state(copy, now, is_awaited=copy in awaited) for copy in linked)
+
+    def _state(self, copy: Copy, now: float, *, is_awaited: bool) -> CopyState:
+        known = self._copies.setdefault(copy, Acked(-1, now))
+        if known.offset >= self.written:
+            known.moved = now
+        lag = next((now - seen for seen, written in self._looks if written > known.offset), 0.0)
+        known.close_since = -inf if lag <= _NEAR else min(known.close_since, now) if lag < _CLOSE else inf
+        behind = known.is_behind if is_awaited else now - known.passed > PACE
+        if behind:
+            known.slow_at = now
+        caught_up, whole = now - known.close_since >= _CLOSE, is_awaited and known.offset >= self.released
+        return CopyState(copy, caught_up, whole, now - known.moved, behind, now - known.slow_at)

@@ -134,6 +134,8 @@ class Replication:
         self.downstream.transport.forget(replica)
         self._log("notice", f"Connection with replica {replica_name(replica)} lost.")
         self.downstream.check_min_replicas()
+        if replica.copy is not None:
+            self.downstream.copies_changed()
 
     @property
     def selected(self) -> int:

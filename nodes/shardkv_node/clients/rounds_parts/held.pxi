@@ -1,18 +1,37 @@
 # Replies that wait for a quorum, and the acknowledgements that release them. Part of rounds.pyx.
 
 cdef Py_ssize_t HELD = field_offset(Connection, b"held"), IS_REPLICA = field_offset(Session, b"is_replica")
+cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadReply
 
 
-cdef inline bint must_hold(Rounds rounds) except -1:
-    """Whether the replies that are ready now have to wait. All writes must have been passed on."""
-    return rounds.quorum.holds() and not rounds.quorum.may_send(clock_seconds(CLOCK_MONOTONIC))
+cdef inline double holding_since(Rounds rounds) except -1:
+    """The time if some of the replies that are ready now may have to wait, else 0. All writes must have been passed
+    on."""
+    if not rounds.quorum.holds():
+        return 0
+    cdef double now = clock_seconds(CLOCK_MONOTONIC)
+    return 0 if rounds.quorum.may_send(now) else now
 
 
-cdef int hold(Rounds rounds, list replies) except -1:
-    """Keep pairs of a connection and its output."""
-    for connection, data in replies:
-        field_add(<PyObject *>connection, HELD, len(<bytes>data))
-    return rounds.quorum.keep(replies, clock_seconds(CLOCK_MONOTONIC))
+cdef inline list keys_of_turn(Rounds rounds, Turn *turn):
+    """The keys that a turn's replies in the lane can reveal; None if they can reveal any."""
+    return rounds.quorum.revealed_by(turn.begin, turn.end if turn.rest == NULL else turn.rest)
+
+
+cdef object replies_of_turn(Rounds rounds, Turn *turn, size_t sent):
+    """The rest of a turn's replies in the lane, marked if they can reveal only named keys."""
+    cdef bytes data = rounds.lane.out[turn.first + sent : turn.last]
+    cdef list keys = keys_of_turn(rounds, turn) if rounds.quorum.holds() else None
+    return data if keys is None else READ_REPLY(data, keys)
+
+
+cdef bint hold(Rounds rounds, PyObject *connection, list keys, const char *reply, size_t size, double now) except -1:
+    """Keep a connection's output if it has to wait. It can reveal these keys, or any if they are None."""
+    cdef long long offset = rounds.quorum.awaited_offset(<object>connection, keys, now)
+    if offset < 0:
+        return False
+    rounds.quorum.keep(<object>connection, reply[:size], offset, now)
+    return True
 
 
 cdef int send_due(Rounds rounds) except -1:

@@ -1,0 +1,105 @@
+"""Which replicas a leader wants in its in-sync set. Any choice is safe, because ``leading.py`` changes the set by the
+rules of ``durability.py``. This one keeps writes fast.
+
+Say that A is the primary, and B and C are its replicas. If C falls behind B (``state/replication/pace.py``), A drops C
+from the set. C goes on following as a *standby*, and returns once it has kept pace for a while. If B then falls behind,
+fails or announces that it stops, A takes C in its place. Speed never takes from the set what the shard needs: a
+replica, as many as ``min-replicas-to-write`` asks for, one that may be elected, and one on another host.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from ..nodes import NOFAILOVER
+from .in_sync import Copy, CopyState
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+#: Seconds for which a replica must keep pace before it joins: at first, after its first departure, and at most. Each
+#: further departure doubles the time.
+_FIRST_TRIAL: Final = 0.1
+_TRIAL: Final = 1.0
+_LONGEST_TRIAL: Final = 32.0
+#: Seconds without a departure after which the earlier ones no longer count.
+_FORGIVEN: Final = 120.0
+#: Seconds after which a replica that has caught up, but is too slow to join, counts as a standby.
+_STANDBY_AFTER: Final = 1.0
+
+
+def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
+    """The replicas that could be in the set: the members that answer, and those that have caught up."""
+    patience = core.settings.node_timeout / 2
+    return [state for state in core.data.copies if state.late < patience and (state.copy in members or state.caught_up)]
+
+
+def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> list[CopyState]:
+    """Those of the usable replicas that should be in the set."""
+    chosen = [state for state in replicas if _is_welcome(core, state, is_member=state.copy in members)]
+    if len(chosen) == len(replicas):
+        return chosen
+    reserve = sorted(
+        (state for state in replicas if state not in chosen),
+        key=lambda state: (_is_leaving(core, state.copy), state.behind, state.copy not in members, -state.steady),
+    )
+    for suits, count in _needs(core):
+        missing = count - sum(suits(state.copy) for state in chosen)
+        chosen += [state for state in reserve if suits(state.copy) and state not in chosen][: max(missing, 0)]
+    return chosen
+
+
+def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
+    """Whether a replica belongs in the set even if the shard could do without it."""
+    peer = core.peers.get(state.copy.node)
+    if peer is None or not peer.knows_standby or peer.id == core.manual.pausing_for:
+        return True  # an earlier release would report itself as unhealthy, and a successor must be a member
+    if state.behind or _is_leaving(core, state.copy):
+        return False
+    return is_member or state.steady >= _trial(core, state.copy)
+
+
+def _is_leaving(core: Core, copy: Copy) -> bool:
+    return core.now < core.leadership.leaving.get(copy.node, 0.0)
+
+
+def _trial(core: Core, copy: Copy) -> float:
+    count, last = core.leadership.departures.get(copy.node, (0, -inf))
+    if core.now >= last + _FORGIVEN:
+        return _FIRST_TRIAL
+    return min(_TRIAL * 2.0 ** min(count - 1, 16), _LONGEST_TRIAL)
+
+
+def _needs(core: Core) -> list[tuple[Callable[[Copy], bool], int]]:
+    """Kinds of replicas, each with how many of them the set keeps if it can."""
+    nodes, me = core.view.nodes, core.view.me
+
+    def is_electable(copy: Copy) -> bool:
+        return copy.node in nodes and not nodes[copy.node].flags & NOFAILOVER
+
+    def is_remote(copy: Copy) -> bool:
+        return copy.node in nodes and nodes[copy.node].ip != me.ip
+
+    return [
+        (lambda copy: is_electable(copy) and is_remote(copy), 1),
+        (is_electable, 1),
+        (is_remote, 1),
+        (lambda copy: True, max(1, core.settings.min_replicas)),
+    ]
+
+
+def note_choice(core: Core, members: tuple[Copy, ...], replicas: list[CopyState], wanted: tuple[Copy, ...]) -> None:
+    """Count the departures from ``members`` to the new set ``wanted``, and determine the standbys."""
+    lead = core.leadership
+    outside = [state.copy for state in replicas if state.copy not in wanted]
+    for copy in outside:
+        if copy in members and not _is_leaving(core, copy):
+            count, last = lead.departures.get(copy.node, (0, -inf))
+            lead.departures[copy.node] = (count + 1 if core.now < last + _FORGIVEN else 1, core.now)
+    lead.outside = {copy: -inf if copy in members else lead.outside.get(copy, core.now) for copy in outside}
+    has_replica = len(wanted) > 1
+    standby = tuple(copy for copy, since in lead.outside.items() if has_replica and core.now >= since + _STANDBY_AFTER)
+    if standby != lead.standby:
+        lead.standby, lead.ask_at = standby, core.now
