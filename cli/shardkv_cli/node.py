@@ -10,9 +10,7 @@ from glob import glob
 from pathlib import Path
 from typing import Final
 
-from shardkv.config import ConfigFault, cmdline, fault_line
-from shardkv.config.texts import read_text
-from shardkv.extensions import BrokenExtension
+from shardkv_node.process import sigterm
 
 from .platforms import NO_NODES
 
@@ -23,7 +21,10 @@ def main(argv: Sequence[str] | None = None) -> None:
     """Entry point of ``shardkv-node``. Ends with exit code 0 after a clean stop and 1 when the node cannot start."""
     if NO_NODES:
         sys.exit(f"shardkv-node: {NO_NODES}")
+    sigterm.exit_while_starting()  # before the imports, which take most of a start
     from shardkv_node.process.process import open_standard_streams
+
+    from shardkv.extensions import BrokenExtension
 
     open_standard_streams()
     if COMPLETE in os.environ:
@@ -47,6 +48,8 @@ def start(words: Sequence[str]) -> int:
     """Run one node until shutdown and return its exit code."""
     from shardkv_node.app import StartFault, run
 
+    from shardkv.config import ConfigFault, cmdline, fault_line
+
     from .node_options import help_text, version_line
 
     try:
@@ -69,6 +72,8 @@ def start(words: Sequence[str]) -> int:
 
 def read_files(pattern: str) -> list[tuple[str, str]]:
     """The files that a name or glob stands for, with their texts. Raises OSError; a glob may match nothing."""
+    from shardkv.config.texts import read_text
+
     if any(mark in pattern for mark in "*?["):
         names = sorted(glob(pattern))
     else:
@@ -78,6 +83,8 @@ def read_files(pattern: str) -> list[tuple[str, str]]:
 
 def read_stdin() -> str:
     """The text on standard input."""
+    from shardkv.config.texts import read_text
+
     return read_text(sys.stdin.buffer.read())
 
 

@@ -12,7 +12,7 @@ from functools import partial
 from pathlib import Path
 from random import Random
 from textwrap import indent
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import trio
 
@@ -27,19 +27,20 @@ from shardkv.extensions import PURE
 from shardkv.keyspace.table import seed_hash
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
-from .clients.listeners import Listeners, ListenFault, listen_unix
+from .clients.listeners import Listeners, ListenFault, UnixListener
 from .clients.reactor import Reactor
 from .clients.tls import TlsFault
 from .cluster.migrate import MigrateSender
 from .cluster.nodes_file import NodesFileFault
 from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
 from .disk.aof import AppendOnly
+from .disk.data_folder import warn_if_unwritable
 from .disk.loading import LoadFault
 from .disk.secret_file import take_secrets, warn_of_readable_secrets
 from .disk.shared_config_file import SharedConfigFault, read_shared
 from .disk.snapshots import Snapshots
 from .metrics.server import MetricsServer
-from .process import clock, process
+from .process import clock, process, sigterm
 from .process.crashes import Crashes
 from .process.faults import Faults
 from .process.idleness import slow_down_when_idle
@@ -70,9 +71,6 @@ if TYPE_CHECKING:
     from .cluster.cluster import ClusterNode
 
 ReadFiles = Callable[[str], "list[tuple[str, str]]"]
-
-#: How long a stopping node keeps sending outstanding replies.
-FAREWELL_SECONDS: Final = 0.05
 
 
 class StartFault(Exception):
@@ -110,7 +108,9 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
         if log.path:
             raise StartFault(message) from error
         return 1
+    sigterm.exit_while_starting()  # a forked node has not been through the program's ``main``
     code = trio.run(node.serve)
+    sigterm.ignore()
     if node.fault is not None and log.path:
         raise StartFault(str(node.fault)) from node.fault
     return code
@@ -254,6 +254,7 @@ class Node:
         )
         log("notice", "Configuration loaded")
         self.world.log_idle_options(config.options)
+        warn_if_unwritable(config, log)
         log.node_is_here(self._is_replica)
         allowed = process.raise_descriptor_limit(config.maxclients)
         if allowed < config.maxclients:
@@ -295,8 +296,8 @@ class Node:
         self.world.metrics_listeners = Listeners(self.metrics.listen, self.metrics.stop_listening, config.tcp_backlog)
         self.world.metrics_listeners.open(config.bind, config.metrics_port)
         if config.unixsocket:
-            sock = listen_unix(config.unixsocket, config.unixsocketperm, config.unixsocketgroup, config.tcp_backlog)
-            self.reactor.reception.listen([sock])
+            reception = self.reactor.reception
+            self.world.unix_listener = UnixListener(reception.listen, reception.stop_listening, config)
         elif not self.listeners and not self.world.tls_listeners:
             raise StartFault("Configured to not listen anywhere, exiting.")
         if config.cluster_enabled:
@@ -320,10 +321,12 @@ class Node:
         self._kernel_settings.take()
         self._crashes.watch()
         self.replication.role_changed = self._kernel_settings.role_changed
-        if config.pidfile or config.daemonize:
-            self._pid_file = Path(config.pidfile or "/var/run/redis.pid").absolute()
+
+    def _write_pid_file(self) -> None:
+        if self.config.pidfile or self.config.daemonize:
+            self._pid_file = Path(self.config.pidfile or "/var/run/redis.pid").absolute()
             if not process.write_pid_file(self._pid_file):
-                log("warning", f"Failed to write PID file: {self._pid_file}")
+                self.log("warning", f"Failed to write PID file: {self._pid_file}")
 
     def _open_tls(self) -> None:
         """Listen on the TLS port, if one is configured."""
@@ -372,6 +375,8 @@ class Node:
         process.tune_collector()
         self.world.note_startup_memory()
         with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP) as signals:
+            sigterm.note_serving()
+            self._write_pid_file()  # not sooner, because only a node that serves removes it again
             self.log("notice", "Server initialized")
             try:
                 await self._run_tasks(signals)
@@ -445,10 +450,12 @@ class Node:
             if number == signal.SIGHUP:
                 continue  # keep running when the terminal closes
             stopping = self.engine.replication.stopping
-            insists = number == signal.SIGINT and stopping.waiting and stopping.by_signal
-            if insists or self.world.stopping.is_set():
+            is_certain = self.world.stopping.is_set()
+            if number == signal.SIGINT and (is_certain or (stopping.waiting and stopping.by_signal)):
                 self.log("warning", "You insist... exiting now.")
                 os._exit(1)
+            if is_certain:
+                continue  # supervisors may send SIGTERM twice
             self.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")
             words = self.config.shutdown_on_sigint if number == signal.SIGINT else self.config.shutdown_on_sigterm
             save = True if "save" in words else False if "nosave" in words else None

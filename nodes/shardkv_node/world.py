@@ -41,7 +41,7 @@ from .process.shutdown import Shutdown
 if TYPE_CHECKING:
     from shardkv.engine.engine import Engine
 
-    from .clients.listeners import Listeners
+    from .clients.listeners import Listeners, UnixListener
     from .clients.reactor import Reactor
     from .cluster.cluster import ClusterNode
     from .cluster.migrate import MigrateSender
@@ -82,6 +82,7 @@ class NodeWorld:
         self.run_id = run_id
         self.started = clock.unix_ms()
         self.cluster: ClusterNode | None = None
+        self.unix_listener: UnixListener | None = None
         self.stopping = trio.Event()
         self.shutdown_hooks: list[Callable[[Shutdown], None]] = []
         self.supervised = "no"
@@ -292,17 +293,47 @@ class NodeWorld:
     # ---- the process
 
     def shutdown(self, *, save: bool | None, force: bool) -> None:
-        """Run the ``shutdown_hooks`` and stop the node. Raises OSError if one fails, unless ``force``."""
+        """Close the client ports, run the ``shutdown_hooks`` and stop the node. The hooks can take long, and a client
+        with several addresses tries the next only when it is refused. If a hook fails, the ports open again and this
+        raises OSError, unless ``force``."""
         order = Shutdown(save=save, force=force)
         try:
-            for before_shutdown in self.shutdown_hooks:
-                before_shutdown(order)
+            self.append_only.refuse_shutdown(order)
+            with ExitStack() as undo:
+                for listeners in self._all_listeners():
+                    listeners.suspend()
+                    undo.callback(self._resume, listeners)
+                # The clients of a single server have nowhere else to go, so they stay in case the snapshot fails.
+                if force or self.cluster is not None or self.engine.readiness.is_replica:
+                    self._disconnect_clients()
+                for before_shutdown in self.shutdown_hooks:
+                    before_shutdown(order)
+                undo.pop_all()
         except OSError:
             self._log("warning", "Errors trying to shut down the server. Check the logs for more information.")
             raise
         # Clients are served until the tasks are cancelled, and their writes would be missing from the final snapshot.
         self.engine.readiness.pause(FOREVER, False, Reason.SHUTDOWN)
         self.stopping.set()
+
+    def _all_listeners(self) -> list[Listeners | UnixListener]:
+        replica_port = None if self.cluster is None else self.cluster.endpoint.listening.replica
+        own = self.listeners, self.tls_listeners, self.unix_listener, self.metrics_listeners
+        return [each for each in (*own, self.endpoint_listeners, replica_port) if each is not None]
+
+    def _resume(self, listeners: Listeners | UnixListener) -> None:
+        try:
+            listeners.resume()
+        except ListenFault as fault:
+            self._log("warning", f"Warning: {fault}")
+
+    def _disconnect_clients(self) -> None:
+        """A client that has sent SHUTDOWN stays, because it takes the end of its connection for the end of the node."""
+        if self.cluster is not None:
+            self.cluster.endpoint.close_relayed()
+        for session in list(self.engine.clients.sessions.values()):
+            if session.kind in ("normal", "pubsub") and session.last_command != "shutdown":
+                self.reactor.close(session)
 
     # ---- snapshots
 

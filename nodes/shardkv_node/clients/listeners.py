@@ -8,6 +8,11 @@ import shutil
 import socket
 import stat
 from collections.abc import Callable, Sequence
+from functools import partial
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from shardkv.config import Config
 
 _UNAVAILABLE = (errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.ENOPROTOOPT, errno.EPROTONOSUPPORT)
 
@@ -139,3 +144,42 @@ class Listeners:
     def go_back(self) -> None:
         """Undo the last change."""
         self.open(*self._before)
+
+    def suspend(self) -> None:
+        """Close the sockets, so that new connections are refused, but remember the addresses."""
+        self._close(self._sockets)
+        self._sockets = []
+
+    def resume(self) -> None:
+        """Undo ``suspend``. Raises ListenFault if the port has been taken meanwhile."""
+        addresses, port = self.where
+        self.where = addresses, 0
+        self.open(addresses, port)
+
+
+class UnixListener:
+    """Listens on ``unixsocket``. ``watch`` and ``close`` are as for ``Listeners``. Raises ListenFault."""
+
+    def __init__(
+        self,
+        watch: Callable[[Sequence[socket.socket]], None],
+        close: Callable[[Sequence[socket.socket]], None],
+        config: Config,
+    ) -> None:
+        self._watch = watch
+        self._close = close
+        self._listen = partial(
+            listen_unix, config.unixsocket, config.unixsocketperm, config.unixsocketgroup, config.tcp_backlog
+        )
+        self._sockets: list[socket.socket] = []
+        self.resume()
+
+    def suspend(self) -> None:
+        """Close the socket, so that new connections are refused."""
+        self._close(self._sockets)
+        self._sockets = []
+
+    def resume(self) -> None:
+        """Undo ``suspend``. Raises ListenFault."""
+        self._sockets = [self._listen()]
+        self._watch(self._sockets)

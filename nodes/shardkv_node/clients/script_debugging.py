@@ -90,7 +90,6 @@ def _be_child(
     try:
         gc.disable()
         reset_signals()
-        signal.signal(signal.SIGTERM, signal.SIG_IGN)  # it ends with its client, or with the node
         close_all_but({line.descriptor, write_end})
         line.send(work(line))
     except BaseException as error:  # whatever it is, this process must not run on as a second node

@@ -318,15 +318,20 @@ class AppendOnly:
             engine.time.begin(now)
         engine.readiness.snapshots.settled = engine.keys.databases.changes
 
+    def refuse_shutdown(self, order: Shutdown) -> None:
+        """Raise OSError if the node must not exit now."""
+        running = self._children.running
+        is_first = running is not None and running.kind == REWRITING_CHILD and self.state.awaiting_base
+        # A replica's data is its primary's, and it does not count as a copy before it has an AOF.
+        if is_first and not (order.force or self._engine.readiness.is_replica):
+            self._log("warning", "Writing initial AOF, can't exit.")
+            raise OSError(errno.EBUSY, "the initial AOF is being written")
+
     def before_shutdown(self, order: Shutdown) -> None:
-        """Flush and fsync before shutdown. Raises OSError if the node must not exit now."""
+        """Flush and fsync before shutdown."""
         state = self.state
         running = self._children.running
         if running is not None and running.kind == REWRITING_CHILD:
-            # A replica's data is its primary's, and it does not count as a copy before it has an AOF.
-            if state.awaiting_base and not (order.force or self._engine.readiness.is_replica):
-                self._log("warning", "Writing initial AOF, can't exit.")
-                raise OSError(errno.EBUSY, "the initial AOF is being written")
             if state.awaiting_base:
                 self._log("warning", "Writing initial AOF. Exit anyway.")
             self._log("warning", "There is a child rewriting the AOF. Killing it!")

@@ -312,11 +312,12 @@ def _child_main(work: Callable[[Report], None], report: Report, keep: set[int]) 
 
 
 def reset_signals() -> None:
-    """Remove the node's signal handling. A child is stopped by SIGKILL, SIGTERM or ``ABORT_SIGNAL``."""
+    """Remove the node's signal handling. A child is stopped by SIGKILL or ``ABORT_SIGNAL``. It ignores the signals that
+    stop the node, which a supervisor or a terminal may send to both: its death would count as a failed save, and the
+    node would refuse writes until it has stopped."""
     signal.set_wakeup_fd(-1)
-    for number in (signal.SIGTERM, ABORT_SIGNAL):
-        signal.signal(number, signal.SIG_DFL)
-    for number in (signal.SIGINT, signal.SIGHUP, signal.SIGPIPE):
+    signal.signal(ABORT_SIGNAL, signal.SIG_DFL)
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGPIPE):
         signal.signal(number, signal.SIG_IGN)
 
 

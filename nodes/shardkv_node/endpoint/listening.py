@@ -29,7 +29,7 @@ class Listening:
         self._config = config
         self._log = log
         self.endpoint = endpoint
-        self._replica = replica
+        self.replica = replica
         self._announce = announce
         self._faults: dict[str, str] = {}  #: the logged reason why a port is not open
         self.replica_port = 0
@@ -39,7 +39,7 @@ class Listening:
         config = self._config
         self._open(self.endpoint, "endpoint port", 0 if cut_off else config.endpoint_port)
         wanted = config.endpoint_port + REPLICA_PORT_OFFSET if config.endpoint_port and config.replica_announced else 0
-        port = self._open(self._replica, "replica port", wanted)
+        port = self._open(self.replica, "replica port", wanted)
         if port != self.replica_port:
             self.replica_port = port
             self._announce()

@@ -114,6 +114,10 @@ class EndpointPort:
         if self._running:
             self.listening.update(cut_off=bool(self._cut_off))
 
+    def close_relayed(self) -> None:
+        """Close the connections that another node serves, or that wait for one."""
+        self._relays.close_all()
+
     # ---- the cluster changes
 
     def notice(self, view: ClusterView) -> None:

@@ -135,6 +135,15 @@ class Relays:
         self._refused.clear()
         return clients
 
+    def close_all(self) -> None:
+        """Close the relayed connections and those that wait, without an error: their clients will try another node."""
+        self._close_relayed()
+        for client in list(self._waiting):
+            self._end_attempt(client)
+            client.sock.close()
+        self._waiting.clear()
+        self._refused.clear()
+
     def turn_away(self, reason: str) -> None:
         """Give up on all clients that wait."""
         for client in list(self._waiting):
