@@ -132,6 +132,10 @@ wheels: tools $(VENV)/.group-test-all ## build and test this machine's wheels, i
 platforms: setup ## Windows under Wine, arm64 under QEMU, musl, an imitation of macOS (Debian on x86-64; downloads; minutes)
 	$(PYTEST) tests/platforms $(ARGS)
 
+.PHONY: containers
+containers: setup ## the image, compose.yaml, the unit and the manifest, with the real tools (Debian; root; downloads; minutes)
+	$(BIN)/python -m tests.containers $(ARGS)
+
 .PHONY: unit
 unit: setup ## unit tests, in process
 	$(PYTEST) -m "not long" tests/unit $(ARGS)

@@ -187,7 +187,7 @@ def compile_module(module: Module) -> None:
 def install(module: Module) -> None:
     """Put a module beside its source. The file is replaced, not overwritten, because a running node has it mapped."""
     if not module.installed.exists() or module.installed.read_bytes() != module.built.read_bytes():
-        os.replace(shutil.copy(module.built, module.built.with_suffix(".new")), module.installed)
+        os.replace(shutil.copy(module.built, module.installed.with_suffix(".new")), module.installed)
 
 
 def build(modules: list[Module]) -> None:

@@ -14,15 +14,20 @@ COPY pyproject.toml hatch_build.py README.md LICENSE ./
 COPY shardkv shardkv
 COPY nodes nodes
 COPY cli cli
-# A build that cannot compile the data plane fails, instead of making a slower image.
-RUN find . -name '*.so' -delete && \
+# A build that cannot compile the data plane fails, instead of making a slower image. With the cache, the next build
+# compiles only what has changed. msgspec makes JSON faster, and on Python 3.13 pip installs it only when asked.
+RUN --mount=type=cache,target=/source/build,sharing=locked \
+    find shardkv nodes -name '*.so' -delete && \
     python3 -m venv /opt/shardkv && \
-    SHARDKV_COMPILED=1 /opt/shardkv/bin/pip install --no-cache-dir . && \
+    SHARDKV_COMPILED=1 /opt/shardkv/bin/pip install --no-cache-dir . msgspec && \
     /opt/shardkv/bin/pip uninstall -q -y pip
 
 FROM ${BASE} AS slim
+# The official Python images have no bytecode of the standard library, so every start would compile it again.
 RUN groupadd -r -g 999 shardkv && useradd -r -u 999 -g shardkv -d /data -s /usr/sbin/nologin shardkv && \
-    mkdir /data && chown shardkv:shardkv /data
+    mkdir /data && chown shardkv:shardkv /data && \
+    python3 -m compileall -q -x '/(tests?|site-packages|idlelib|lib2to3|tkinter|turtledemo)/' \
+        "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')"
 COPY --from=build /opt/shardkv /opt/shardkv
 COPY --chmod=755 examples/containers/entrypoint.sh examples/containers/shardkv-health /usr/local/bin/
 RUN ln -s entrypoint.sh /usr/local/bin/redis-server
@@ -30,13 +35,11 @@ ENV PATH=/opt/shardkv/bin:$PATH PYTHONDONTWRITEBYTECODE=1
 VOLUME /data
 WORKDIR /data
 EXPOSE 6379
-USER 999:999
 HEALTHCHECK --interval=10s --timeout=5s --start-period=60s CMD ["shardkv-health"]
+# The entry point starts as root, gives /data to the user shardkv, and runs the node as that user.
 ENTRYPOINT ["entrypoint.sh"]
 CMD ["shardkv-node"]
 
 # The default target.
 FROM slim AS full
-USER root
 RUN apt-get update && apt-get install -y --no-install-recommends redis-tools && rm -rf /var/lib/apt/lists/*
-USER 999:999

@@ -20,7 +20,7 @@ x-node: &node
     - sh
     - -c
     - >-
-      exec entrypoint.sh shardkv-node --port "$$SHARDKV_PORT" --appendonly yes
+      exec entrypoint.sh shardkv-node --port "$$SHARDKV_PORT" --appendonly yes --save ""
       --cluster-enabled yes --cluster-auth-secret "$$SHARDKV_SECRET"
       --cluster-preferred-endpoint-type hostname --cluster-announce-hostname "$$SHARDKV_HOST"
       --requirepass "$$REDISCLI_AUTH" --masterauth "$$REDISCLI_AUTH"

@@ -2,19 +2,16 @@
 # Arguments are as for the official Redis image: none, options, a configuration file, redis-server, or any command.
 set -e
 
+# Process 1 gets only the signals that it handles, so without this an early `docker stop` would be lost.
+trap 'exit 0' TERM
+
 # The image's redis-server is a link to this script, for commands such as: sh -c "redis-server --requirepass $PASSWORD"
-[ "${0##*/}" != redis-server ] || exec "${0%/*}/entrypoint.sh" shardkv-node "$@"
+[ "${0##*/}" != redis-server ] || set -- shardkv-node "$@"
 
 case "${1-}" in
 redis-server | redis-stack-server) shift && set -- shardkv-node "$@" ;;
 -* | *.conf) set -- shardkv-node "$@" ;;
 esac
-
-# Started as root (--user root): give /data to the node's user, then drop privileges.
-if [ "$1" = shardkv-node ] && [ "$(id -u)" = 0 ]; then
-	find . \! -user shardkv -exec chown shardkv:shardkv '{}' +
-	exec setpriv --reuid=shardkv --regid=shardkv --clear-groups "$0" "$@"
-fi
 
 # Keep data files private, unless a custom umask is set.
 [ "$(umask)" != 0022 ] || umask 0077
@@ -61,4 +58,20 @@ if [ "$1" = shardkv-node ] && [ "${2-}" != launch ]; then
 		esac
 	done
 fi
-exec "$@"
+
+# As root, give the data folder to the user shardkv, who then runs the program. If the folder's owner cannot be changed,
+# the node says whether it can write there.
+if { [ "$1" = shardkv-node ] || [ "$1" = shardkv-admin ]; } && [ "$(id -u)" = 0 ]; then
+	as_user="setpriv --reuid=shardkv --regid=shardkv --clear-groups"
+	if ! $as_user true 2>/dev/null; then
+		echo "This container may not change its user. Start it with --user 999:999, or with the capabilities SETUID and SETGID." >&2
+		exit 1
+	fi
+	find -H /data ${REDIS_DATA_DIR:+"$REDIS_DATA_DIR"} \! -user shardkv -exec chown -h shardkv:shardkv '{}' + || true
+else
+	as_user=
+fi
+
+# SIGTERM stays blocked, and so is not lost, until the node has started far enough to handle it.
+[ "$1" != shardkv-node ] || exec env --block-signal=TERM $as_user "$@"
+exec $as_user "$@"

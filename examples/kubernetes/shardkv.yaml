@@ -1,8 +1,9 @@
-# One primary and two replicas behind the Service "shardkv": see docs/containers.md. These manifests are validated
-# against the schemas, and their commands are tested in network namespaces. They have not run on Kubernetes.
+# One primary and two replicas behind the Service "shardkv": see docs/containers.md. These manifests are tested
+# with a real API server and its controllers, but they have not run under a kubelet.
 #
 #   kubectl create secret generic kv --from-literal=password=... --from-literal=bus-secret=...
 #   kubectl apply -f examples/kubernetes/shardkv.yaml
+#   examples/kubernetes/update.sh     # after each change of the StatefulSet
 
 # For applications: redis://:PASSWORD@shardkv:6379 is one standalone server.
 apiVersion: v1
@@ -39,6 +40,9 @@ spec:
   replicas: 3
   # No pod is ready before all three have started once.
   podManagementPolicy: Parallel
+  # A rolling update ignores the disruption budget, and can stop a pod while another is down. So a change of this
+  # StatefulSet stops no pod. update.sh then evicts the outdated pods, each when the budget allows it.
+  updateStrategy: { type: OnDelete }
   selector: { matchLabels: { app: shardkv } }
   template:
     metadata: { labels: { app: shardkv } }
@@ -46,7 +50,8 @@ spec:
       terminationGracePeriodSeconds: 60
       automountServiceAccountToken: false
       enableServiceLinks: false # they would set SHARDKV_PORT
-      securityContext: { runAsNonRoot: true, runAsUser: 999, runAsGroup: 999, fsGroup: 999 }
+      securityContext:
+        { runAsNonRoot: true, runAsUser: 999, runAsGroup: 999, fsGroup: 999, seccompProfile: { type: RuntimeDefault } }
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -58,6 +63,7 @@ spec:
       containers:
         - name: node
           image: shardkv # built from examples/containers/Dockerfile: put your registry and tag here, and below
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: REDISCLI_AUTH, valueFrom: { secretKeyRef: { name: kv, key: password } } }
@@ -74,6 +80,7 @@ spec:
               --durability, quorum,
               --min-replicas-to-write, "1",
               --appendonly, "yes",
+              --save, "",
               --repl-backlog-size, 256mb,
               --maxmemory, 1280mb, # 1 GB for the data, plus the backlog
             ]
@@ -96,6 +103,7 @@ spec:
         # Forms the cluster, or puts a node with an empty disk in the place of its predecessor. Then it sleeps.
         - name: join
           image: shardkv
+          securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: REDISCLI_AUTH, valueFrom: { secretKeyRef: { name: kv, key: password } } }

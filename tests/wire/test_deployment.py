@@ -1,4 +1,4 @@
-"""What examples/ has for containers and systemd: each file does what docs/containers.md says of it."""
+"""Quick checks of what examples/ has for containers and systemd. ``make containers`` runs it with the real tools."""
 
 from __future__ import annotations
 
@@ -13,11 +13,10 @@ import pytest
 
 from shardkv.config import Config, cmdline
 from shardkv.config.conffile import read
-from tests.support.containers import Engine, engine
+from tests.support.certificates import Authority
 from tests.support.ports import free_port
 from tests.support.processes import Node, wait_for
 from tests.support.production import configuration
-from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
 
@@ -57,6 +56,8 @@ def test_the_examples_have_the_backlog_of_production_and_the_memory_limit_of_the
     example, production = configured((EXAMPLES / "node.conf").read_text()), configured(configuration("/etc/shardkv"))
     assert pod.repl_backlog_size == example.repl_backlog_size == production.repl_backlog_size
     assert pod.maxmemory == example.maxmemory
+    assert not example.save
+    assert not production.save
     limit = re.findall(r"limits: { memory: (\d+)Mi }", manifest)[0]
     assert int(limit) >= 2 * (pod.maxmemory >> 20) + 100 + 2 * 256
 
@@ -104,13 +105,23 @@ def test_the_image_takes_what_that_of_redis_takes(words: str, runs: str, tmp_pat
     assert started(tmp_path, *words.split()) == runs.replace("STOP", STOP).split()
 
 
-def test_any_answer_is_a_sign_of_health(tmp_path: Path) -> None:
-    def health(port: int) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(
-            [sys.executable, str(CONTAINERS / "shardkv-health")],
-            env={**os.environ, "SHARDKV_PORT": str(port)}, capture_output=True, text=True, check=False, timeout=20,
-        )  # fmt: skip
+def health(port: int, **variables: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        [sys.executable, str(CONTAINERS / "shardkv-health")],
+        env={**os.environ, "SHARDKV_PORT": str(port), **variables},
+        capture_output=True, text=True, check=False, timeout=20,
+    )  # fmt: skip
 
+
+@pytest.mark.parametrize("protocol", ["TLSv1.2", "TLSv1.3"])
+def test_a_node_that_asks_for_a_client_certificate_is_healthy(protocol: str, tmp_path: Path) -> None:
+    port = free_port()
+    with Node(**Authority(tmp_path).options(tls_port=port, tls_protocols=protocol)):
+        assert health(port, SHARDKV_TLS="1").returncode == 0
+    assert health(port, SHARDKV_TLS="1").returncode == 1
+
+
+def test_any_answer_is_a_sign_of_health(tmp_path: Path) -> None:
     with Node(save="", requirepass="secret") as node:
         assert health(node.port).returncode == 0
     with Node(save="3600 1", dir=str(tmp_path), shutdown_on_sigterm="nosave") as node, node.client() as client:
@@ -144,47 +155,7 @@ def test_systemd_understands_the_unit_and_finds_little_exposed(tmp_path: Path) -
     assert judged.returncode == 0, judged.stdout[-300:]
 
 
-# ---- the image
-
-
-@pytest.mark.long
-def test_the_image_is_built_and_runs(tmp_path: Path) -> None:
-    """The data outlive their container, and stopping it saves them."""
-    found = engine()
-    if isinstance(found, str):
-        pytest.skip(found)
-    with found:
-        found.build(EXAMPLES.parent, CONTAINERS / "Dockerfile", "shardkv-test")
-        for value in (None, b"here"):
-            port = free_port()
-            name = run_node(found, port, tmp_path)
-            with Client("127.0.0.1", port) as client:
-                assert client.must("GET", "k") == value
-                client.must("SET", "k", "here")
-                assert b"shardkv_data_plane:compiled" in client.raw("INFO", "server")
-            assert found("exec", name, "id", "-u").strip() == "999"
-            found("exec", "--env", f"SHARDKV_PORT={port}", name, "shardkv-health")
-            assert found("exec", name, "redis-cli", "-p", str(port), "ping").strip() == "PONG"
-            assert "shardkv" in found("exec", name, "sh", "-c", "redis-server --version")
-            found("stop", "--time", "60", name)
-            found("rm", name)
-
-
-def run_node(found: Engine, port: int, data: Path) -> str:
-    """A container with a node that answers; its name."""
-    data.chmod(0o777)
-    name = f"shardkv-test-{port}"
-    found("run", "-d", "--name", name, "--network", "host", "-v", f"{data}:/data", "shardkv-test", "--port", str(port))
-
-    def answers() -> bool:
-        try:
-            with Client("127.0.0.1", port) as client:
-                return bool(client("PING") == "PONG")
-        except OSError:
-            return False
-
-    wait_for(answers, 60, "an answer of the container")
-    return name
+# ---- compatibility with the images of Redis
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,20 @@
+"""These tests run only in the sandbox of ``make containers``."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+
+import pytest
+
+from tests.containers.tools import FOLDER_VARIABLE, run
+
+collect_ignore_glob = [] if FOLDER_VARIABLE in os.environ else ["test_*.py"]
+
+
+@pytest.fixture
+def podman() -> Iterator[None]:
+    """Removes the containers and volumes of a test."""
+    yield
+    run("podman", "rm", "--all", "--force", "--time", 0)
+    run("podman", "volume", "prune", "--force")
