@@ -122,10 +122,15 @@ class History:
 
     # ---- partial resynchronization
 
-    def since(self, replication_id: str, offset: int) -> bytes | None:
+    def blocks_since(self, replication_id: str, offset: int) -> list[bytes] | None:
         """The bytes that a replica needs to continue from ``offset`` of a history; None if it needs a full sync."""
         if self.backlog is None:
             return None
         if replication_id != self.id and (replication_id != self.id2 or offset > self.second_offset):
             return None
-        return self.backlog.since(offset)
+        return self.backlog.blocks_since(offset)
+
+    def since(self, replication_id: str, offset: int) -> bytes | None:
+        """``blocks_since`` as one string."""
+        blocks = self.blocks_since(replication_id, offset)
+        return None if blocks is None else b"".join(blocks)

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from random import Random
+
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.replication.backlog import Backlog
+from shardkv.replication.backlog import BLOCK, Backlog
 
 
 def test_a_new_backlog_goes_on_from_its_offset() -> None:
@@ -59,3 +61,30 @@ def test_a_backlog_is_the_end_of_all_that_was_appended(size: int, pieces: list[b
             assert told == whole[len(whole) - kept :]
         else:
             assert told is None
+
+
+_SIZES = st.builds(lambda blocks, more: max(1, blocks * BLOCK + more), st.integers(0, 5), st.integers(-2, 2))
+
+
+@given(_SIZES, st.lists(_SIZES, max_size=8), st.randoms())
+def test_the_same_holds_at_the_borders_of_blocks(size: int, lengths: list[int], rng: Random) -> None:
+    backlog, whole = Backlog(size, end=0), b""
+    for length in lengths:
+        whole += Random(len(whole)).randbytes(length)
+        backlog.append(whole[-length:])
+        backlog.check()
+        assert backlog.length == min(size, len(whole))
+        for kept in (0, 1, len(whole) % BLOCK, rng.randint(0, size), backlog.length, backlog.length + 1):
+            pieces = backlog.blocks_since(backlog.end + 1 - kept)
+            if kept > backlog.length:
+                assert pieces is None
+            else:
+                assert b"".join(pieces) == whole[len(whole) - kept :]
+                assert all(0 < len(piece) <= BLOCK for piece in pieces)
+
+
+def test_replicas_that_resume_share_the_blocks() -> None:
+    backlog = Backlog(10 * BLOCK, end=0)
+    backlog.append(bytes(5 * BLOCK + 10))
+    first, second = backlog.blocks_since(7), backlog.blocks_since(7)
+    assert [one is other for one, other in zip(first, second, strict=True)] == [False, True, True, True, True, False]

@@ -6,6 +6,7 @@ costs as much as a command. The state stays in the Python objects, whose methods
 
 from collections import deque
 
+from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.object cimport PyObject
 from libc.string cimport memcmp, memcpy
@@ -15,7 +16,7 @@ from ...declaration.spec import Command
 from ...keyspace.database import Database
 from ...persist.aof.marks import MarkWriter
 from ...persist.aof.records import Recorder
-from ...replication.backlog import Backlog
+from ...replication.backlog import BLOCK, Backlog
 from ...replication.history import History
 from ...replication.primary import Phase, Replica
 from ...replication.stream import GETACK, PING, Stream, select
@@ -33,14 +34,17 @@ from .borrowed cimport (
 )
 from .requests cimport digits
 
+cdef extern from "Python.h":
+    int PyByteArray_Resize(object buffer, Py_ssize_t size) except -1
+
 cdef Py_ssize_t PENDING = field_offset(Propagation, b"pending"), AUDIENCE = field_offset(Propagation, b"audience")
 cdef Py_ssize_t STREAM_SINK = field_offset(Propagation, b"stream_sink"), LISTENERS = field_offset(Propagation, b"listeners")
 cdef Py_ssize_t RECORDER = field_offset(Propagation, b"recorder"), RECORDS = field_offset(Recorder, b"pieces")
 cdef Py_ssize_t RECORDED_DB = field_offset(Recorder, b"database")
 cdef Py_ssize_t OFFSET = field_offset(History, b"offset"), WRITTEN = field_offset(History, b"written")
 cdef Py_ssize_t BACKLOG = field_offset(History, b"backlog"), SELECTED = field_offset(Stream, b"database")
-cdef Py_ssize_t CHUNKS = field_offset(Backlog, b"_chunks"), HELD = field_offset(Backlog, b"_held")
-cdef Py_ssize_t END = field_offset(Backlog, b"end"), SIZE = field_offset(Backlog, b"size")
+cdef Py_ssize_t TAIL = field_offset(Backlog, b"_tail"), HELD = field_offset(Backlog, b"_held")
+cdef Py_ssize_t END = field_offset(Backlog, b"end"), BLOCK_BYTES = BLOCK
 cdef Py_ssize_t INDEX = field_offset(Database, b"index"), DB_DIRTY = field_offset(Database, b"dirty")
 cdef Py_ssize_t DB = field_offset(Call, b"db"), DIRTY = field_offset(Call, b"dirty")
 cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects"), SESSION = field_offset(Call, b"session")
@@ -116,6 +120,19 @@ cdef int note_writes(object acks, object offset, bytes data) except -1:
     else:
         field_set(<PyObject *>recent, FLOOR, offset)
     return 0
+
+
+cdef int append_to_backlog(PyObject *backlog, bytes data) except -1:
+    """``Backlog.append``, which is called only to complete a block."""
+    cdef bytearray tail = <bytearray>field_get(backlog, TAIL)
+    cdef Py_ssize_t before = len(tail), size = len(data)
+    if before + size >= BLOCK_BYTES:
+        (<object>backlog).append(data)
+        return 0
+    PyByteArray_Resize(tail, before + size)
+    memcpy(PyByteArray_AS_STRING(tail) + before, <char *>data, size)
+    field_add(backlog, HELD, size)
+    return field_add(backlog, END, size)
 
 
 cdef class LaneReplication:
@@ -259,15 +276,8 @@ cdef class LaneReplication:
         """``History._record``."""
         cdef PyObject *backlog = field_get(<PyObject *>self.history, BACKLOG)
         cdef Py_ssize_t end = len(data)
-        cdef long long held
         if backlog != Py_None:
-            chunks = <object>field_get(backlog, CHUNKS)
-            append_chunk(chunks, data)
-            held = field_int(backlog, HELD) + end
-            while held > field_int(backlog, SIZE) and held - len(chunks[0]) >= field_int(backlog, SIZE):
-                held -= len(pop_chunk(chunks))
-            field_set(backlog, HELD, held)
-            field_add(backlog, END, end)
+            append_to_backlog(backlog, data)
         while ends_with(data, end, ASKS) or ends_with(data, end, PINGS):
             end -= len(ASKS if ends_with(data, end, ASKS) else PINGS)
         if end:

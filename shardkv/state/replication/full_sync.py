@@ -79,7 +79,7 @@ class Synchronizing:
             raise ReplyError("ERR SYNC and PSYNC are invalid with pending output")
         self._world.log("notice", f"Replica {replica_name(replica)} asks for synchronization")
         self._downstream.flush()
-        missing = None if replication_id is None else self._downstream.history.since(replication_id, offset)
+        missing = None if replication_id is None else self._downstream.history.blocks_since(replication_id, offset)
         replica.speaks = replication_id is not None
         if missing is None:
             if replication_id not in (None, "?"):
@@ -90,16 +90,16 @@ class Synchronizing:
             self._partial_sync(session, replica, offset, missing)
         return NO_REPLY
 
-    def _partial_sync(self, session: Session, replica: Replica, offset: int, missing: bytes) -> None:
+    def _partial_sync(self, session: Session, replica: Replica, offset: int, missing: list[bytes]) -> None:
         self.partial += 1
         self._downstream.primary.attach_online(replica, offset - 1, self._time.now)
         self._become_replica(session)
         answer = f"+CONTINUE {self._downstream.history.id}\r\n" if replica.speaks_psync2 else "+CONTINUE\r\n"
-        session.out += [answer.encode(), missing] if missing else [answer.encode()]
+        session.out += [answer.encode(), *missing]
         self._world.log(
             "notice",
-            f"Partial resynchronization request from {replica_name(replica)} accepted. Sending {len(missing)} bytes of "
-            f"backlog starting from offset {offset}.",
+            f"Partial resynchronization request from {replica_name(replica)} accepted. "
+            f"Sending {sum(map(len, missing))} bytes of backlog starting from offset {offset}.",
         )
         self._downstream.check_min_replicas()
 
