@@ -46,6 +46,7 @@ from .process.faults import Faults
 from .process.idleness import slow_down_when_idle
 from .process.kernel_settings import KernelSettings
 from .process.logs import Log
+from .process.out_of_memory import OutOfMemoryExit
 from .process.periodic import still_idle
 from .process.pinned_files import pin_installation
 from .process.process_title import ProcessTitle
@@ -397,6 +398,7 @@ class Node:
             nursery.start_soon(self.metrics.run)
             nursery.start_soon(self.world.migrating.run)
             nursery.start_soon(self.world.children.run)
+            side_task("Preparing for a lack of memory", OutOfMemoryExit(self.log).run)
             side_task("The watchdog", self.watchdog.run)
             side_task("Reloading certificates", self.world.tls.watch_files)
             side_task("Checking clients", sweep_clients, self.reactor)

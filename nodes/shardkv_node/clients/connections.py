@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Final
 
 from shardkv.declaration.flags import Flags
-from shardkv.state.faults import contained
+from shardkv.state.faults import contained, note_memory_error
 
 from ..process.clock import stopwatch, unix_ms
 from .handshakes import Handshakes
@@ -142,6 +142,7 @@ class Connections:
 
     def report_bug(self, session: Session, error: BaseException) -> None:
         """Log the exception, and close the client after an error reply."""
+        note_memory_error(error)
         import traceback
 
         self._stats.unexpected_errors += 1

@@ -3,6 +3,8 @@
 - In a request: that request fails (``Connections.report_bug``, ``shardkv.module.isolation``).
 - In a side task or callback, which decides nothing about the data: it is logged here, and the task starts again.
 - In a task that keeps data safe (the AOF, replication, the cluster's state): the node logs it and stops.
+
+MemoryError always stops the node (``out_of_memory.py``).
 """
 
 from __future__ import annotations
@@ -14,7 +16,7 @@ from typing import Final
 
 import trio
 
-from shardkv.state.faults import FAULTS, log_fault
+from shardkv.state.faults import FAULTS, log_fault, note_memory_error
 
 from . import clock
 
@@ -47,6 +49,7 @@ class Faults:
 
     def report(self, what: str, error: BaseException) -> None:
         """Log a fault that the caller has caught."""
+        note_memory_error(error)
         kind, now = (what, type(error)), clock.stopwatch()
         if kind not in self._logged or now >= self._logged[kind] + QUIET_SECONDS:
             self._logged[kind] = now
@@ -65,5 +68,9 @@ class Faults:
 
     def report_fatal(self, error: BaseException) -> None:
         """Log why the node stops."""
+        first = error
+        while isinstance(first, BaseExceptionGroup):
+            first = first.exceptions[0]
+        note_memory_error(first)
         log_fault(self._log, "=== BUG: a task that keeps the data safe", error)
         self._log("warning", "The state in memory is in doubt, so it is not saved. Exiting; please report this.")

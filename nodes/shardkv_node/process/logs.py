@@ -65,11 +65,14 @@ class Log:
         """Log an event if its level is enabled. In the legacy format each line of ``text`` becomes a log line."""
         if LEVELS.index(level) < self._from:
             return
-        record = Record(os.getpid(), self._role(), log_stamp(self.stamp), level, text)
-        self._write(FORMATS[self.format](record))
+        self._write(self.formatted(level, text))
         if self._to_syslog:
             for line in plain_lines(text):
                 syslog.syslog(_PRIORITIES[level], line.encode("utf-8", "backslashreplace").decode().replace("\0", "?"))
+
+    def formatted(self, level: str, text: str) -> str:
+        """What would be written for an event now."""
+        return FORMATS[self.format](Record(os.getpid(), self._role(), log_stamp(self.stamp), level, text))
 
     def banner(self, text: str, in_short: str) -> None:
         """Write text verbatim. Structured formats log ``in_short`` instead."""
