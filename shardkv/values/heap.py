@@ -37,6 +37,11 @@ def read_figures() -> tuple[int, ...]:
     return (0,) * len(Figures._fields)
 
 
+def moves_all() -> bool:
+    """Whether this is the build for sanitizers. It has no pages, and moves every block in each pass of compaction."""
+    return False
+
+
 def begin_compaction() -> Iterator[None]:
     """Choose the pages whose blocks are to move, one size class per iteration."""
     yield from ()
@@ -51,4 +56,4 @@ _COMPILED: Final = is_compiled(".pages", __package__)
 #: The name in INFO.
 ALLOCATOR: Final = "shardkv" if _COMPILED else "pymalloc"
 if not TYPE_CHECKING and _COMPILED:
-    from .pages import begin_compaction, end_compaction, read_figures  # noqa: F401  # for the other modules
+    from .pages import begin_compaction, end_compaction, moves_all, read_figures  # noqa: F401  # for other modules

@@ -345,6 +345,10 @@ def end_compaction():
     return left
 
 
+def moves_all():
+    return not POOLED
+
+
 def read_figures():
     cdef int64_t reclaimable = 0
     cdef int index

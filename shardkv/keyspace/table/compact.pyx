@@ -20,6 +20,7 @@ from ...values.fields cimport field_of, offset_of
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.order cimport Order
+from ...values.owned_block cimport OwnedBlock
 from ...values.pack_format cimport AS_LIST, AS_ZSET, small_size
 from ...values.pack_kernels cimport Small, copy_of, start_of
 from ...values.packs import OBJECT_BYTES, Collection

@@ -18,6 +18,11 @@ cdef void prefetch_leaving(Bucket *bucket) noexcept:
             prefetch_line(entry_of(bucket.cells[place]))
 
 
+cdef void move_owned(OwnedBlock owner, Walk *walk) noexcept:
+    walk.effort += KEY_EFFORT + (room_of(owner.block) if must_move(owner.block) else 0)
+    owner.block = <char *>move_block(owner.block)
+
+
 cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
     cdef Entry *entry = <Entry *>move_block(entry_of(cell[0]))
     walk.examined += 1
@@ -26,8 +31,13 @@ cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
         walk.moved += 1
         walk.effort += room_of(entry)
         cell[0] = cell_for(cell[0] >> TAG_SHIFT, entry)
-    if cell[0] & CELL_OBJECT and PyObject_TypeCheck(<object>object_of(entry), <PyTypeObject *>COLLECTION):
-        collections.append(<object>object_of(entry))
+    if not cell[0] & CELL_OBJECT:
+        return 0
+    value = <object>object_of(entry)
+    if isinstance(value, OwnedBlock):
+        move_owned(<OwnedBlock>value, walk)
+    elif PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION):
+        collections.append(value)
     return 0
 
 

@@ -73,6 +73,8 @@ class Compaction:
             heap.end_compaction()
 
     def _is_worth_it(self, figures: heap.Figures) -> bool:
+        if heap.moves_all():
+            return True  # so that the sanitizer finds a pointer that outlives a move
         config = self._config
         self._left = min(self._left, figures.reclaimable)
         least = max(config.active_defrag_ignore_bytes, figures.allocated * config.active_defrag_threshold_lower // 100)

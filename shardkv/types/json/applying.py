@@ -12,7 +12,7 @@ from ...module.isolation import propagate_outcome
 from ...resp.replies import Reply
 from .access import find
 from .arguments import NO_KEY, root_at
-from .document import Document
+from .document import Document, is_same
 from .editing import replaced
 from .nodes import MAX_DEPTH, MAX_SIZE, MAX_VALUE_DEPTH, Location, Node, Steps, T, finish, size_of
 from .parsing import is_shallow
@@ -54,7 +54,7 @@ def on_current(ctx: Context, keys: Sequence[bytes], work: Callable[..., Steps[T]
             return result
         result = yield from steps
         before, roots = roots, [root_at(ctx, key, writing=True) for key in keys]
-        if all(old is new for old, new in zip(before, roots, strict=True)):
+        if all(map(is_same, before, roots)):
             return result
     return finish(work(*roots))
 

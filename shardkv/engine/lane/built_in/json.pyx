@@ -6,7 +6,6 @@ from cpython.ref cimport Py_XDECREF
 from libc.math cimport isfinite
 from libc.string cimport memcpy
 
-from ..borrowed cimport field_get, field_offset, field_set
 from ..core cimport Lane
 from ..keyspace cimport KEYS_MAX, miss, used
 from ..output cimport (
@@ -16,11 +15,11 @@ from ..requests cimport Request, Word, clear_requests, integer, is_word, word
 from ....types.json import nodes
 from ....types.json.document import Document
 from ....types.json.kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
+from ....types.json.storage cimport Storage
 
 cdef enum:
     LONGEST_PATH = 256  #: so short that it cannot lead near the limit of nesting
 
-cdef Py_ssize_t ROOT = field_offset(Document, b"root")
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
 cdef Py_ssize_t MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
 cdef long long MAX_SIZE = nodes.MAX_SIZE
@@ -89,7 +88,7 @@ cdef inline object root_of(Request *request):
     """The root of the document at the key; None for no key or another type."""
     if request.value == NULL or type(<object>request.value) is not Document:
         return None
-    return <object>field_get(request.value, ROOT)
+    return (<Storage>request.value).load()
 
 
 cdef inline Py_ssize_t size_of(object node) except -1:
@@ -124,7 +123,7 @@ cdef bint stored(Lane lane, Request *request, object root) except -1:
     """Makes a new root the current one, if there is one."""
     if root is None or size_of(root) > MAX_SIZE:
         return False
-    field_set(request.value, ROOT, root)
+    (<Storage>request.value).store(root)
     lane.changed(request, 1)
     return True
 
@@ -212,11 +211,13 @@ cdef int mget(Lane lane, Request *request) except -1:
 
 
 cdef bint set_document(Lane lane, Request *request, Word *text) except -1:
-    old = root_of(request)
-    if text.size > AT_ONCE or (request.value != NULL and (old is None or size_of(old) > AT_ONCE)):
+    cdef bint exists = request.value != NULL
+    if text.size > AT_ONCE:
+        return False
+    if exists and (type(<object>request.value) is not Document or (<Storage>request.value).size > AT_ONCE):
         return False
     root = parse_at_once(text.text[:text.size])
-    if root is None or old is not None:
+    if root is None or exists:
         return stored(lane, request, root)
     lane.put(request, Document(root))
     lane.changed(request, 1)
