@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from sys import getsizeof
 from typing import Final
 
 from ..config.hints import NO_BREAK
@@ -13,6 +14,10 @@ from .selector import Selector
 from .user import User, unknown_user
 
 DEFAULT: Final = b"default"
+#: About what these take beside their text, in bytes. A rule is a password, a pattern or a command rule.
+_USER_BYTES: Final = 400
+_SELECTOR_BYTES: Final = 500
+_RULE_BYTES: Final = 300
 
 
 def _hint(word: bytes) -> str:
@@ -29,7 +34,7 @@ class FileFault(Exception):
 class Users:
     """The users by name. ``default`` always exists and stays the same object."""
 
-    __slots__ = ("_by_name", "_open_channels", "catalog", "default")
+    __slots__ = ("_by_name", "_memory", "_open_channels", "catalog", "default")
 
     def __init__(self, catalog: Catalog, open_channels: Callable[[], bool]) -> None:
         """``open_channels``: whether a new user may use all channels (``acl-pubsub-default``)."""
@@ -37,6 +42,7 @@ class Users:
         self._open_channels = open_channels
         self.default = self.first()
         self._by_name: dict[bytes, User] = {DEFAULT: self.default}
+        self._memory: int | None = None  #: None after a change
 
     def first(self) -> User:
         """The unconfigured default user: enabled, without a password, and with all permissions."""
@@ -61,6 +67,20 @@ class Users:
         user = self._by_name.get(name)
         return user if (user or unknown_user()).accepts(password) else None
 
+    def memory(self) -> int:
+        """An estimate of the bytes of all users but the default one. Adding them up is needed only after a change."""
+        if self._memory is None:
+            users = [user for user in self._by_name.values() if user is not self.default]
+            selectors = [selector for user in users for selector in user.selectors]
+            rules = [rule for each in selectors for rule in (*each.keys, *each.channels, *each.rules)]
+            self._memory = (
+                sum(_USER_BYTES + len(user.name) + _RULE_BYTES * len(user.passwords) for user in users)
+                + _SELECTOR_BYTES * len(selectors)
+                + sum(_RULE_BYTES + len(rule) for rule in rules)
+                + sum({id(each.allowed): getsizeof(each.allowed) for each in selectors}.values())
+            )
+        return self._memory
+
     # ---- changing
 
     def changed(self, user: User, rules: Iterable[bytes]) -> User:
@@ -77,6 +97,7 @@ class Users:
 
     def settle(self, planned: User) -> User:
         """Apply the result of ``planned`` and return the live user object."""
+        self._memory = None
         user = self._by_name.setdefault(planned.name, planned)
         if user is not planned:
             user.become(planned)
@@ -107,6 +128,7 @@ class Users:
 
     def remove(self, name: bytes) -> User | None:
         """Delete a user and return it; None if it does not exist."""
+        self._memory = None
         return self._by_name.pop(name, None)
 
     def replace(self, users: Iterable[User]) -> None:
@@ -114,6 +136,7 @@ class Users:
         by_name = {user.name: user for user in users}
         self.default.become(by_name.pop(DEFAULT) if DEFAULT in by_name else self.first())
         self._by_name = {DEFAULT: self.default, **by_name}
+        self._memory = None
 
     # ---- lines
 

@@ -149,6 +149,7 @@ def assemble(
 
     commands.check_memory = memory.check
     footprint.overheads += [ctx.scripts.memory, lambda: sum(services.memory().values())]
+    footprint.overheads += [services.feed.memory, messages.tracking.memory, waiting.memory, access.users.memory]
     ctx.stepped = partial(
         SteppedCommand, call, readiness, time, sharding, propagation, waiting, commands, services, downstream
     )

@@ -61,7 +61,7 @@ class Database(SlotTables):
         self.dirty = 0
         self.hash_times = Deadlines()  #: hashes with expiring fields, each with a time no later than the first
         self.extended = Deadlines()  #: see ``extended_values``; each key with the time of its next visit
-        self.freeing = Freeing()
+        self.freeing = Freeing(self.accounting)
         self.feed = ChangeFeed()  #: an engine replaces it with the one that all its databases share
         self.observed = False  #: a client watches, waits for, caches or subscribes to keys
 
@@ -77,6 +77,11 @@ class Database(SlotTables):
         if self.tally.unweighed:
             for key in self.tally.take_unweighed():
                 self.values[key_slot(key)].reweigh(key)
+
+    def weigh_now(self) -> None:
+        """Like ``settle``, but a command may be running: the objects will be weighed again after it."""
+        for key in list(self.tally.unweighed):
+            self.values[key_slot(key)].reweigh(key)
 
     @property
     def schedule_bytes(self) -> int:
@@ -166,7 +171,7 @@ class Database(SlotTables):
         if value is None:
             return False
         if type(value) not in STRINGS or (type(value) is bytes and len(value) > LONG):
-            self.freeing.give(value)
+            self.freeing.give(value, self.weigh_now)
         return True
 
     def expiry(self, key: bytes) -> int | None:
@@ -231,16 +236,18 @@ class Database(SlotTables):
 
     def clear(self) -> None:
         """Remove all keys. They are freed in the background."""
+        self.weigh_now()
         for slot in self.live:
             self.values[slot].disown()
+        size = self.tally.used + self.tally.table_bytes
         self.tally.reset()
         if len(self.live) <= FEW_SLOTS or not self.is_dense:
             tables = self.values
-            self.freeing.give_all([tables[slot] for slot in self.live], self.size)
+            self.freeing.give_all([tables[slot] for slot in self.live], self.size, size)
             for slot in self.live:
                 tables[slot] = KeyTable(self.tally)
         else:
-            self.freeing.give_all(self.values, self.size)
+            self.freeing.give_all(self.values, self.size, size)
             self._set_tables(self._new_tables())
         self.size = self.expiring = self.filled = 0
         self.live = []

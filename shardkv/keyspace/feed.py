@@ -8,8 +8,12 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Iterable
+from typing import Final
 
 from .prefixes import Prefixes
+
+#: About what a key of a usual length takes while it waits for a service.
+WAITING_KEY_BYTES: Final = 200
 
 
 class ChangeFeed:
@@ -27,6 +31,10 @@ class ChangeFeed:
 
     def __len__(self) -> int:
         return len(self._pending)
+
+    def memory(self) -> int:
+        """An estimate of the bytes held."""
+        return WAITING_KEY_BYTES * len(self._pending)
 
     def follow(self, tables: Iterable[Prefixes]) -> None:
         """Record every change of the keys that these cover. Call it again when one of them has changed."""

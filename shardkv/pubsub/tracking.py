@@ -10,8 +10,15 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
+from sys import getsizeof
+from typing import Final
 
 from ..errors import ReplyError
+
+#: The bytes of a key's object without its text.
+KEY_BYTES: Final = 40
+#: Those of the dict for a key's first two readers.
+TWO_READERS: Final = getsizeof({1: None, 2: None})
 
 
 @dataclass(slots=True)
@@ -62,13 +69,14 @@ class _Prefix:
 class InvalidationTable:
     """All tracking of one node. ``clients`` maps the ID of each tracked client to its settings."""
 
-    __slots__ = ("_prefixes", "_readers", "clients", "items")
+    __slots__ = ("_bytes", "_prefixes", "_readers", "clients", "items")
 
     def __init__(self) -> None:
         self.clients: dict[int, Tracking] = {}
         self.items = 0  #: pairs of a key and a client that has read it
         # A single reader is stored as a bare ID. Most keys have only one, and a dict would be larger than the key.
         self._readers: OrderedDict[bytes, int | dict[int, None]] = OrderedDict()
+        self._bytes = 0  #: of its keys and values
         self._prefixes: dict[bytes, _Prefix] = {}
 
     def __bool__(self) -> bool:
@@ -84,6 +92,10 @@ class InvalidationTable:
     def prefixes(self) -> int:
         """How many prefixes are broadcast."""
         return len(self._prefixes)
+
+    def memory(self) -> int:
+        """The bytes of the tracked keys with their readers. Prefixes count as memory of their clients."""
+        return getsizeof(self._readers) + self._bytes if self._readers else 0
 
     # ---- on and off
 
@@ -136,14 +148,18 @@ class InvalidationTable:
             held = readers.get(key)
             if held is None:
                 readers[key] = client
+                self._bytes += KEY_BYTES + len(key)
             elif isinstance(held, int):
                 if held == client:
                     continue
                 readers[key] = {held: None, client: None}
+                self._bytes += TWO_READERS
             elif client in held:
                 continue
             else:
+                before = held.__sizeof__()
                 held[client] = None
+                self._bytes += held.__sizeof__() - before
             self.items += 1
 
     def overflow(self, most: int) -> list[tuple[bytes, list[int]]]:
@@ -151,7 +167,7 @@ class InvalidationTable:
         forgotten = []
         while most and len(self._readers) > most:
             key, held = self._readers.popitem(last=False)
-            forgotten.append((key, self._concerned(held, 0)))
+            forgotten.append((key, self._concerned(key, held, 0)))
         return forgotten
 
     # ---- changes
@@ -168,7 +184,7 @@ class InvalidationTable:
                 first = first or not state.changed
                 state.changed[key] = writer
         held = self._readers.pop(key, None)
-        return ([] if held is None else self._concerned(held, running)), first
+        return ([] if held is None else self._concerned(key, held, running)), first
 
     def flushed(self) -> list[int]:
         """Keys were deleted in bulk: every tracked client must clear its cache."""
@@ -200,10 +216,11 @@ class InvalidationTable:
                 return next(iter(state.clients))
         return None
 
-    def _concerned(self, held: int | dict[int, None], running: int) -> list[int]:
+    def _concerned(self, key: bytes, held: int | dict[int, None], running: int) -> list[int]:
         """The readers of a removed key that must be notified."""
         readers = [held] if isinstance(held, int) else list(held)
         self.items -= len(readers)
+        self._bytes -= _weight(key, held)
         found = []
         for client in readers:
             tracking = self.clients.get(client)
@@ -214,16 +231,21 @@ class InvalidationTable:
 
     def _clear(self) -> None:
         self._readers = OrderedDict()
-        self.items = 0
+        self.items = self._bytes = 0
 
     def check(self) -> None:
         """Assert the invariants."""
         assert self.items == sum(1 if isinstance(held, int) else len(held) for held in self._readers.values())
         assert all(not isinstance(held, dict) or len(held) > 1 for held in self._readers.values())
+        assert self._bytes == sum(_weight(key, held) for key, held in self._readers.items())
         pairs = {(client, prefix) for prefix, state in self._prefixes.items() for client in state.clients}
         assert pairs == {(client, prefix) for client, tracking in self.clients.items() for prefix in tracking.prefixes}
         assert all(state.clients for state in self._prefixes.values())
         assert all(bool(tracking.prefixes) == tracking.broadcast for tracking in self.clients.values())
+
+
+def _weight(key: bytes, held: int | dict[int, None]) -> int:
+    return KEY_BYTES + len(key) + (0 if isinstance(held, int) else getsizeof(held))
 
 
 def _refuse_mismatch(held: Tracking | None, requested: Tracking, prefixes: Sequence[bytes]) -> None:

@@ -274,7 +274,7 @@ class Context(Call):
                 self.observers.notice(db, key, "new")
         elif (type(old) not in STRING_TYPES or (type(old) is bytes and len(old) > LONG)) and old is not value:
             db.unschedule(key, old)
-            db.freeing.give(old)
+            db.freeing.give(old, db.weigh_now)
         if type(value) in db.feed.types:
             db.feed.add(db.index, key)
         if type(value) is HashValue and (first := value.next_expiry) is not None:

@@ -71,12 +71,13 @@ class Delivery:
 class Group:
     """A consumer group. ``entries_read`` is UNKNOWN or a count."""
 
-    __slots__ = ("by_time", "consumers", "entries_read", "ids", "last_id", "pending", "released")
+    __slots__ = ("by_time", "consumers", "entries_read", "ids", "last_id", "name_bytes", "pending", "released")
 
     def __init__(self, last_id: int, entries_read: int = UNKNOWN) -> None:
         self.last_id = last_id  #: delivered last
         self.entries_read = entries_read
         self.consumers: dict[bytes, Consumer] = {}
+        self.name_bytes = 0  #: of all consumers
         self.pending: dict[int, Delivery] = {}
         self.ids: SortedList[int] = SortedList()  #: of the pending entries
         #: A heap of ``time << _ID_BITS | id``, built by the first CLAIM. Each owned entry has an item with its
@@ -90,6 +91,7 @@ class Group:
         """A new consumer; there must be none of this name."""
         assert name not in self.consumers
         consumer = self.consumers[name] = Consumer(name, now)
+        self.name_bytes += len(name)
         return consumer
 
     def remove_consumer(self, name: bytes) -> int | None:
@@ -97,6 +99,7 @@ class Group:
         consumer = self.consumers.pop(name, None)
         if consumer is None:
             return None
+        self.name_bytes -= len(name)
         for id in consumer.ids:
             del self.pending[id]
             self.ids.remove(id)
@@ -224,7 +227,7 @@ class Group:
         """An independent copy."""
         made = Group(self.last_id, self.entries_read)
         for name, consumer in self.consumers.items():
-            twin = made.consumers[name] = Consumer(name, consumer.seen)
+            twin = made.add_consumer(name, consumer.seen)
             twin.active = consumer.active
             twin.ids = SortedList(consumer.ids)
         for id, delivery in self.pending.items():
@@ -253,7 +256,7 @@ class Group:
     def memory(self) -> int:
         """An estimate of the bytes held."""
         pending = PENDING_OVERHEAD * len(self.pending) + _INDEXED_OVERHEAD * len(self.by_time or ())
-        return GROUP_OVERHEAD + CONSUMER_OVERHEAD * len(self.consumers) + pending
+        return GROUP_OVERHEAD + CONSUMER_OVERHEAD * len(self.consumers) + self.name_bytes + pending
 
     def check(self) -> None:
         """Assert the invariants."""

@@ -302,7 +302,7 @@ class StreamValue(Progress):
 
     def memory(self, samples: int | None = None) -> int:
         """The approximate size in bytes, from a running total instead of a scan."""
-        groups = sum(group.memory() for group in self.groups.values())
+        groups = sum(len(name) + group.memory() for name, group in self.groups.items())
         producers = 0 if self.producers is None else self.producers.memory()
         return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + self._held + groups + producers
 

@@ -19,6 +19,7 @@ from . import (
     beside,
     beside_fakeredis,
     bulk,
+    cache_types,
     clustered,
     conditions,
     costs,
@@ -46,6 +47,7 @@ from . import (
     small_keys,
     snapshots,
     stalls,
+    steady,
     sweep,
     threads,
     transactions,
@@ -207,6 +209,19 @@ def _sizing(chosen: argparse.Namespace) -> list[str]:
     return sizing.missed(found)
 
 
+def _cache_types(chosen: argparse.Namespace) -> list[str]:
+    limit = cache_types.LIMIT // (10 if chosen.quick else 1)
+    found = cache_types.measure(limit, chosen.cases, _progress)
+    print(f"\n{cache_types.as_table(found, limit)}")
+    return cache_types.missed(found, limit)
+
+
+def _steady(chosen: argparse.Namespace) -> list[str]:
+    nodes = steady.measure(steady.SECONDS // (10 if chosen.quick else 1), _progress)
+    print(f"\n{steady.as_table(nodes)}")
+    return steady.missed(nodes)
+
+
 def _large_data(chosen: argparse.Namespace) -> list[str]:
     rows = large_data.compare(large_data.MEGABYTES // (10 if chosen.quick else 4 if chosen.short else 1), _progress)
     print(f"\n{large_data.as_table(rows)}")
@@ -340,6 +355,8 @@ TABLES: Final[dict[str, tuple[str, Callable[[argparse.Namespace], list[str]]]]] 
     "costs": ("time per operation as the data grow to a million, in the production configuration", _costs),
     "arguments": ("time per argument in requests with 1,000 and 10,000", _arguments),
     "sizing": ("memory and disk of a full cache, as multiples of maxmemory", _sizing),
+    "cache-types": ("resident memory of a full cache of each type, whose values change in size", _cache_types),
+    "steady": ("resident memory of the production configuration during half an hour; only on request", _steady),
     "stalls": ("client latency during mass deletion and expiry", _stalls),
     "rest": ("CPU time of a node and of a cluster that no client uses", _rest),
     "vectors": ("vector sets: CPU time of VADD and VSIM, and recall", _vectors),
@@ -394,7 +411,7 @@ def main(words: Sequence[str] | None = None) -> int:
     everything = not (chosen.speed or asked)
     complaints = _speed(chosen, names) if chosen.speed or everything else []
     for name, (_, measure) in TABLES.items():
-        if name in asked or (everything and not _about_speed(chosen)):
+        if name in asked or (everything and not _about_speed(chosen) and name != "steady"):
             complaints += measure(chosen)
     for complaint in complaints:
         print(f"missed: {complaint}", file=sys.stderr)

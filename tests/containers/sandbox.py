@@ -73,7 +73,9 @@ def own_cgroups(name: str) -> Iterator[list[str]]:
             if controllers == "cpuset":  # a new one has no processors
                 for file in ("cpuset.cpus", "cpuset.mems"):
                     (cgroup / file).write_text((cgroup.parent / file).read_text())
-            if "cpu" in controllers.split(","):  # ``nice`` applies only within a cgroup: give it three processes' weight
+            if "cpu" in controllers.split(
+                ","
+            ):  # ``nice`` applies only within a cgroup: give it three processes' weight
                 (cgroup / "cpu.shares").write_text(str(round(3 * 1024 / 1.25 ** os.nice(0))))
         yield ["sh", "-ec", "; ".join([*made, 'exec "$@"']), "sh"]
 

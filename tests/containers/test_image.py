@@ -76,7 +76,7 @@ def test_only_the_full_image_has_the_tools_of_redis() -> None:
     "words",
     [
         (IMAGE, "--requirepass", "secret"),
-        (IMAGE, "sh", "-c", "redis-server --requirepass secret"),
+        (IMAGE, "sh", "-c", "exec redis-server --requirepass secret"),
         ("--env", "REDIS_ARGS=--requirepass secret", IMAGE),
         ("--user", "999:999", "--cap-drop", "ALL", "--read-only", IMAGE, "redis-server", "--requirepass", "secret"),
     ],

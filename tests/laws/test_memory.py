@@ -73,4 +73,5 @@ def test_used_memory_is_what_it_was_once_all_keys_are_gone(client: type[EngineCl
         kv.wait(2)
         kv("EXISTS", "none", *database)
         assert database.size == len(database.hash_times) == len(database.extended) == 0
+    kv.engine.keys.databases.free(lambda: False)
     assert used_memory(kv) == empty

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
-from shardkv.keyspace.lazy_free import PIECE, SMALL
+from shardkv.keyspace.lazy_free import PIECE, SMALL, allowance
 from tests.support.engine_client import EngineClient, Word
 
 MANY = 3 * SMALL
@@ -237,3 +237,55 @@ def test_a_flush_of_few_keys_leaves_nothing_for_later_but_the_large(kv: EngineCl
     assert kv.db.freeing.pending == 1
     kv.db.freeing.step(never)
     assert not kv.db.freeing
+
+
+def used_memory(kv: EngineClient) -> int:
+    return int(kv("INFO", "memory").partition("used_memory:")[2].split()[0])
+
+
+def fill_megabytes(kv: EngineClient, key: str) -> None:
+    """A list of about six megabytes."""
+    kv("RPUSH", key, *["x" * 3000] * (2 * SMALL))
+
+
+@pytest.mark.parametrize("request_", [("DEL", "big"), ("SET", "big", 1), ("FLUSHDB",)])
+def test_a_value_counts_until_it_is_freed(kv: EngineClient, request_: tuple[Word, ...]) -> None:
+    empty = used_memory(kv)
+    fill_megabytes(kv, "big")
+    full = used_memory(kv)
+    kv(*request_)
+    assert used_memory(kv) == pytest.approx(full, abs=1000)
+    kv.db.freeing.step(never)
+    assert used_memory(kv) == pytest.approx(empty, abs=1000)
+
+
+def test_requests_that_replace_values_faster_than_they_are_freed_free_them_themselves(kv: EngineClient) -> None:
+    fill_megabytes(kv, "source")
+    for _ in range(20):
+        kv("COPY", "source", "copy", "REPLACE")
+    assert 0 < kv.db.freeing.bytes < 25_000_000
+    assert kv.db.freeing.pending + kv.db.freeing.freed == 19
+
+
+def test_deleting_alone_never_has_to_free(kv: EngineClient) -> None:
+    for number in range(8):
+        fill_megabytes(kv, f"big{number}")
+    kv("DEL", *(f"big{number}" for number in range(8)))
+    assert kv.db.freeing.pending == 8
+
+
+@pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
+def test_at_the_limit_unfreed_values_are_freed_before_keys_are_evicted_or_refused(
+    kv: EngineClient, policy: str
+) -> None:
+    limit = 55_000_000
+    kv("CONFIG", "SET", "maxmemory", limit, "maxmemory-policy", policy)
+    for name in ("old", "new"):
+        kv("FLUSHALL")
+        for number in range(8):
+            fill_megabytes(kv, f"{name}{number}")
+            kv.engine.keys.memory.measure()  # as a node does ten times a second
+            for _ in range(50):
+                kv("INCR", "count")
+    assert kv("DBSIZE") == 9
+    assert used_memory(kv) < limit + allowance(limit)

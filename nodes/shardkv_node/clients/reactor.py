@@ -83,6 +83,7 @@ class Reactor:
         self._wait = WAIT_SECONDS
         self.round_seconds = 0.0  #: how long the last round took, unless it was compiled
         self.delay = 0.0  #: seconds before clients are served (DEBUG DELAY-CLIENTS)
+        self.single_rounds = False  #: other tasks get a turn after each round, because their work is piling up
         self._yield_reasons: dict[str, None] = {}  #: reasons why other tasks must not be kept waiting
         self._sleep: tuple[trio.CancelScope, float | None] | None = None  #: while ``run`` waits, with its deadline
         self._others: OtherTasks | None = None
@@ -160,7 +161,8 @@ class Reactor:
                 await trio.sleep(self.delay)
             while True:
                 self._serving = True
-                busy = self._serve_for(0.0 if self.delay else ROUNDS_SECONDS, self._wait if busy else 0.0)
+                seconds = 0.0 if self.delay or self.single_rounds else ROUNDS_SECONDS
+                busy = self._serve_for(seconds, self._wait if busy else 0.0)
                 self._serving = False
                 still_idle()
                 if engine.deadline is not None and unix_ms() >= engine.deadline:

@@ -1,4 +1,9 @@
-"""Runs the background work of modules' services between requests."""
+"""Runs the background work of modules' services between requests.
+
+An index learns of a write later, so its memory grows after ``maxmemory`` has admitted the write. So only a limited
+number of keys may wait. Near the bound the node reads from its clients only once between two slices of work, and
+beyond it a slice goes on until the bound holds again. That slows writers to the pace of indexing, as in Redis.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +20,12 @@ from . import clock
 
 #: One slice of background work; clients are served between two.
 SLICE_SECONDS: Final = 0.003
+#: The longest slice beyond the bound. It is far below any node timeout.
+LONG_SLICE_SECONDS: Final = 0.05
+#: The bound: one key for each so many bytes of ``maxmemory``, within these limits.
+BYTES_PER_DEFERRED: Final = 32 * 1024
+DEFERRED_LEAST: Final = 256
+DEFERRED_MOST: Final = 8192
 
 
 class ServiceJobs:
@@ -36,11 +47,17 @@ class ServiceJobs:
             more = self._slice()
             reactor.flush_woken()
             reactor.keep_yielding("services", more)
+            reactor.single_rounds = more and engine.keys.services.deferred > self._bound // 2
             if more:
                 await trio.lowlevel.checkpoint()
             else:
                 with trio.move_on_after(TICK_MS / 1000 if engine.keys.services else inf):
                     await self._work.wait()
+
+    @property
+    def _bound(self) -> int:
+        maxmemory = self._engine.config.maxmemory
+        return min(max(maxmemory // BYTES_PER_DEFERRED, DEFERRED_LEAST), DEFERRED_MOST) if maxmemory else DEFERRED_MOST
 
     def _slice(self) -> bool:
         engine = self._engine
@@ -48,7 +65,14 @@ class ServiceJobs:
             return False
         engine.time.begin(clock.unix_ms())
         engine.keys.services.tick()
-        started = clock.stopwatch()
-        more = engine.keys.services.step(lambda: clock.stopwatch() >= started + SLICE_SECONDS)
+        services, bound, started = engine.keys.services, self._bound, clock.stopwatch()
+
+        def is_spent() -> bool:
+            seconds = clock.stopwatch() - started
+            return seconds >= SLICE_SECONDS and (seconds >= LONG_SLICE_SECONDS or services.deferred <= bound)
+
+        more = services.step(is_spent)
+        if more and engine.config.maxmemory:
+            engine.keys.memory.measure()
         engine.statistics.instruments.held_up("module-job", clock.stopwatch() - started)
         return more

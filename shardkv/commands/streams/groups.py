@@ -148,7 +148,7 @@ def xgroup_destroy(ctx: Context, name: bytes, group_name: bytes) -> int:
     if group is None:
         return 0
     if len(group.pending) > SMALL:
-        ctx.db.freeing.give_parts(group.take_apart())
+        ctx.db.freeing.give_parts(group.take_apart(), group.memory())
     notice(ctx, name, "xgroup-destroy")
     ctx.observers.awaken(ctx.db, name)
     return 1

@@ -44,7 +44,7 @@ from ...declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import DIGITS, FINE, FINE_SCALE, LONGEST
 from ...pubsub.channels import Channels
-from ...pubsub.tracking import InvalidationTable, Tracking
+from ...pubsub.tracking import KEY_BYTES, TWO_READERS, InvalidationTable, Tracking
 from ...replication.stream import GETACK
 from ...resp.encoder import encode, respond
 from ...resp.replies import NO_REPLY, OK, Encoded

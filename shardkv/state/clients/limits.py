@@ -19,6 +19,10 @@ if TYPE_CHECKING:
 #: The overhead of a queued request, and of each argument.
 _REQUEST_BYTES: Final = 90
 _WORD_BYTES: Final = 40
+#: What a request in MULTI takes in addition. It is counted once the queue has so many requests, or bytes of arguments.
+_QUEUED_BYTES: Final = 64
+_LONG_QUEUE: Final = 32
+_LONG_QUEUE_BYTES: Final = 1024
 #: The query buffer limit before authentication.
 _STRANGER_BYTES: Final = 2**20
 #: The effective minimum of ``maxmemory-clients``.
@@ -28,7 +32,7 @@ _LEAST: Final = 128 * 1024
 class ClientLimits:
     """The limits of one engine's clients."""
 
-    __slots__ = ("_config", "_sessions", "_stats", "_weights", "_world", "total")
+    __slots__ = ("_config", "_queues", "_sessions", "_stats", "_weights", "_world", "total")
 
     def __init__(self, config: Config, world: World, stats: Stats, sessions: dict[int, Session]) -> None:
         self._config = config
@@ -36,6 +40,8 @@ class ClientLimits:
         self._stats = stats
         self._sessions = sessions
         self._weights: dict[Session, int] = {}  #: only clients with non-empty buffers
+        #: for the clients with a long queue in MULTI: the queue's id, how many requests are counted, and their overhead
+        self._queues: dict[Session, tuple[int, int, int]] = {}
         self.total = 0  #: of all buffers
 
     # ---- one client
@@ -117,6 +123,8 @@ class ClientLimits:
             return
         weight = session.unsent + session.query_pending + session.waiting_bytes + session.queue_bytes
         weight += session.names_bytes
+        if session.queue_bytes >= _LONG_QUEUE or self._queues:
+            weight += self._queue_overhead(session)
         self.total += weight - self._weights.get(session, 0)
         if weight:
             self._weights[session] = weight
@@ -124,13 +132,32 @@ class ClientLimits:
         else:
             self._weights.pop(session, None)
 
+    def _queue_overhead(self, session: Session) -> int:
+        """What the objects of the requests in MULTI take beside the bytes of their arguments."""
+        queue = session.queue
+        known, counted, size = self._queues.pop(session, (0, 0, 0))
+        if queue is None or (len(queue) < _LONG_QUEUE and session.queue_bytes < _LONG_QUEUE_BYTES):
+            return 0
+        if known != id(queue) or counted > len(queue):
+            counted = size = 0
+        size += sum(_QUEUED_BYTES + _REQUEST_BYTES + _WORD_BYTES * len(words) for _, words in queue[counted:])
+        self._queues[session] = id(queue), len(queue), size
+        return size
+
+    def _weigh_queues(self) -> None:
+        """EXEC and DISCARD do not call ``weigh``, which would cost every transaction time."""
+        for session in list(self._queues):
+            self.weigh(session)
+
     def total_without(self, sessions: Iterable[Session]) -> int:
         """``total``, less what it has for these clients."""
+        self._weigh_queues()
         return self.total - sum(self._weights.get(session, 0) for session in sessions)
 
     def forget(self, session: Session) -> None:
         """Drop a disconnected client."""
         self.total -= self._weights.pop(session, 0)
+        self._queues.pop(session, None)
 
     @property
     def most(self) -> int:
@@ -142,6 +169,7 @@ class ClientLimits:
 
     def evicted(self) -> Session | None:
         """The largest evictable client if the limit is exceeded, or None."""
+        self._weigh_queues()
         most = self.most
         excess = self.total + SESSION_BYTES * len(self._sessions) - most
         if not most or excess <= 0:

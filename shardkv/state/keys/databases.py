@@ -51,6 +51,7 @@ class Databases(list[Database | None]):
             database.observed = self.observed
             database.feed = self.feed
             database.tally.join(self.accounting)
+            database.freeing.accounting = self.accounting
             self.opened.append(database)
             for listener in self.on_open:
                 listener(database)
@@ -91,13 +92,19 @@ class Databases(list[Database | None]):
         for database in self.opened:
             database.settle()
 
-    def free(self, spent: Callable[[], bool]) -> bool:
-        """Free deleted large values until ``spent()``. Returns whether more are left."""
+    def free(self, spent: Callable[[], bool], *, report_faults: bool = True) -> bool:
+        """Free deleted large values until ``spent()``. Returns whether more are left. With ``report_faults`` it raises
+        what the code of a module's value has raised earlier."""
         more = False
         for database in self.opened:
-            if database.freeing:
+            if database.freeing and (report_faults or not database.freeing.faults):
                 more = database.freeing.step(spent) or more
         return more
+
+    @property
+    def unfreed(self) -> int:
+        """The bytes of the deleted values that wait for ``free``."""
+        return sum(database.freeing.bytes for database in self.opened)
 
     def holds(self, slot: int) -> bool:
         """Whether there are keys of a slot in any database."""

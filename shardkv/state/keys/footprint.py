@@ -1,7 +1,8 @@
 """The memory that ``maxmemory`` limits and INFO reports as ``used_memory``.
 
-It is the sum of the keys with their tables, which are counted as they change (``keyspace/table/tally_pure.py``), and of
-what lies beside them: buffers, the backlog, schedules, scripts and indexes. Those are added up here, periodically.
+It is the sum of the keys with their tables, which are counted as they change (``keyspace/table/tally_pure.py``), of
+deleted values that are not freed yet, and of what lies beside them: buffers, the backlog, schedules, scripts, indexes
+and the keys that clients cache. Those are added up here, periodically.
 """
 
 from __future__ import annotations
@@ -40,13 +41,13 @@ class Footprint:
         self._primary = primary
         self._databases = databases
         self._limits = limits
-        self.overheads: list[Callable[[], int]] = []  #: the bytes held by scripts and by services
+        self.overheads: list[Callable[[], int]] = []  #: the bytes held by scripts, services and other parts
         self.beside = STARTUP  #: what counts against the limit, other than keys and their tables
 
     @property
     def used(self) -> int:
         """All of it."""
-        return self._databases.accounting.size + self.beside + self.uncounted
+        return self._databases.accounting.size + self._databases.unfreed + self.beside + self.uncounted
 
     @property
     def uncounted(self) -> int:

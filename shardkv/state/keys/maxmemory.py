@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from ...config import Config
 from ...keyspace.eviction import Policy
 from ...keyspace.key_usage import Frequency, Modification, Recency, Usage
+from ...keyspace.lazy_free import allowance
 from ..batch_time import BatchTime
 from ..observers.interests import Interest, Interests
 from ..readiness import Objection, Readiness
@@ -34,6 +35,8 @@ MEASURED_SHARE: Final = 32
 #: Time limits in seconds for stamping the existing keys: when the policy is set, and in each later step.
 FIRST_STAMPS: Final = 0.004
 NEXT_STAMPS: Final = 0.001
+#: Seconds that each request spends on freeing deleted values, while these keep the node above the limit.
+FREEING_SECONDS: Final = 0.0002
 
 
 class MemoryLimit:
@@ -63,6 +66,7 @@ class MemoryLimit:
         self.footprint = footprint
         self._measured = 0  #: the accounted bytes at the last measurement
         self._room = inf  #: the bytes that keys may take
+        self._overdue = 0  #: the bytes of unfreed values beyond their allowance, which count against the limit
         self.pressed = False  #: the limit is exceeded
         self.starved = False  #: the limit is exceeded and nothing can be evicted
         self.refuses_only = False  #: starved under a policy that never evicts, so ``relieve`` has nothing to try
@@ -142,7 +146,8 @@ class MemoryLimit:
         maxmemory, exempt = self._config.maxmemory, self._known[-1]
         self._room = inf if not maxmemory or exempt else maxmemory - self.footprint.beside
         # Nothing can be evicted before all keys have stamps, and an alarm would keep requests off the lane until then.
-        limit = inf if self._is_stamping else self._room
+        self._overdue = max(0, self._databases.unfreed - allowance(maxmemory))
+        limit = inf if self._is_stamping else self._room - self._overdue
         accounting.set_limits(limit, limit - self._spare(limit) // 2)
         if accounting.size > limit:
             self.alarm()
@@ -173,20 +178,30 @@ class MemoryLimit:
         accounting = self.accounting
         if not self.pressed or not self._may_evict():
             return True
-        if abs(accounting.size - self._measured) * MEASURED_SHARE > self._measured:
+        if self._overdue:
+            self._free_overdue()
+        elif abs(accounting.size - self._measured) * MEASURED_SHARE > self._measured:
             self.measure()
+        # Memory that is about to be freed is no reason to evict keys or to refuse writes.
+        limit, early_limit = accounting.limit + self._overdue, accounting.early_limit + self._overdue
         evicts = self._evicting.policy.order and not self._config.import_mode
-        if evicts and accounting.size > accounting.early_limit:
-            self.starved = not self._evicting.make_room(accounting.limit - self._spare(accounting.limit))
+        if evicts and accounting.size > early_limit:
+            self.starved = not self._evicting.make_room(limit - self._spare(limit))
         else:
             self.starved = True
-        self.starved = self.starved and accounting.size > accounting.limit
-        self.refuses_only = self.starved and not self._evicting.policy.order
+        self.starved = self.starved and accounting.size > limit
+        self.refuses_only = self.starved and not self._evicting.policy.order and not self._overdue
         if accounting.size <= accounting.limit:
             self._relieved()
         elif self._exceeded_since is None:
             self._exceeded_since = self._time.stopwatch()
         return not self.starved
+
+    def _free_overdue(self) -> None:
+        stopwatch = self._time.stopwatch
+        until = stopwatch() + FREEING_SECONDS
+        self._databases.free(lambda: stopwatch() >= until, report_faults=False)
+        self.measure()
 
     def _may_evict(self) -> bool:
         return not (

@@ -46,6 +46,7 @@ class Keyspace:
         "_sharding",
         "_time",
         "_world",
+        "deferred",
         "followed",
         "jobs",
         "types",
@@ -77,6 +78,7 @@ class Keyspace:
         self.followed = Prefixes()
         self.types: frozenset[type] = frozenset()
         self.jobs: deque[Iterator[object]] = deque()
+        self.deferred = 0  #: the changed keys that the service has left to its jobs; the service keeps this current
 
     # ---- following changes
 

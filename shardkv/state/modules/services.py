@@ -151,6 +151,11 @@ class Services:
                 return True
         return False
 
+    @property
+    def deferred(self) -> int:
+        """The changed keys that the services have yet to work on."""
+        return len(self.feed) + sum(service.keyspace.deferred for service in self._running.values())
+
     def tick(self) -> None:
         """Call ``Service.tick`` if a second has passed since the last time."""
         now = self._time.now

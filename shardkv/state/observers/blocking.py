@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from heapq import heapify, heappop, heappush
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ...cluster.proxy.waiting import Timeout
@@ -40,6 +41,10 @@ if TYPE_CHECKING:
 _ENDED_KEPT: Final = 64
 #: The polling interval of a client that could be served, but has to wait for a pause or a migration.
 _RETRY_MS: Final = 10
+#: About what a wait takes, and each key that is waited for, in bytes. The length of requests is sampled from so many.
+_WAIT_BYTES: Final = 500
+_KEY_BYTES: Final = 700
+_SAMPLES: Final = 16
 
 #: What a client waits for at a key: True for the key to exist, the name of a consumer group, or None for anything else.
 Need: TypeAlias = bool | bytes | None
@@ -123,6 +128,11 @@ class BlockedClients:
     def keys(self) -> int:
         """The number of keys with blocked clients."""
         return len(self._by_key)
+
+    def memory(self) -> int:
+        """An estimate of the bytes of all waits with their requests."""
+        sampled = [sum(map(len, blocked.words)) for blocked in islice(self._blocked.values(), _SAMPLES)]
+        return len(self) * (_WAIT_BYTES + sum(sampled) // max(1, len(sampled))) + _KEY_BYTES * self.keys
 
     @property
     def deadline(self) -> int | None:

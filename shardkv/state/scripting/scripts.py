@@ -52,6 +52,8 @@ _SHA_LENGTH: Final = 40
 #: Scripts with these flags may access any slot that this node serves.
 _ANY_SLOT: Final = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS
 _FEW: Final = {b"%d" % count: count for count in range(10)}
+#: About what the record of a library or of a function takes.
+_DESCRIPTION_BYTES: Final = 230
 
 
 class Scripts:
@@ -404,8 +406,10 @@ class Scripts:
         return 0 if self._for_functions is None else self._for_functions.memory
 
     def memory(self) -> int:
-        """The bytes held by both interpreters and by the source texts."""
-        return self.eval_memory + self.function_memory + self.cache.bytes + self.store.registry.bytes
+        """The bytes held by both interpreters, by the source texts, and by what describes each function."""
+        registry = self.store.registry
+        described = _DESCRIPTION_BYTES * (len(registry.libraries) + len(registry.functions))
+        return self.eval_memory + self.function_memory + self.cache.bytes + registry.bytes + described
 
 
 def _key_count(words: list[bytes]) -> int:

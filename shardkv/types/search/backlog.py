@@ -43,6 +43,7 @@ class Backlog:
         self._done = 0  #: keys taken from the queue so far
         self._rest: Iterator[None] | None = None  #: of the work on the last of them
         self._running = False
+        self._reported = 0  #: its part of ``Keyspace.deferred``
         self._scan: ScanReader | None = None
         self._scan_is_awaited = False
         self.seconds = 0.0  #: spent on indexing
@@ -71,6 +72,7 @@ class Backlog:
         for key in keys:
             written.pop(key, None)
             written[key] = None
+        self._report()
         self.resume()
 
     def start_scan(self, *, awaited: bool = False) -> None:
@@ -97,6 +99,7 @@ class Backlog:
         self._worked = lambda: None
         self._written.clear()
         self._queue.clear()
+        self._report()
 
     def catch_up(self, *, scan: bool | None = None) -> Iterator[None]:
         """Index all earlier writes. ``scan``: whether to finish the scan too; by default if it is awaited."""
@@ -105,6 +108,11 @@ class Backlog:
             yield from self._drain()
             yield
         yield from self._drain()
+
+    def _report(self) -> None:
+        waiting = len(self._written) + len(self._queue)
+        self._keyspace.deferred += waiting - self._reported
+        self._reported = waiting
 
     def _has_work(self) -> bool:
         pending = bool(self._written or self._queue or self._rest) and self._update is not None
@@ -150,5 +158,6 @@ class Backlog:
                     self._rest = None
                 now = stopwatch()
             self.seconds += now - started
+            self._report()
             self._worked()
             yield

@@ -52,6 +52,8 @@ _SWEEP_AFTER_MS: Final = 10_000
 _SLICE: Final = 512
 _SHARED_BYTES: Final = 64
 BYTES_PER_DOCUMENT: Final = 130
+_BYTES_PER_INDEX: Final = 27_000
+_BYTES_PER_FIELD: Final = 1500
 _BYTES_PER_NUMBER: Final = 8
 _BYTES_PER_STRING: Final = 48
 
@@ -178,6 +180,10 @@ class Index:
         for each in self.fields.values():
             size += each.memory()
         return size
+
+    def own_memory(self) -> int:
+        """The bytes beside ``memory`` that stay whatever documents are deleted: empty tables, and a cache of words."""
+        return _BYTES_PER_INDEX + _BYTES_PER_FIELD * len(self.schema.fields) + self.text.analyzer.memory()
 
     def live_memory(self) -> int:
         """The share of the live documents. The rest is freed without evicting anything."""

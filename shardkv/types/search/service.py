@@ -25,6 +25,8 @@ UNKNOWN_INDEX: Final = "Unknown index name"
 LAST_ID: Final = (1 << 32) - (1 << 26)
 #: Listing this many keys costs less than a background scan of them.
 _LISTED_AT_ONCE: Final = 256
+#: About what a key takes while it waits for an index.
+_WAITING_KEY_BYTES: Final = 100
 
 
 class Indexes(Service, name="ft_index0", version=23):
@@ -34,7 +36,7 @@ class Indexes(Service, name="ft_index0", version=23):
         super().__init__(keyspace)
         self.indexes: dict[bytes, Index] = {}
         self.aliases: dict[bytes, bytes] = {}
-        self._sizes = Tally(lambda index: {"bytes": index.live_memory(), "documents": len(index.keys)}, ("documents",))
+        self._sizes = Tally(_sizes_of, ("documents",))
         self.statistics = Tally(statistics_of, RANKED)
         self._scans = Scans(keyspace)
         self._ticking: dict[Index, None] = {}  #: those that may have something to do in ``tick``
@@ -171,10 +173,15 @@ class Indexes(Service, name="ft_index0", version=23):
         """Eviction must see its effect at once, or it would go on to the last key. So documents beyond the number of
         keys do not count, although their deletion is not indexed yet."""
         size, documents = self._sizes.sums()["bytes"], self._sizes.extremes("documents")[1]
-        return size * min(documents, self.keyspace.size(0)) // max(1, documents)
+        indexed = size * min(documents, self.keyspace.size(0)) // max(1, documents)
+        return indexed + self._sizes.sums()["own bytes"] + _WAITING_KEY_BYTES * self.keyspace.deferred
 
     def info(self) -> dict[str, object]:
         return info_sections(self.statistics, self.keyspace.options(SearchOptions))
+
+
+def _sizes_of(index: Index) -> dict[str, int]:
+    return {"bytes": index.live_memory(), "own bytes": index.own_memory(), "documents": len(index.keys)}
 
 
 def _covers(selector: Selector, prefix: bytes, need: int) -> bool:

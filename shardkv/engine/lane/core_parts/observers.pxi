@@ -1,7 +1,8 @@
 # Reports what paths read and change to watches, blocked clients and client-side caches; part of core.pyx.
 
 cdef Py_ssize_t READERS = field_offset(InvalidationTable, b"_readers"), ITEMS = field_offset(InvalidationTable, b"items")
-cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes")
+cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes"), TRACKED_BYTES = field_offset(InvalidationTable, b"_bytes")
+cdef Py_ssize_t TRACKED_KEY_BYTES = KEY_BYTES, TWO_READERS_BYTES = TWO_READERS
 cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast"), OPTIN = field_offset(Tracking, b"optin")
 
 
@@ -19,14 +20,18 @@ cdef int remember_read(Lane lane, CommandEntry known, Request *request) except -
     cdef PyObject *held = PyDict_GetItemWithError(<PyObject *>readers, request.key)
     if held == NULL:
         readers[<object>request.key] = client
+        field_add(table, TRACKED_BYTES, TRACKED_KEY_BYTES + len(<bytes>request.key))
     elif PyLong_CheckExact(held):
         if <object>held == client:
             return 0
         readers[<object>request.key] = {<object>held: None, client: None}
+        field_add(table, TRACKED_BYTES, TWO_READERS_BYTES)
     elif client in <dict>held:
         return 0
     else:
+        before = (<object>held).__sizeof__()
         (<dict>held)[client] = None
+        field_add(table, TRACKED_BYTES, (<object>held).__sizeof__() - before)
     field_add(table, ITEMS, 1)
     if 0 < lane.tracked_most < PyDict_GET_SIZE(<PyObject *>readers):
         lane.messages.bound_tracking()

@@ -18,6 +18,7 @@ SYNONYM: Final = b"\x02"
 SOUND: Final = b"\x03"
 _MARKS: Final = {STEM: b"+", SYNONYM: b"~", SOUND: b"<"}
 _CACHED_WORDS: Final = 32_768
+_BYTES_PER_CACHED_WORD: Final = 110
 
 
 def is_derived(term: bytes) -> bool:
@@ -75,6 +76,10 @@ class Analyzer:
         self.phonetic_fields = {field.name for field in schema.text_fields() if field.phonetic}
         self.unstemmed_fields = {field.name for field in schema.text_fields() if field.nostem}
         self._variants: dict[tuple[str, int | None, int | None], Variants] = {}
+
+    def memory(self) -> int:
+        """An estimate of the bytes of the caches."""
+        return _BYTES_PER_CACHED_WORD * sum(map(len, self._variants.values()))
 
     def variants(self, field: Field, language: str, settings: SearchOptions) -> Variants:
         """The terms of the words in this field."""

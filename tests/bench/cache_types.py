@@ -1,0 +1,80 @@
+"""For each built-in type, the resident memory of a full cache whose values change in size."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from random import Random
+from typing import Final
+
+from shardkv.resp.request_bytes import pack_request
+from tests.support.processes import Node
+from tests.support.replication import replication
+from tests.support.sized_values import TYPES
+
+from .memory import resident
+from .pipelines import Pipelines
+
+LIMIT: Final = 200 * 2**20
+#: docs/sizing.md advises this factor, plus ``BESIDE``, except for the types of ``FACTORS``.
+FACTOR: Final = 1.25
+BESIDE: Final = 100 * 2**20
+FACTORS: Final[dict[str, float]] = {}
+#: The size of the values in each phase, and how much is written in it, as a share of the limit.
+PHASES: Final = ((300, 0.8), (3000, 1.3), (1000, 1.3))
+#: Values in one pipeline. All pipelines of a phase have the same values under new keys.
+_BATCH: Final = 200
+_MARK: Final = b"########"
+
+
+def highest_resident(kind: str, limit: int) -> int:
+    """The most bytes that the node's process holds."""
+    rng, highest, batches = Random(1), 0, 0
+    with Node(save="", maxmemory=limit, maxmemory_policy="allkeys-lfu") as node, node.client() as client:
+        for size, share in PHASES:
+            keys = [b"%b:%d" % (_MARK, number) for number in range(_BATCH)]
+            requests = [
+                words for key in keys for words in TYPES[kind](key, rng.randint(size * 9 // 10, size * 11 // 10), rng)
+            ]
+            template, written, batch_bytes = b"".join(map(pack_request, requests)), 0, 0
+            with Pipelines(node) as writer:
+                while written < share * limit:
+                    batches += 1
+                    writer.run(template.replace(_MARK, b"%08d" % batches), len(requests))
+                    if not batch_bytes:
+                        usages = client.pipeline(
+                            ("MEMORY", "USAGE", key.replace(_MARK, b"%08d" % batches)) for key in keys
+                        )
+                        counted = [usage for usage in usages if usage]  # some may have been evicted
+                        batch_bytes = sum(counted) * _BATCH // len(counted)
+                    written += batch_bytes
+                    highest = max(highest, resident(node.pid))
+        assert int(replication(client, "stats")["evicted_keys"])
+    return highest
+
+
+def measure(limit: int, cases: str, progress: Callable[[str], None]) -> dict[str, int]:
+    """``highest_resident`` of the types whose names contain one of ``cases``, which commas separate."""
+    found = {}
+    for kind in TYPES:
+        if any(case in kind for case in cases.split(",")):
+            found[kind] = highest_resident(kind, limit)
+            progress(f"cache-types: {kind}: {found[kind] >> 20} MB")
+    return found
+
+
+def missed(found: dict[str, int], limit: int) -> list[str]:
+    """One sentence for each type that needs more than the manual advises."""
+    advised = {kind: round(FACTORS.get(kind, FACTOR) * limit) + BESIDE for kind in found}
+    return [
+        f"cache-types: {kind}: {size >> 20} MB, advised {advised[kind] >> 20}"
+        for kind, size in found.items()
+        if size > advised[kind]
+    ]
+
+
+def as_table(found: dict[str, int], limit: int) -> str:
+    """One line for each type."""
+    return "\n".join(
+        f"{kind:<20}{size >> 20:>5} MB: 100 MB plus {(size - BESIDE) / limit:.2f} times maxmemory"
+        for kind, size in found.items()
+    )
