@@ -11,13 +11,17 @@ import pytest
 
 from tests.support.forks import run_admin
 from tests.support.ports import free_port
+from tests.support.processes import wait_for
 
 pytestmark = pytest.mark.wire
+
+#: As in the manifest and in examples/node.conf.
+OPTIONS = {"durability": "quorum", "min_replicas_to_write": 1, "repl_diskless_sync_delay": 0}
 
 
 @pytest.mark.extended
 def test_peers_form_a_cluster_once_and_only_when_all_answer(cluster_nodes):
-    peers = [f"127.0.0.1:{node.port}" for node in cluster_nodes(3, repl_diskless_sync_delay=0)]
+    peers = [f"127.0.0.1:{node.port}" for node in cluster_nodes(3, **OPTIONS)]
     absent = f"127.0.0.1:{free_port()}"
     alone = run_admin("join", peers[0], *peers[:2], absent, "--wait", 0.1)
     assert (alone.returncode, f"{absent} cannot be reached" in alone.stderr) == (1, True)
@@ -31,3 +35,21 @@ def test_peers_form_a_cluster_once_and_only_when_all_answer(cluster_nodes):
     assert len(json.loads(run_admin("voters", peers[2], "--json").stdout)["voters"]) == 3
     again = run_admin("join", peers[0], *peers)
     assert (again.returncode, again.stderr) == (0, "")
+
+
+@pytest.mark.extended
+def test_nodes_that_need_a_replica_for_writes_get_the_clusters_functions(cluster_nodes):
+    first, replica, primary = cluster_nodes(3, **OPTIONS)
+    with first.client() as client:
+        client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        client.must("CONFIG", "SET", "min-replicas-to-write", 0)
+        library = "#!lua name=library\nredis.register_function('one', function() return 1 end)"
+        wait_for(lambda: client("FUNCTION", "LOAD", library) == b"library", 30)
+        client.must("CONFIG", "SET", "min-replicas-to-write", 1)
+    member = f"127.0.0.1:{first.port}"
+    for node, role in ((replica, ("--replica-of", member)), (primary, ())):
+        added = run_admin("add-node", f"127.0.0.1:{node.port}", member, *role, "--yes")
+        assert added.returncode == 0, added.stderr
+        with node.client() as client:
+            wait_for(lambda client=client: b"library" in client.raw("FUNCTION", "LIST"), 30)
+            assert client("CONFIG", "GET", "min-replicas-to-write")[1] == b"1"

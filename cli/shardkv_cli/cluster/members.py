@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from functools import partial
 from typing import Any, Literal
 
 import click
@@ -81,11 +82,8 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
         for warning in await match_options(client, friend, await configurations(seen, access)):
             show(warning, err=True)
-        functions = await friend.call("FUNCTION", "DUMP")
-        if isinstance(functions, bytes):
-            restored = await client.call("FUNCTION", "RESTORE", functions, "FLUSH")
-            if isinstance(restored, ReplyError):
-                raise Failure(f"{member.address} rejected the cluster's functions: {restored.text}")
+        if primary is None:  # a replica gets the functions with its primary's data
+            await _copy_functions(friend, client, member.address)
         # This tool may have reached the cluster at a loopback address, which means nothing on another host.
         host = first.address.host if first.address.host == member.host else first.host
         words = Member(first.line.id, Address(host, first.address.port), first.line.bus_port).meeting
@@ -112,6 +110,26 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
     if 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:  # it had shrunk below three nodes
         grown = await survey(first.address, access)
         await change_voters(grown, best_voters(grown), access)
+
+
+async def _copy_functions(source: Client, target: Client, address: Address) -> None:
+    functions = await source.call("FUNCTION", "DUMP")
+    if not isinstance(functions, bytes) or functions == await target.call("FUNCTION", "DUMP"):
+        return
+    restore = partial(target.call, "FUNCTION", "RESTORE", functions, "FLUSH")
+    restored = await restore()
+    if isinstance(restored, ReplyError) and restored.code == "NOREPLICAS":  # a new node cannot have replicas yet
+        option = "min-replicas-to-write"
+        wanted = await target.ask("CONFIG", "GET", option)
+        assert isinstance(wanted, list)
+        assert isinstance(wanted[1], bytes)
+        await target.ask("CONFIG", "SET", option, "0")
+        try:
+            restored = await restore()
+        finally:
+            await target.ask("CONFIG", "SET", option, wanted[1])
+    if isinstance(restored, ReplyError):
+        raise Failure(f"{address} rejected the cluster's functions: {restored.text}")
 
 
 async def wait_until_serving(address: Address, access: Access) -> None:
