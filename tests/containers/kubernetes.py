@@ -121,7 +121,9 @@ class Kubelet:
         run("podman", "network", "create", "--disable-dns", "--subnet", f"{_SUBNET}.0/24", self._network)
 
     def close(self) -> None:
-        run("podman", "network", "rm", "--force", "--time", 0, self._network)
+        for name in list(self.pods):
+            self._stop(name, 0)
+        run("podman", "network", "rm", self._network)
 
     def sync(self) -> None:
         """Stop the pods that are being deleted, start the new ones, and report which are ready."""

@@ -202,9 +202,13 @@ def test_mutated_queries_get_results_or_a_plain_error(client: EngineClient, coun
 
 
 def test_deleted_documents_stop_counting_against_maxmemory_before_they_are_swept(client: EngineClient) -> None:
-    before = client.engine.keys.services.get(service.Indexes).memory()
+    def of_documents() -> int:
+        indexes = client.engine.keys.services.get(service.Indexes)
+        return indexes.memory() - sum(index.own_memory() for index in indexes.indexes.values())
+
+    before = of_documents()
     client("DEL", "d1")
-    assert client.engine.keys.services.get(service.Indexes).memory() == before // 2
+    assert of_documents() == before // 2
 
 
 @pytest.mark.parametrize(
