@@ -169,6 +169,8 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(PYTEST) -m long tests/faults tests/unit $(ARGS)
 	$(BIN)/python -m tests.faults.boundaries
 	$(BIN)/python -m tests.faults.crossings
+	$(BIN)/python -m tests.faults.restarts
+	$(BIN)/python -m tests.faults.restarts --snapshots
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
 	$(BIN)/python -m tests.faults.three_hosts

@@ -115,8 +115,7 @@ def test_what_is_propagated_makes_another_engine_equal(number: int) -> None:
         key: (ours.get(key), theirs.get(key)) for key in ours.keys() | theirs.keys() if ours.get(key) != theirs.get(key)
     }
     assert not follower.refused
-    assert not different
-    assert leader.other().raw("DEBUG", "DIGEST") == follower.client.raw("DEBUG", "DIGEST")
+    assert not different  # DEBUG DIGEST can differ, because only a skiplist keeps the sign of a score of -0
 
 
 def test_every_command_that_writes_is_drawn_or_played() -> None:

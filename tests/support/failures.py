@@ -3,6 +3,9 @@
 A test that has failed by a timeout of the harness is run once more, alone and with the same seed. If it passes then, it
 is listed as flaky with its first failure, and the run passes. A failed comparison gets no second try, because a race
 passes it by nature; nor does a test in which a node crashed.
+
+A test also fails if it leaves a replica whose data differ from its primary's (``copies.py``), unless it has the mark
+``diverges``.
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from typing import Final
 
 import pytest
 
-from . import processes
+from . import copies, processes
 
 #: What the harness raises when it has waited in vain for a state, a reply or the end of a process.
 TIMEOUTS: Final = (processes.WaitTimeout, TimeoutError, subprocess.TimeoutExpired)
@@ -52,6 +55,20 @@ def pytest_runtest_makereport(
         crashes = [*processes.crash_logs, *filter(processes.shows_crash, logs)]
         report.sections += [(_CRASH, log[-4000:]) for log in crashes]
     return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item: pytest.Item) -> Generator[None, None, None]:
+    """Compare the copies that a test has stopped, or has left running."""
+    expects_equal = copies.compares_at_stop = item.get_closest_marker("diverges") is None
+    try:
+        yield
+        if expects_equal:
+            copies.compare_copies()
+        assert not copies.differences, "\n".join(copies.differences)
+    finally:
+        copies.compares_at_stop = False  # the fixtures stop what has just been compared
+        copies.differences.clear()
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)

@@ -13,6 +13,7 @@ from typing import TypeAlias
 
 from shardkv_testing.process import Forked, ServerProcess
 
+from .copies import before_stop
 from .forks import can_fork, fork
 from .ports import free_port
 from .wire import Client
@@ -82,6 +83,7 @@ class Server(ServerProcess):
     """
 
     program: Sequence[str] = ()
+    is_foreign = True  #: it is not shardkv, so ``copies.py`` cannot compare it
     _free_port = staticmethod(free_port)
 
     def __init__(self, **options: OptionValue) -> None:
@@ -151,6 +153,7 @@ class Server(ServerProcess):
         return True
 
     def stop(self) -> None:
+        before_stop([self])
         self.terminate()
         self._note_crash()
         super().stop()
@@ -167,6 +170,7 @@ class Node(Server):
     program: Sequence[str] = (sys.executable, "-m", "shardkv_cli.node")
     #: Whether it is forked from a process that has imported everything. Set by ``conftest.py``; benchmarks do not.
     forked = False
+    is_foreign = False
 
     def _launch(self) -> subprocess.Popen[bytes] | Forked:
         if self.forked and tuple(self.program[:3]) == Node.program and can_fork():
@@ -178,6 +182,7 @@ class FileNode(Server):
     """A node that is started with the file ``node.conf`` of its folder."""
 
     program = (*Node.program, "node.conf")
+    is_foreign = False
 
 
 def start_nodes(count: int, **options: OptionValue) -> list[Node]:

@@ -21,7 +21,10 @@ from functools import partial
 from pathlib import Path
 from typing import Final, Self
 
+from shardkv_cli.access import Access
+
 from .certificates import Authority
+from .copies import TIMEOUT, before_stop
 from .forks import run_admin
 from .manual import blocks
 from .ports import free_ports
@@ -77,6 +80,11 @@ class Host(Node):
         """The operator's connection, to the node's own port."""
         return self.connect(self.port, self.cluster.password, resp3=resp3, timeout=timeout)
 
+    @property
+    def access(self) -> Access:
+        """How ``copies.py`` connects to it."""
+        return Access(self.cluster.password, timeout=TIMEOUT, tls=self.cluster.context)
+
     def ask(self, *words: Word) -> Reply:
         with self.client() as client:
             return client(*words)
@@ -116,6 +124,7 @@ class Production:
         return self
 
     def __exit__(self, *_: object) -> None:
+        before_stop(self.hosts)
         for host in self.hosts:
             host.kill()
         for host in self.hosts:

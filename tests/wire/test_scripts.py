@@ -155,6 +155,7 @@ def test_functions_are_there_after_a_restart(log: str) -> None:
                 assert client.must("FCALL", "double", 0, 4) == client.must("FCALL", "twice", 0, 4) == 8
 
 
+@pytest.mark.diverges
 def test_functions_and_what_scripts_did_reach_a_replica() -> None:
     with Node() as primary, Node() as replica, primary.client() as here, replica.client() as there:
         here.must("FUNCTION", "LOAD", LIBRARY)

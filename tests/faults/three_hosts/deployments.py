@@ -7,6 +7,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import Any, Final
 
 from tests.faults.world import NODE_TIMEOUT_MS
+from tests.support.copies import before_stop
 from tests.support.forks import run_admin
 from tests.support.namespaces import Network
 from tests.support.oracle import Redis88
@@ -45,6 +46,7 @@ class Trio:
         return Client(host, port, timeout=timeout)
 
     def close(self) -> None:
+        before_stop(self.servers)
         for process in dict.fromkeys(self.servers + self.sentinels):
             process.kill()
             process.stop()
