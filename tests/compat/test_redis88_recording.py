@@ -48,6 +48,18 @@ KNOWN = [
         aspect="stream",
         accept=lambda want, have: _without_last_id(want) == _without_last_id(have),
     ),
+    Difference(
+        "a new consumer is propagated even if it gets an entry",
+        request="X(AUTO)?CLAIM",
+        aspect="stream",
+        accept=lambda want, have: b"CREATECONSUMER" in have[1] and have[2:-1] in (want, want[1:-1]),
+    ),
+    Difference(
+        "reading pending entries again propagates their new delivery counts",
+        request="XREADGROUP .* STREAMS s 0$",
+        aspect="stream",
+        accept=lambda want, have: not want and {words[0] for words in have} <= {b"MULTI", b"XCLAIM", b"EXEC"},
+    ),
     Difference("names are in lower case", request="VRANGE", accept=lambda want, have: want.lower() == have.lower()),
     Difference("SCAN goes by slots", request="SCAN", accept=lambda want, have: sorted(want) == sorted(have)),
     Difference("array elements are written as strings", request="DUMP", accept=_same_value),

@@ -66,7 +66,12 @@ def test_replicas_learn_the_owners_of_pending_entries(filled: EngineClient) -> N
     filled(*READ, "CLAIM", 100, "COUNT", 1, "STREAMS", "x", ">")
     time = b"%d" % filled.now
     words = [b"XCLAIM", b"x", b"g", b"bob", b"0", b"2-0", b"TIME", time, b"RETRYCOUNT", b"2"]
-    assert [one[:10] for one in told] == [words]
+    assert [one[:10] for one in told] == [
+        [b"MULTI"],
+        [b"XGROUP", b"CREATECONSUMER", b"x", b"g", b"bob"],
+        words,
+        [b"EXEC"],
+    ]
 
 
 def test_a_reader_that_waits_gets_an_entry_as_soon_as_it_is_idle_for_long_enough(

@@ -29,6 +29,7 @@ async def compare_replicas(seen: Survey, access: Access, *, data: bool, progress
     primaries = [node for node in seen.nodes if node.line.slots and _is_up(node) and not node.not_ready]
     if data:  # one shard after the other, because they may share hosts
         return [result for primary in primaries for result in await compare(primary)]
+    primaries = [node for node in primaries if not (node.version or "").startswith(("redis", "valkey"))]
     return [result for results in all_or_first_failure(await each(primaries, compare)) for result in results]
 
 
