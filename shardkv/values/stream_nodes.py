@@ -14,10 +14,11 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from itertools import pairwise
-from typing import Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgpack
 
+from ..extensions import is_compiled
 from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, as_signed
 
 #: ``[milliseconds, sequence, value ...]`` or ``[milliseconds, sequence, [field ...], value ...]``.
@@ -32,7 +33,12 @@ _INT64_END: Final = 2**63
 #: Entries larger than this are packed by a packer of their own, since a packer never releases its buffer.
 _LARGE: Final = 1 << 16
 #: The bytes that a node takes beside its entries and fields.
-NODE_OVERHEAD: Final = 240
+NODE_OVERHEAD: Final = 330
+
+#: What holds the entries of a node that can grow.
+Buffer: TypeAlias = bytearray
+if not TYPE_CHECKING and is_compiled(".movable_bytes", __package__):
+    from .movable_bytes import MovableBytes as Buffer
 
 _pack: Final = msgpack.Packer(use_bin_type=True).pack
 
@@ -85,7 +91,7 @@ class Node:
         self.fields = fields
         self.count = 0
         self.deleted = 0
-        self.data: bytes | bytearray = bytearray()
+        self.data: bytes | Buffer = Buffer()
         # The bytes of the listpack that Redis would hold: two counters, how many fields, these, and a zero.
         self.size = _LISTPACK_EMPTY + 2 + 2 + integer_size(len(fields)) + sum(map(text_size, fields)) + 2
 
@@ -124,7 +130,7 @@ class Node:
             size += text_size(value)
         packed: bytes = _pack(entry) if size < _LARGE else msgpack.packb(entry)
         if type(self.data) is bytes:
-            self.data = bytearray(self.data)  # a closed node that is the last one again
+            self.data = Buffer(self.data)  # a closed node that is the last one again
         self.data += packed
         count = self.count = self.count + 1
         if count > 127:
@@ -137,6 +143,13 @@ class Node:
         """Release spare capacity, since no more entries will be added."""
         if type(self.data) is bytearray:
             self.data = bytes(self.data)
+        elif hasattr(self.data, "shrink"):
+            self.data.shrink()
+
+    def compact(self) -> None:
+        """Let the bytes move, if they are in the pages."""
+        if hasattr(self.data, "compact"):
+            self.data.compact()
 
     def remove(self, ids: Iterable[int]) -> list[int]:
         """Delete entries; the ids of those that were there, ascending."""
@@ -168,7 +181,7 @@ class Node:
             at += 1
             begin = walk.tell()
         kept.append(data[begin:])
-        self.data = type(data)().join(kept)
+        self.data = type(data)(b"".join(kept))
 
     def _deleted(self, count: int) -> None:
         before = integer_size(self.count) + integer_size(self.deleted)
@@ -181,7 +194,7 @@ class Node:
         walk = _walk(self.data)
         for _ in range(count):
             walk.skip()
-        self.data = self.data[walk.tell() :]
+        self.data = type(self.data)(self.data[walk.tell() :])
         self._deleted(count)
 
     def drop_below(self, id: int) -> int:
@@ -251,7 +264,7 @@ class Node:
         made.last = self.last
         made.count = self.count
         made.deleted = self.deleted
-        made.data = self.data[:] if type(self.data) is bytearray else self.data
+        made.data = self.data if isinstance(self.data, bytes) else Buffer(self.data)
         made.size = self.size
         return made
 

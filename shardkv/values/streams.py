@@ -21,6 +21,9 @@ from .stream_progress import Progress
 #: An empty stream, in bytes.
 OVERHEAD: Final = 250
 
+#: Nodes that one step of compaction visits.
+_COMPACTED: Final = 32
+
 _first: Final = attrgetter("first")
 
 
@@ -291,6 +294,17 @@ class StreamValue(Progress):
         made._top = self._top
         return made
 
+    @property
+    def parts(self) -> tuple[StreamValue]:
+        """What compaction visits."""
+        return (self,)
+
+    def compact(self, cursor: int, /) -> int:
+        """See ``heap.Movable``."""
+        for node in self.nodes[cursor : cursor + _COMPACTED]:
+            node.compact()
+        return cursor + _COMPACTED if cursor + _COMPACTED < len(self.nodes) else 0
+
     def take_apart(self) -> Iterator[object]:
         """Free the stream incrementally, one batch per iteration. It must not be used afterwards."""
         nodes = self.nodes
@@ -326,6 +340,6 @@ class StreamValue(Progress):
         assert self.first_id == (ids[0] if ids else 0)
         assert self.top_id == (ids[-1] if ids else 0)
         assert self._held == sum(len(node.data) for node in self.nodes)
-        assert all(type(node.data) is bytes for node in self.nodes[:-1])
+        assert not any(type(node.data) is bytearray for node in self.nodes[:-1])
         for group in self.groups.values():
             group.check()

@@ -14,7 +14,7 @@ from libc.math cimport INFINITY
 from libc.stdint cimport INT64_MAX, uint8_t, uintptr_t
 from libc.string cimport memcpy, memmove, memset
 
-from ...values import streams
+from ...values import stream_nodes, streams
 from ...values.compact_buckets cimport CompactBuckets
 from ...values.fields cimport field_of, offset_of
 from ...values.hashes import HashValue

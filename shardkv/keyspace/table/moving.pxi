@@ -5,6 +5,8 @@ cdef enum:  # the effort of one call, in bytes that are copied
     KEY_EFFORT = 128
     TABLE_EFFORT = 512
 
+cdef Py_ssize_t NODE_DATA = offset_of(stream_nodes.Node, "data"), FEW_NODES = 4
+
 
 cdef struct Walk:
     uint32_t index, place  #: of the next cell
@@ -23,6 +25,18 @@ cdef void move_owned(OwnedBlock owner, Walk *walk) noexcept:
     owner.block = <char *>move_block(owner.block)
 
 
+cdef bint move_short_stream(object stream, Walk *walk) except -1:
+    """False for a longer one, which moves in steps of its own."""
+    cdef list nodes = <list>field_of(<PyObject *>stream, NODES)
+    if len(nodes) > FEW_NODES:
+        return False
+    for node in nodes:
+        data = <object>field_of(<PyObject *>node, NODE_DATA)
+        if isinstance(data, OwnedBlock):
+            move_owned(<OwnedBlock>data, walk)
+    return True
+
+
 cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
     cdef Entry *entry = <Entry *>move_block(entry_of(cell[0]))
     walk.examined += 1
@@ -36,6 +50,9 @@ cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
     value = <object>object_of(entry)
     if isinstance(value, OwnedBlock):
         move_owned(<OwnedBlock>value, walk)
+    elif type_of(<PyObject *>value) == STREAM:
+        if not move_short_stream(value, walk):
+            collections.append(value)
     elif PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION):
         collections.append(value)
     return 0

@@ -19,6 +19,7 @@ from .databases import Databases
 if TYPE_CHECKING:
     from ...keyspace.database import Database
     from ...values.packs import Collection
+    from ...values.streams import StreamValue
 
 
 class Compaction:
@@ -92,7 +93,7 @@ class Compaction:
     def _compact_keys(self, database: Database) -> Iterator[None]:
         slots, cursor, stats = database.live.copy(), 0, self._statistics.stats
         while slots:
-            collections: list[Collection] = []
+            collections: list[Collection | StreamValue] = []
             cursor, examined, moved = compact_slots(database.values, slots, cursor, collections)
             stats.defrag_key_hits += moved
             stats.defrag_key_misses += examined - moved

@@ -6,12 +6,13 @@ from libc.string cimport memcmp, memcpy
 from xxhash import xxh3_128_digest
 
 from ....commands.streams.trimming import limit_of
+from ....values.movable_bytes cimport MovableBytes
 from ....values.pack_format cimport Encoded, encode_element, encode_integer
 from ....values.stream_nodes import ENTRY_BYTES_MAX, Node
 from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
 from ..borrowed cimport (
-    Py_None, Py_SIZE, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
+    Py_None, Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
     field_add, field_get, field_int, field_offset, field_set, type_of,
 )
 from ..core cimport Lane
@@ -19,7 +20,7 @@ from ..keyspace cimport used
 from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
-    ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, PyByteArray_CheckExact, PyByteArray_Resize,
+    ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS,
     PyTuple_GET_ITEM, PyType_GenericAlloc, STREAM, TOP, find_entry, is_later, make_id, next_id, parse_id, read_id, text_of,
     write_id,
 )
@@ -98,7 +99,7 @@ cdef int begin_node(PyObject *held, object id, Word *words, long width) except -
     field_set(node, NODE.fields, tuple([text_of(&words[2 * i]) for i in range(width)]))
     field_set(node, NODE.count, 0)
     field_set(node, NODE.deleted, 0)
-    field_set(node, NODE.data, bytearray())
+    field_set(node, NODE.data, MovableBytes.__new__(MovableBytes))
     field_set(node, NODE.size, size)
     (<list>field_get(held, NODES)).append(made)
     field_set(held, RADIX, None)
@@ -115,7 +116,6 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
     cdef Id first
     cdef long long most_bytes
     cdef long most, entries, written = 0, size, width = count // 2
-    cdef Py_ssize_t before
     cdef bint same
     cdef char *start
     cdef char *at
@@ -133,7 +133,7 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
         data = field_get(node, NODE.data)
         entries = field_int(node, NODE.count)
         if (
-            not PyByteArray_CheckExact(data)
+            type_of(data) != <PyObject *>MovableBytes
             or field_int(node, NODE.size) + written >= most_bytes
             or (most and entries + field_int(node, NODE.deleted) >= most)
         ):
@@ -156,9 +156,7 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
         ) == 0
     read_id(field_get(node, NODE.first), &first)
     size = 2 + integer_size(<long long>(id.ms - first.ms)) + integer_size(<long long>(id.seq - first.seq))
-    before = Py_SIZE(data)
-    PyByteArray_Resize(data, before + written + 5 * count + 32)
-    start = PyByteArray_AS_STRING(data) + before
+    start = (<MovableBytes>data).reserve(written + 5 * count + 32)
     at = write_array(start, 2 + width + (not same))
     at = write_number(at, id.ms - first.ms)
     at = write_number(at, id.seq)
@@ -174,7 +172,7 @@ cdef int append(Lane lane, PyObject *held, Id id, Word *words, int count) except
         size += text_size(words[2 * i + 1].text, words[2 * i + 1].size)
         at = write_text(at, &words[2 * i + 1])
     written = at - start
-    PyByteArray_Resize(data, before + written)
+    (<MovableBytes>data).size += written
     if entries >= 127:
         size += integer_size(entries + 1) - integer_size(entries)
     field_add(node, NODE.count, 1)
@@ -243,11 +241,7 @@ cdef bint trim_first_node(PyObject *held, long count) except -1:
     cdef Py_ssize_t size = find_entry(node, count, &first) if left > 0 else -1
     if size < 0:
         return False
-    data = <object>field_get(node, NODE.data)
-    if type(data) is bytearray:
-        del (<bytearray>data)[:size]
-    else:
-        field_set(node, NODE.data, (<bytes>data)[size:])
+    (<MovableBytes?><object>field_get(node, NODE.data)).cut(0, size)
     field_set(node, NODE.count, left)
     field_set(node, NODE.deleted, deleted + count)
     field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))

@@ -40,8 +40,6 @@ cdef extern from *:
     object make_id(Id id)
 
 cdef extern from "Python.h":
-    bint PyByteArray_CheckExact(PyObject *) noexcept
-    int PyByteArray_Resize(PyObject *, Py_ssize_t) except -1
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
     PyObject *PyTuple_GET_ITEM(PyObject *, Py_ssize_t) noexcept
 

@@ -3,10 +3,11 @@
 from cpython.object cimport PyObject
 from libc.string cimport memcpy, memmove
 
+from ....values.movable_bytes cimport MovableBytes
 from ....values.stream_nodes import Node
 from ....values.streams import StreamValue
 from ..borrowed cimport (
-    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
+    PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
     field_get, field_int, field_offset,
 )
 from ..core cimport Lane
@@ -173,11 +174,7 @@ cdef int add_reply_entry(Lane lane, PyObject *fields, Entry *entry) except -1:
 cdef inline const unsigned char *packed(PyObject *node) noexcept:
     """The entries of a node, NULL while it is kept in Redis's form."""
     cdef PyObject *data = field_get(node, NODE.data)
-    if PyBytes_CheckExact(data):
-        return <const unsigned char *>PyBytes_AS_STRING(data)
-    if PyByteArray_CheckExact(data):
-        return <const unsigned char *>PyByteArray_AS_STRING(data)
-    return NULL
+    return <const unsigned char *>(<MovableBytes>data).block if type(<object>data) is MovableBytes else NULL
 
 
 cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2:
