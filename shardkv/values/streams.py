@@ -318,7 +318,8 @@ class StreamValue(Progress):
         """The approximate size in bytes, from a running total instead of a scan."""
         groups = sum(len(name) + group.memory() for name, group in self.groups.items())
         producers = 0 if self.producers is None else self.producers.memory()
-        return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + self._held + groups + producers
+        entries = self._held + self._held // 16  # blocks are rounded up to a size class
+        return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + entries + groups + producers
 
     def digest_items(self) -> Iterator[bytes]:
         """What DEBUG DIGEST mixes, in order: each id (with a dot), then its fields and values."""

@@ -82,7 +82,7 @@ cdef int64_t quick_weight(PyObject *value) except? -1:
     if kind == STREAM:
         if len(<object>field_of(value, GROUPS)) or field_of(value, PRODUCERS) != <PyObject *>None:
             return -1
-        return STREAM_BYTES + NODE_BYTES * len(<object>field_of(value, NODES)) + <int64_t><object>field_of(value, HELD)
+        return STREAM_BYTES + NODE_BYTES * len(<object>field_of(value, NODES)) + <int64_t><object>field_of(value, HELD) * 17 // 16
     if kind == <PyObject *>LIST:
         data = field_of(value, DATA)
         return COLLECTION_BYTES + <int64_t><object>field_of(data, LIST_SIZE) if type_of(data) == <PyObject *>QUICKLIST else -1

@@ -30,6 +30,7 @@ cdef enum:
     REWRITTEN_MAX = 64  #: maximum words of an XADD that is rewritten for propagation
     PACKED_MOST = 1 << 15  #: bytes of an entry that is packed here
 
+cdef tuple last_fields = ()  #: of the stream that began last; many small streams with the same fields share them
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
 cdef Py_ssize_t RADIX = field_offset(StreamValue, b"_radix")
 cdef long BARE_NODE = Node(0, ()).size - 2  #: the size of a node without its fields and their number
@@ -89,6 +90,7 @@ cdef inline char *write_text(char *at, Word *text) noexcept nogil:
 
 cdef int begin_node(PyObject *held, object id, Word *words, long width) except -1:
     """``StreamValue._begin``."""
+    global last_fields
     made = PyType_GenericAlloc(<PyTypeObject *>Node, 0)
     cdef PyObject *node = <PyObject *>made
     cdef long i, size = BARE_NODE + integer_size(width)
@@ -96,7 +98,10 @@ cdef int begin_node(PyObject *held, object id, Word *words, long width) except -
         size += text_size(words[2 * i].text, words[2 * i].size)
     field_set(node, NODE.first, id)
     field_set(node, NODE.last, id)
-    field_set(node, NODE.fields, tuple([text_of(&words[2 * i]) for i in range(width)]))
+    fields = tuple([text_of(&words[2 * i]) for i in range(width)])
+    if fields != last_fields:
+        last_fields = fields
+    field_set(node, NODE.fields, last_fields)
     field_set(node, NODE.count, 0)
     field_set(node, NODE.deleted, 0)
     field_set(node, NODE.data, MovableBytes.__new__(MovableBytes))
