@@ -45,6 +45,7 @@ class Blocked:
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
     needs_key: bool = False  #: a key that does not exist cannot end the wait
     group: bytes | None = None  #: it waits at its only key for what the group has not delivered, and for nothing else
+    after: int | None = None  #: an XREAD of one stream waits for entries after this ID
     elsewhere: bool = False  #: it was forwarded to another node
     pinning: bool = False  #: such an XREAD whose ``$`` has yet to be read there
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile

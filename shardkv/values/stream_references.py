@@ -5,7 +5,7 @@ A group refers to an entry that is pending in it, or that it has not read yet.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from enum import Enum
 
 from .stream_ids import MAX_ID
@@ -49,36 +49,47 @@ def trim(
     below: int = MAX_ID,
     approximately: bool = False,
     limit: int = 0,
-) -> list[int]:
+) -> tuple[int, int]:
     """Delete from the front until ``length`` entries are left, or those with ids ``below`` that one.
 
-    Returns the IDs of the deleted entries, in order. The options are those of ``StreamValue.trim_length``.
+    Returns the number deleted, and the ID after the last of them or 0. The options are those of
+    ``StreamValue.trim_length``. The entries of a node that goes as a whole are not read.
     """
     excess = stream.length if length is None else stream.length - length
-    ids = _from_the_front(stream, length, below, limit) if approximately else _below(stream, below)
-    going: list[int] = []
-    for id in ids:
-        if len(going) >= excess:
+    end = _end_of_whole_nodes(stream, length, below, limit) if approximately else below - 1
+    if references is References.ACKED:
+        end = min([end, *(group.last_id for group in stream.groups.values())])  # later entries are unread
+    groups = [group for group in stream.groups.values() if group.pending]
+    whole: list[int] = []
+    single: list[int] = []
+    count = 0
+    for place, node in enumerate(stream.nodes):
+        if count >= excess or node.first > end:
             break
-        if references is not References.ACKED or not is_referenced(stream, id):
-            going.append(id)
+        pending = {id for group in groups for id in group.pending_ids(node.first, node.last)}
+        if not pending and node.last <= end and 0 < node.count <= excess - count:
+            whole.append(place)
+            count += node.count
+        else:
+            kept = pending if references is References.ACKED else ()
+            ids = [id for id in stream.ids_in(node) if id <= end and id not in kept][: excess - count]
+            single += ids
+            count += len(ids)
+    last = max([*single[-1:], *(stream.ids_in(stream.nodes[whole[-1]]) if whole else ())], default=-1)
     if references is References.DELREF:
-        forget_everywhere(stream, going)
-    stream.delete(going, trimming=True)
-    return going
+        forget_everywhere(stream, single)
+    stream.delete_nodes(whole)
+    stream.delete(single, trimming=True)
+    return count, last + 1
 
 
-def _below(stream: StreamValue, below: int) -> Iterator[int]:
-    return (id for id, _ in stream.range(0, below - 1))
-
-
-def _from_the_front(stream: StreamValue, length: int | None, below: int, limit: int) -> Iterator[int]:
-    """The entries of the nodes that an approximate trim takes."""
-    taken, end = 0, 0
+def _end_of_whole_nodes(stream: StreamValue, length: int | None, below: int, limit: int) -> int:
+    """The last ID of the nodes that an approximate trim takes; -1 if it takes none."""
+    taken, end = 0, -1
     for node in stream.nodes:
         too_many = length is not None and stream.length - taken - node.count < length
         if too_many or node.last >= below or (limit and taken + node.count > limit):
             break
         taken += node.count
         end = node.last
-    return (id for id, _ in stream.range(0, end)) if taken else iter(())
+    return end

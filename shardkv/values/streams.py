@@ -148,6 +148,21 @@ class StreamValue(Progress):
             self._settle()
         return len(found)
 
+    def delete_nodes(self, places: list[int]) -> None:
+        """Delete all entries of the nodes at these places, which are in ascending order, as a trim does."""
+        if places:
+            going, nodes = set(places), self.nodes
+            self._held -= sum(len(nodes[place].data) for place in places)
+            self.length -= sum(nodes[place].count for place in places)
+            nodes[: places[-1] + 1] = [nodes[place] for place in range(places[-1]) if place not in going]
+            self._radix = None
+            self._settle()
+
+    def ids_in(self, node: Node) -> list[int]:
+        """The IDs of a node's entries."""
+        self._open(node)
+        return list(map(node.id_of, node.entries()))
+
     def trim_length(self, length: int, *, approximately: bool = False, limit: int = 0) -> int:
         """Delete from the front until ``length`` entries are left, and return the number deleted.
 

@@ -104,7 +104,7 @@ SETTINGS_BY_NAME: Final = {
     "replica": Setting(on_replica=True),
     "megabyte": Setting(kinds=_lines("sweep-megabyte.txt"), count=8),
     "arguments": Setting(kinds=_lines("sweep-arguments.txt"), count=3),
-    "full": Setting(_fill),
+    "full": Setting(_fill, leaves_out=("BRPOP",)),  # it would wait
     "clients": Setting(_connections("PING")),
     "waiters": Setting(_connections("BLPOP", "idle", "idle:@", "0")),
     "patterns": Setting(_connections("PSUBSCRIBE", "idle:@:*")),

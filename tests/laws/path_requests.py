@@ -50,7 +50,9 @@ ARMSET array 1 x 2 y | ARINSERT array x | ARRING ring 4 b | ARSEEK array 1 | ARD
 
 XADD stream * f v | XLEN stream | XRANGE stream - + | XREVRANGE stream + - | XREAD STREAMS stream 0
 XREADGROUP GROUP g c STREAMS stream > | XACK stream g 1-1 | XNACK stream g FAIL IDS 1 1-1 | XPENDING stream g
-XINFO STREAM stream | XTRIM stream MAXLEN ~ 2
+XINFO STREAM stream | XTRIM stream MAXLEN ~ 2 | XDEL stream 2-1 | XACKDEL stream g IDS 1 1-1 | XPENDING stream g - + 9 c
+XCLAIM stream g c 0 1-1 | XAUTOCLAIM stream g c 0 0 | XGROUP SETID stream g 1-1 ENTRIESREAD 1 | CLIENT LIST
+XREAD BLOCK 9 STREAMS stream $
 
 BLPOP missing list 1 | BRPOP list 0.5 | BZPOPMIN zset 1 | BLMOVE list new LEFT RIGHT 1 | BRPOPLPUSH list new 1
 SUBSCRIBE channel | UNSUBSCRIBE channel | WATCH text

@@ -33,7 +33,7 @@ STEP = st.tuples(st.integers(0, 3), st.sampled_from(REQUESTS.split("|")).map(str
 @given(st.sampled_from([EngineClient, LaneClient]), st.lists(STEP, min_size=10))
 def test_the_totals_follow_every_request(kind, steps):
     kv = kind()
-    clients = [kv, *(kv.other() for _ in range(3))]
+    clients = [kv, *(kind(engine=kv.engine) for _ in range(3))]
     for number, request in steps:
         if request == "leave":
             kv.engine.clients.disconnect(clients[number].session)
@@ -44,3 +44,18 @@ def test_the_totals_follow_every_request(kind, steps):
         shown = dict(line.split(":") for line in kv.engine.info(["clients"]).splitlines()[1:])
         expected = walked(kv.engine.clients.sessions.values())
         assert {name: int(shown[name]) for name in expected} == expected
+
+
+@given(st.lists(STEP, min_size=10), st.booleans())
+def test_the_list_of_clients_is_the_same_on_the_fast_path(steps, resp3):
+    listed = []
+    for kind in (EngineClient, LaneClient):
+        kv = kind(resp3=resp3)
+        clients = [kv.other() for _ in range(4)]
+        kv.pipeline(["CLIENT", "SETNAME", "asker"])
+        clients[0].pipeline(["CLIENT", "NO-EVICT", "ON"], ["WATCH", *range(20)])
+        for number, request in steps:
+            clients[number].pipeline(request.split())
+            kv.wait(400)
+        listed.append((kv.pipeline(["CLIENT", "LIST"]), kv.pipeline(["CLIENT", "INFO"])))
+    assert listed[0] == listed[1]

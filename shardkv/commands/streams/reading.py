@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import islice
 from typing import Any, Final
 
@@ -41,7 +42,8 @@ class _Request:
 
     __slots__ = ("consumer", "count", "deadline", "group", "ids", "keys", "least_idle", "limit", "noack", "waits")
 
-    def __init__(self, ctx: Context, words: list[bytes], *, grouped: bool) -> None:
+    def __init__(self, ctx: Context, words: list[bytes], *, grouped: bool, ids: list[int] | None = None) -> None:
+        """``ids``: the positions, if they were resolved when the client blocked."""
         self.count: int | None = None  #: entries of each stream
         self.waits = self.noack = False
         self.deadline: int | None = None
@@ -54,8 +56,8 @@ class _Request:
             raise ReplyError("ERR MAXCOUNT must be greater than or equal to COUNT")
         half = (len(words) - at) // 2
         self.keys = words[at : at + half]
-        self.ids: list[int] = []
-        for name, word in zip(self.keys, words[at + half :], strict=True):
+        self.ids: list[int] = ids or []
+        for name, word in () if ids else zip(self.keys, words[at + half :], strict=True):
             held = read_stream(ctx, name)
             if self.group is not None:
                 _group_of(held, name, self.group)
@@ -178,20 +180,30 @@ def xread(ctx: Context, words: list[bytes]) -> Any:
         return reply
     if not request.waits:
         return NullArray
+    after = request.ids[0] if len(request.keys) == 1 and request.ids[0] != _LAST else None
+    return ctx.block(request.keys, request.deadline, partial(_attempt_read, request), NullArray, after=after)
 
-    def attempt(ctx: Context) -> Any:
-        blocked = ctx.session.blocked
-        assert blocked is not None
-        if not isinstance(ctx.peek(blocked.woken_by), StreamValue):
-            return None  # a key of another type does not wake the client, but fails a read that another key triggers
-        streams: list[StreamValue | None] = []
-        for held in map(ctx.peek, request.keys):
-            if held is not None and not isinstance(held, StreamValue):
-                raise WrongType
-            streams.append(held)
-        return _read(ctx, request, streams)
 
-    return ctx.block(request.keys, request.deadline, attempt, NullArray)
+def _attempt_read(request: _Request, ctx: Context) -> Any:
+    blocked = ctx.session.blocked
+    assert blocked is not None
+    if not isinstance(ctx.peek(blocked.woken_by), StreamValue):
+        return None  # a key of another type does not wake the client, but fails a read that another key triggers
+    streams: list[StreamValue | None] = []
+    for held in map(ctx.peek, request.keys):
+        if held is not None and not isinstance(held, StreamValue):
+            raise WrongType
+        streams.append(held)
+    return _read(ctx, request, streams)
+
+
+def read_again(ctx: Context) -> Any:
+    """The attempt of an XREAD or XREADGROUP of one stream that the fast path has blocked."""
+    blocked = ctx.session.blocked
+    assert blocked is not None
+    if blocked.after is None:
+        return _attempt(ctx, _Request(ctx, blocked.words, grouped=True, ids=[_NEW]))
+    return _attempt_read(_Request(ctx, blocked.words, grouped=False, ids=[blocked.after]), ctx)
 
 
 def _read(ctx: Context, request: _Request, streams: list[StreamValue | None]) -> Any:
@@ -240,6 +252,7 @@ def xreadgroup(ctx: Context, words: list[bytes]) -> Any:
         lambda ctx: _attempt(ctx, request),
         NullArray,
         again=_next_claim_check(ctx, request),
+        group=request.group if len(request.keys) == 1 and request.least_idle is None else None,
     )
 
 

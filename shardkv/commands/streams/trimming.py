@@ -78,7 +78,7 @@ class TrimOptions:
     def apply(self, stream: StreamValue) -> int:
         """Trim a stream and return the number of entries deleted."""
         if self.references not in (None, References.KEEPREF):
-            deleted = trim(
+            deleted, self.deleted_below = trim(
                 stream,
                 self.references,
                 length=self.maxlen,
@@ -86,8 +86,7 @@ class TrimOptions:
                 approximately=self.approximately,
                 limit=self.limit,
             )
-            self.deleted_below = deleted[-1] + 1 if deleted else 0
-            return len(deleted)
+            return deleted
         if self.maxlen is not None:
             return stream.trim_length(self.maxlen, approximately=self.approximately, limit=self.limit)
         assert self.minid is not None

@@ -1,31 +1,37 @@
-"""Blocking pops and moves: their paths, how they begin to wait, and how a write ends the wait.
+"""Blocking pops, moves and reads of streams: how they begin to wait, and how a write or a timeout ends the wait.
 
-Each path runs that of the command that it is propagated as.
+The path of a pop or a move runs that of the command that it is propagated as.
 """
 
 from functools import partial
 
 cimport cython
-from cpython.object cimport PyObject
+from cpython.object cimport PyObject, PyTypeObject
 from libc.math cimport ceil
 from libc.string cimport memmove
 
-from ...keyspace.table.compact cimport Accounting, is_near_limit
 from ...commands.keys.blocking import run_again
+from ...commands.streams.reading import read_again
+from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
-from ...resp.replies import NO_REPLY, NullArray
-from ...state.session import Blocked
+from ...resp.replies import NO_REPLY, Encoded, NullArray
+from ...state.observers.blocking import Waiters
+from ...state.session import Blocked, Session
 from ...values.lists import ListValue
+from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport PyList_GET_ITEM
+from .borrowed cimport PyList_GET_ITEM, field_get, field_offset, field_set
 from .core cimport CommandEntry, Lane, Path
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
 from .replication cimport encode_words
 from .requests cimport Request, Word, new_request, word
+from .streams.entries cimport Id, PyType_GenericAlloc, make_id, parse_id, read_id, write_id
+from .streams.reading cimport Reading, parse_reading
 
 cdef enum:
     KEYS_MAX = 16
+    WORDS_MAX = KEYS_MAX + 2
     SOON = 200  #: milliseconds; the reactor learns of a later deadline in time by itself
 
 cdef tuple SIDES = (b"LEFT", b"RIGHT")
@@ -126,16 +132,21 @@ cdef int brpoplpush(Lane lane, Request *request) except -1:
     return move(lane, request, word(b"RPOPLPUSH", 9))
 
 
+include "blocking_parts/waits.pxi"
+
+
 @cython.final
 cdef class Blocker:
     """The function of a blocking command: ``now_or_later`` for keys that do not exist."""
 
+    cdef Waits waits
     cdef Lane lane
     cdef object plain, attempt
     cdef bint moves
 
-    def __init__(self, Lane lane, plain, kind, bint moves):
-        self.lane, self.plain, self.attempt, self.moves = lane, plain, partial(run_again, kind), moves
+    def __init__(self, Waits waits, plain, kind, bint moves):
+        self.waits, self.lane = waits, waits.lane
+        self.plain, self.attempt, self.moves = plain, partial(run_again, kind), moves
 
     def run(self, ctx, list words):
         cdef Lane lane = self.lane
@@ -145,12 +156,7 @@ cdef class Blocker:
         if lane.applying_stream or not is_timeout(&given) or not self.are_missing(keys) or not has_sides(words, self.moves):
             lane.called_python = True
             return self.plain(ctx, words)
-        cdef long long now = ctx.now, milliseconds = <long long>ceil(<double>float(timeout) * 1000)
-        lane.called_python |= 0 < milliseconds < SOON
-        deadline = now + milliseconds if milliseconds else None
-        blocked = Blocked(tuple(keys), deadline, self.attempt, NullArray, ctx.db, ctx.command, words, now)
-        blocked.needs_key = True
-        lane.waiting.add(ctx.session, blocked)
+        self.waits.begin(ctx, tuple(keys), <long long>ceil(<double>float(timeout) * 1000), self.attempt, True, None)
         return NO_REPLY
 
     cdef bint are_missing(self, list keys) except -1:
@@ -170,90 +176,59 @@ cdef bint has_sides(list words, bint moves) except -1:
 
 
 @cython.final
-cdef class Unblocker:
-    """Serves a blocked client by its command's path, where nothing but watches is concerned."""
+cdef class StreamBlocker:
+    """The function of XREAD or XREADGROUP. If the path finds nothing to read in one stream, the client blocks."""
 
-    cdef Lane lane
+    cdef Waits waits
+    cdef CommandEntry known
+    cdef object plain
 
-    def __init__(self, Lane lane):
-        self.lane = lane
+    def __init__(self, Waits waits, CommandEntry known):
+        self.waits, self.known, self.plain = waits, known, known.run
 
-    def serve(self, session, blocked):
-        cdef Lane lane = self.lane
-        cdef CommandEntry known = lane.entry_of_command(blocked.command)
-        cdef list words = blocked.words
-        cdef bint served = (
-            known.delegates
-            and len(words) <= KEYS_MAX + 2
-            and lane.readiness.calm
-            and not (lane.applying_stream or lane.reports_changes or lane.timed or lane.propagation_size)
-            and not (blocked.elsewhere or session.reply_off or session.no_touch)
-            and not is_near_limit(<Accounting>lane.databases.accounting)  # otherwise ``open`` would evict
-            and self.try_path(session, blocked, known, words)
-        )
-        lane.called_python |= not served
-        return served
-
-    cdef bint try_path(self, session, blocked, CommandEntry known, list words) except -1:
-        cdef Lane lane = self.lane
-        cdef Word[KEYS_MAX + 2] texts
+    def run(self, ctx, list words):
+        cdef Lane lane = self.waits.lane
+        cdef Word[WORDS_MAX] texts
         cdef Request request = new_request()
-        cdef PyObject *outer = lane.session
+        cdef Reading reading
         cdef size_t before = lane.size
-        cdef bint propagated = lane.propagated, resp3 = lane.resp3
-        cdef int i
-        for i in range(len(words)):
-            texts[i] = word(<bytes>words[i], len(<bytes>words[i]))
-        request.known, request.word, request.count, request.turn = <PyObject *>known, texts, len(words), 0
-        request.key, request.slot = PyList_GET_ITEM(<PyObject *>words, 1), slot_of(texts[1].text, texts[1].size)
-        db = blocked.db
-        lane.stale = True
-        if not lane.permits(<PyObject *>session, known, &request) or not lane.open(<PyObject *>db):
-            return False
-        cdef double started = lane.time()
-        # The client's own wait is no reason to report the change.
-        own = blocked.woken_by if lane.observed.get(blocked.woken_by) == 1 else None
-        if own is not None:
-            del lane.observed[own]
-        lane.session, lane.resp3 = <PyObject *>session, session.resp3
-        try:
-            if not lane.take(&request):
-                return False
-            reply = lane.out[before : lane.size]
-        finally:
-            lane.session, lane.resp3, lane.size, lane.propagated, lane.stale = outer, resp3, before, propagated, True
-            if own is not None:
-                lane.observed[own] = 1
-        lane.waiting.remove(session)
-        if lane.propagation_size:
-            lane.flush_propagation()
-            session.written = lane.propagation.offset()
-        cdef double seconds = lane.time() - started, spent = <double>blocked.spent + seconds
-        lane.count_calls(known, 1, spent * 1e6)
-        lane.book_calls()
-        if spent >= lane.slow:
-            lane.observer.held_up("command-unblocking", seconds)
-            lane.observer.note_slow(session, known.command, words, spent)
-        if len(reply) >= lane.large_reply:
-            lane.observer.answered(session, words, None, len(reply))
-        session.out.append(reply)
-        lane.engine.world.wake(session)
-        return True
+        cdef Id id
+        if read_words(&request, self.known, words, texts) and not lane.applying_stream:
+            request.start = request.end = texts[0].text  # as a nested request, it gets a null instead of a wait
+            if parse_reading(&request, &reading) and reading.timeout >= 0 and lane.take(&request):
+                reply, lane.size = lane.out[before : lane.size], before
+                lane.book_calls()  # its hits
+                if len(reply) > 5:
+                    return Encoded(reply)
+                key = words[len(words) - 2]
+                if reading.group != NULL:
+                    self.waits.begin(ctx, (key,), reading.timeout, read_again, reading.group.text[: reading.group.size], None)
+                else:
+                    after = make_id(id) if parse_id(reading.id, &id, 0) else ctx.db.get(key).last_id
+                    self.waits.begin(ctx, (key,), reading.timeout, read_again, None, after)
+                return NO_REPLY
+        lane.called_python = True
+        return self.plain(ctx, words)
 
 
-cdef int register(Lane lane, str name, Path path, kind, bint moves) except -1:
-    cdef CommandEntry known = lane.entry_of_command(lane.engine.commands.names.table[name])
-    known.path, known.delegates, known.run = path, True, Blocker(lane, known.run, kind, moves).run
+cdef int register(Waits waits, str name, Path path, kind, bint moves) except -1:
+    cdef CommandEntry known = waits.lane.entry_of_command(waits.lane.engine.commands.names.table[name])
+    known.path, known.delegates, known.run = path, True, Blocker(waits, known.run, kind, moves).run
     return 0
 
 
 def install(Lane lane):
     """Register the paths, unless the names that they run could be those of other commands."""
+    cdef CommandEntry known
     if lane.engine.config.rename_command:
         return
-    register(lane, "blpop", blpop, ListValue, False)
-    register(lane, "brpop", brpop, ListValue, False)
-    register(lane, "bzpopmin", bzpopmin, ZSetValue, False)
-    register(lane, "blmove", blmove, ListValue, True)
-    register(lane, "brpoplpush", brpoplpush, ListValue, True)
-    lane.waiting.serve_on_lane = Unblocker(lane).serve
+    cdef Waits waits = Waits(lane)
+    register(waits, "blpop", blpop, ListValue, False)
+    register(waits, "brpop", brpop, ListValue, False)
+    register(waits, "bzpopmin", bzpopmin, ZSetValue, False)
+    register(waits, "blmove", blmove, ListValue, True)
+    register(waits, "brpoplpush", brpoplpush, ListValue, True)
+    for name in ("xread", "xreadgroup"):
+        known = lane.entry_of_command(lane.engine.commands.names.table[name])
+        known.delegates, known.run = True, StreamBlocker(waits, known).run
+    lane.waiting.on_lane = waits

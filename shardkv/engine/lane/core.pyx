@@ -27,7 +27,7 @@ from .borrowed cimport (
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .replication cimport LaneReplication
-from .requests cimport KEPT_MOST, Names, Request, Turn, Word, clear_requests, cut, integer, new_request, new_turn, word
+from .requests cimport KEPT_MOST, Names, Request, Turn, Word, clear_requests, cut, integer, is_word, new_request, new_turn, word
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
@@ -56,6 +56,7 @@ from ...values.sets import INTSET_MAX
 from ...state.observers.blocking import BlockedClients
 from ...state.observers.interests import Interest
 from ...state.observers.push_messages import Messages
+from ...state.observers.watch import Watches
 from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
 from ...state.statistics.stats import Stats
 from ..gate_checks import SUBSCRIBER_COMMANDS

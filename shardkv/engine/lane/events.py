@@ -33,6 +33,7 @@ _COMMANDS: Final = {
     "spop": "spop",
     "srem": "srem",
     "xadd": "xadd",
+    "xdel": "xdel xackdel",
     "xtrim": "xtrim",
     "zadd": "zadd geoadd",
     "zincr": "zincrby",
@@ -44,6 +45,6 @@ _COMMANDS: Final = {
 
 #: By command name. False: the change is not reported to anyone.
 EVENTS: Final[dict[str, str | Literal[False]]] = {
-    "xack": False,
+    **dict.fromkeys(("xack", "xautoclaim", "xclaim"), False),
     **{name: event for event, names in _COMMANDS.items() for name in names.split()},
 }

@@ -115,9 +115,12 @@ cdef class LaneNestedCalls:
         cdef bint propagated, timed
         cdef double started = 0
         cdef int done
-        if found == NULL or count < 2:
+        if found == NULL:
             return FALLBACK
         known = <CommandEntry>found
+        if known.path == NULL and count > 1 and (command := known.command.subcommands.get(words[1].text[: words[1].size].lower())):
+            known = lane.entry_of_command(command)
+            found = <PyObject *>known
         if not known.nests or known.path == NULL or known.traits & self.gated:
             return FALLBACK
         if self.journal is not None and not known.keyed:  # its keeper has to know of SELECT and PUBLISH
@@ -131,17 +134,18 @@ cdef class LaneNestedCalls:
             self.last = known
         timed = self.count % SAMPLED == 0
         lane.resp3 = resp3
-        key = PyBytes_FromStringAndSize(words[1].text, words[1].size)
         request.known = found
         request.word = words
         request.count = count
-        request.turn = 0
         request.start = request.end = words[0].text  # propagated from its words, if at all
-        request.key = <PyObject *>key if known.keyed else NULL
-        request.slot = slot_of(words[1].text, words[1].size)
-        if self.only_slot != ANY_SLOT and request.slot != self.only_slot:
+        if not known.fewest <= count <= known.most:
             return FALLBACK
-        if not known.fewest <= count <= known.most or not lane.permits(lane.session, known, &request):
+        if known.keyed:
+            key = PyBytes_FromStringAndSize(words[1].text, words[1].size)
+            request.key, request.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
+        if self.only_slot != ANY_SLOT and not known.keyless and (not known.keyed or request.slot != self.only_slot):
+            return FALLBACK
+        if not lane.permits(lane.session, known, &request):
             return FALLBACK
         propagated = lane.propagated
         lane.propagated = False
@@ -414,7 +418,7 @@ cdef int call(lua_State *L) noexcept nogil:
     """
     cdef ScriptCall *call = <ScriptCall *>lua_touserdata(L, UPVALUE_1)
     cdef int count = lua_gettop(L)
-    if call.open and count > 1 and lua_gc(L, GC_COUNT, 0) * 1024.0 < call.ceiling and take(call, L, count):
+    if call.open and count and lua_gc(L, GC_COUNT, 0) * 1024.0 < call.ceiling and take(call, L, count):
         if call.size > SMALL and not has_room(L, call):
             lua_pushvalue(L, UPVALUE_4)
             lua_call(L, 0, 0)

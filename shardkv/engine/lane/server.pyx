@@ -1,15 +1,41 @@
 """Paths for commands without keys that report the state of the server or the connection."""
 
 from cpython.object cimport PyObject
+from libc.string cimport strlen
 
+from ...resp.sizes import request_size
 from ...state.call import Call
-from ...state.clients.client_info import flags_of
-from ...state.session import SESSION_BYTES, Session
-from .borrowed cimport Py_True, field_get, field_offset, field_set
-from .core cimport Lane
-from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
+from ...state.clients.client_info import client_line, flags_of
+from ...state.session import FEW_NAMES_BYTES, SESSION_BYTES, Session
+from .borrowed cimport Py_None, Py_True, field_get, field_int, field_offset, field_set
+from .core cimport CommandEntry, Lane
+from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, digits
 from .requests cimport Request, Word, integer
+from .streams.entries cimport lead
 
+cdef extern from "Python.h":
+    bint PyUnicode_IS_ASCII(object) noexcept
+    void *PyUnicode_DATA(object) noexcept
+
+cdef enum:
+    FLAG_FIELDS = 10
+    SIZE_FIELDS = 3
+
+cdef struct ClientSlots:
+    Py_ssize_t id, address, local_address, fd, name, created, last_seen, channels, patterns, shard_channels, watching, queue
+    Py_ssize_t query_pending, unsent, unsent_peak, waiting_bytes, last_command, user, resp3, library_name, library_version
+    Py_ssize_t tracking, out
+
+cdef ClientSlots CLIENT = {name: field_offset(Session, name.encode()) for name in Session.__slots__}
+#: What gives a client a letter in ``flags_of``, apart from waiting and subscriptions.
+cdef Py_ssize_t[FLAG_FIELDS] FLAGGED = [
+    field_offset(Session, name)
+    for name in b"is_replica is_primary postponed watch_broken close_after_reply unix_socket readonly no_evict no_touch imports".split()
+]
+#: The parts of ``Session.names_bytes``.
+cdef Py_ssize_t[SIZE_FIELDS] SIZES = [field_offset(Session, name) for name in b"subscribed_bytes watched_bytes fieldsets_bytes".split()]
+cdef long BARE_SESSION = SESSION_BYTES, FEW_NAMES = FEW_NAMES_BYTES
+cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked")
 cdef Py_ssize_t DB = field_offset(Session, b"db"), CALL_DB = field_offset(Call, b"db")
 cdef Py_ssize_t IN_SCRIPT = field_offset(Call, b"in_script")
 
@@ -50,32 +76,97 @@ cdef int client_id(Lane lane, Request *request) except -1:
     return add_reply_integer(lane, (<object>lane.session).id)
 
 
-cdef int client_info(Lane lane, Request *request) except -1:
-    """``client_line`` for the usual connection: no output is pending, and it has no subscriptions or tracking."""
-    session = <object>lane.session
-    if session.out or session.unsent or session.channels or session.patterns or session.shard_channels:
-        return FALLBACK
-    if session.tracking is not None or session.user is None:
-        return FALLBACK
-    cdef long long now = lane.context.now, pending = session.query_pending
-    cdef long long arguments = request.word[0].size + request.word[1].size
-    cdef bytes line = (
-        b"id=%d addr=%b laddr=%b fd=%d name=%b age=%d idle=0 flags=%b db=%d sub=0 psub=0 ssub=0 multi=-1 watch=%d "
-        b"qbuf=%d qbuf-free=0 argv-mem=%d multi-mem=0 rbs=0 rbp=%d obl=0 oll=0 omem=0 tot-mem=%d events=r "
-        b"cmd=client|info user=%b redir=-1 resp=%d lib-name=%b lib-ver=%b\n"
-    ) % (
-        session.id, encoded(session.address), encoded(session.local_address), session.fd, session.name,
-        (now - session.created) // 1000, encoded(flags_of(session)), session.db.index, len(session.watching),
-        pending + (request.end - request.start), arguments, session.unsent_peak,
-        pending + arguments + SESSION_BYTES + session.waiting_bytes + session.names_bytes,
-        session.user.name, 2 + lane.resp3, session.library_name, session.library_version,
-    )
-    if not lane.resp3:
-        return add_reply_bulk(lane, line, len(line))
-    add_reply_number(lane, c"=", len(line) + 4)
-    add_reply(lane, b"txt:", 4)
-    add_reply(lane, line, len(line))
+cdef int add_number(Lane lane, const char *name, long long number) except -1:
+    cdef char[24] text
+    add_reply(lane, name, strlen(name))
+    if number < 0:
+        add_reply(lane, b"-", 1)
+    return add_reply(lane, text, digits(text, max(number, -number)) - text)
+
+
+cdef int add_text(Lane lane, const char *name, object text) except -1:
+    add_reply(lane, name, strlen(name))
+    if type(text) is str and PyUnicode_IS_ASCII(text):
+        return add_reply(lane, <char *>PyUnicode_DATA(text), len(<str>text))
+    cdef bytes data = text if type(text) is bytes else encoded(text)
+    return add_reply(lane, data, len(data))
+
+
+cdef bint add_client_line(Lane lane, PyObject *session, Request *request, long long now) except -1:
+    """``client_line`` for the usual connection: no output is pending, and it has no transaction or tracking."""
+    cdef bint asks = session == lane.session
+    cdef long long arguments = request.word[0].size + request.word[1].size if asks else 0
+    cdef long long pending = field_int(session, CLIENT.query_pending), names = 0
+    cdef bint has_flags = False
+    cdef int i
+    if field_get(session, CLIENT.queue) != Py_None or field_get(session, CLIENT.tracking) != Py_None:
+        return False
+    if <list>field_get(session, CLIENT.out) or field_int(session, CLIENT.unsent) or field_get(session, CLIENT.user) == Py_None:
+        return False
+    for i in range(FLAG_FIELDS):
+        has_flags |= field_get(session, FLAGGED[i]) == Py_True
+    for i in range(SIZE_FIELDS):
+        names += field_int(session, SIZES[i])
+    add_number(lane, b"id=", field_int(session, CLIENT.id))
+    add_text(lane, b" addr=", <object>field_get(session, CLIENT.address))
+    add_text(lane, b" laddr=", <object>field_get(session, CLIENT.local_address))
+    add_number(lane, b" fd=", field_int(session, CLIENT.fd))
+    add_text(lane, b" name=", <object>field_get(session, CLIENT.name))
+    add_number(lane, b" age=", floor_seconds(now - field_int(session, CLIENT.created)))
+    add_number(lane, b" idle=", 0 if asks else floor_seconds(now - field_int(session, CLIENT.last_seen)))
+    blocked = <object>field_get(session, BLOCKED)
+    if has_flags or (blocked is not None and (names or blocked.pinning)):
+        add_text(lane, b" flags=", flags_of(<object>session))
+    else:
+        add_text(lane, b" flags=", "b" if blocked is not None else "P" if field_int(session, SIZES[0]) else "N")
+    add_number(lane, b" db=", (<object>field_get(session, DB)).index)
+    add_number(lane, b" sub=", len(<dict>field_get(session, CLIENT.channels)))
+    add_number(lane, b" psub=", len(<dict>field_get(session, CLIENT.patterns)))
+    add_number(lane, b" ssub=", len(<dict>field_get(session, CLIENT.shard_channels)))
+    add_number(lane, b" multi=-1 watch=", len(<dict>field_get(session, CLIENT.watching)))
+    add_number(lane, b" qbuf=", pending + (request_size(lane.words_of(request)) if asks else 0))
+    add_number(lane, b" qbuf-free=0 argv-mem=", arguments)
+    add_number(lane, b" multi-mem=0 rbs=0 rbp=", field_int(session, CLIENT.unsent_peak))
+    pending += field_int(session, CLIENT.waiting_bytes) + (names if names > FEW_NAMES else 0)
+    add_number(lane, b" obl=0 oll=0 omem=0 tot-mem=", BARE_SESSION + pending + arguments)
+    add_text(lane, b" events=r cmd=", (<CommandEntry>request.known).name if asks else <object>field_get(session, CLIENT.last_command))
+    add_text(lane, b" user=", (<object>field_get(session, CLIENT.user)).name)
+    add_number(lane, b" redir=-1 resp=", 2 + (field_get(session, CLIENT.resp3) == Py_True))
+    add_text(lane, b" lib-name=", <object>field_get(session, CLIENT.library_name))
+    add_text(lane, b" lib-ver=", <object>field_get(session, CLIENT.library_version))
+    return add_reply(lane, b"\n", 1)
+
+
+cdef inline long long floor_seconds(long long milliseconds) noexcept:
+    return (milliseconds - (999 if milliseconds < 0 else 0)) // 1000
+
+
+cdef int add_reply_clients(Lane lane, Request *request, sessions) except -1:
+    cdef size_t before = lane.size
+    cdef long long now = lane.context.now
+    if lane.resp3:
+        add_reply(lane, b"txt:", 4)
+    for session in sessions:
+        if add_client_line(lane, <PyObject *>session, request, now):
+            continue
+        if <PyObject *>session == lane.session:
+            lane.size = before
+            return FALLBACK
+        lane.context.session = <object>lane.session
+        add_text(lane, b"", client_line(lane.context, session) + b"\n")
+    lead(lane, before, c"=" if lane.resp3 else c"$", lane.size - before)
     return add_reply(lane, b"\r\n", 2)
+
+
+cdef int client_info(Lane lane, Request *request) except -1:
+    return add_reply_clients(lane, request, (<object>lane.session,))
+
+
+cdef int client_list(Lane lane, Request *request) except -1:
+    """Without filters."""
+    if request.count != 2 or (lane.routing and (<CommandEntry>request.known).command.routed):
+        return FALLBACK
+    return add_reply_clients(lane, request, lane.engine.clients.sessions.values())
 
 
 cdef int command_count(Lane lane, Request *request) except -1:
@@ -112,9 +203,11 @@ def install(Lane lane):
     lane.add_path("time", time)
     lane.add_path("dbsize", dbsize)
     lane.add_path("select", select)
-    lane.entry_of_command(lane.engine.commands.names.table["select"]).nests = True
+    for name in ("select", "time", "echo"):
+        lane.entry_of_command(lane.engine.commands.names.table[name]).nests = True
     lane.add_path("client|id", client_id)
     lane.add_path("client|info", client_info)
+    lane.add_path("client|list", client_list)
     lane.add_path("command|count", command_count)
     lane.add_path("config|get", config_get)
     lane.add_path("wait", wait)

@@ -11,7 +11,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Iterator
 from heapq import heapify, heappop, heappush
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 
 from ...cluster.proxy.waiting import Timeout
 from ...declaration.flags import Flags
@@ -60,6 +60,19 @@ class Waiters(OrderedDict[Session, Need]):
     needs: dict[Need, int]  #: how many clients have each need
 
 
+class FastWaits(Protocol):
+    """The compiled versions of what ends a wait. Each returns False for what it leaves to Python."""
+
+    def serve_key(self, place: Place, waiters: Waiters) -> bool:
+        """``BlockedClients._serve_key``. It may have served the first clients even if it returns False."""
+
+    def serve(self, session: Session, blocked: Blocked) -> bool:
+        """End a wait as ``BlockedClients._try`` would."""
+
+    def time_out(self, session: Session, blocked: Blocked) -> bool:
+        """End a wait with its reply for a timeout."""
+
+
 class BlockedClients:
     """The blocked clients of one engine."""
 
@@ -81,8 +94,8 @@ class BlockedClients:
         "after_fault",
         "deferred",
         "group_readers",
+        "on_lane",
         "ready",
-        "serve_on_lane",
         "timed",
     )
 
@@ -117,8 +130,7 @@ class BlockedClients:
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: dict[Place, None] = {}
         self.deferred: dict[Place, None] = {}  #: ready, but their next client waits for a locked key
-        #: ends a wait as ``_try`` would, or returns False
-        self.serve_on_lane: Callable[[Session, Blocked], bool] | None = None
+        self.on_lane: FastWaits | None = None
         self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed
 
     def __len__(self) -> int:
@@ -256,8 +268,9 @@ class BlockedClients:
         while self.ready:
             place = next(iter(self.ready))
             del self.ready[place]
-            if place in self._by_key:
-                self._serve_key(place, self._by_key[place])
+            waiters = self._by_key.get(place)
+            if waiters and not (self.on_lane is not None and self.on_lane.serve_key(place, waiters)):
+                self._serve_key(place, waiters)
 
     def _serve_key(self, place: Place, waiters: Waiters) -> None:
         """The walk ends as soon as every need of the remaining clients is known to be unmet."""
@@ -276,7 +289,7 @@ class BlockedClients:
             if self._is_locked(blocked):
                 self.deferred[place] = None
                 return
-            if self.serve_on_lane is not None and self.serve_on_lane(session, blocked):
+            if self.on_lane is not None and self.on_lane.serve(session, blocked):
                 continue
             if self._must_wait(session, blocked):
                 self._remember(session, blocked, self._time.now + _RETRY_MS)
@@ -340,7 +353,8 @@ class BlockedClients:
         while (deadline := self.deadline) is not None and deadline <= now:
             _, _, session, blocked = heappop(self._deadlines)
             if blocked.deadline is not None and blocked.deadline <= now:
-                self.end(session, blocked.on_timeout)
+                if self.on_lane is None or not self.on_lane.time_out(session, blocked):
+                    self.end(session, blocked.on_timeout)
             elif self._must_wait(session, blocked) or (blocked.keys and self._is_locked(blocked)):
                 self._remember(session, blocked, now + _RETRY_MS)
             else:

@@ -232,8 +232,15 @@ class Messages:
         if self._round_open:
             self._round_open = False
             self._call.client = None
+            shared, data = None, b""  # the clients of a prefix get the same list of keys
             for client, keys in self.tracking.broadcasts():
-                self._invalidate(client, keys)
+                session = self._sessions[client]
+                if not session.resp3 or session.blocked is not None or self.tracking.clients[client].redirect:
+                    self._invalidate(client, keys)
+                    continue
+                if keys is not shared:
+                    shared, data = keys, encode(Push([b"invalidate", keys]), True)
+                self._send(session, data, last=True)
 
     def _wake_broadcast_client(self) -> None:
         """Wake a broadcast client, so that the node calls ``end_round``."""

@@ -8,19 +8,24 @@ cdef enum Shape:
 
 cdef bytes ALL_SERVED = b"\x01" * SLOT_COUNT, ASKS = GETACK
 cdef object MULTI = TABLE["multi"], EXEC = TABLE["exec"], SELECT = TABLE["select"], PUBLISH = TABLE["publish"]
+cdef object XGROUP = TABLE["xgroup"], SETID = TABLE["xgroup|setid"]
 
 
-cdef inline bint can_follow(Lane lane, Request *request) noexcept:
-    """Whether a request needs nothing of what ``PrimaryFeed`` or ``Replay`` does around a command."""
+cdef inline bint can_follow(Lane lane, Request *request) except -1:
+    """Whether a request needs nothing of what ``PrimaryFeed`` or ``Replay`` does around a command. XGROUP SETID, which
+    follows every delivery to a consumer group, gets the entry of its subcommand."""
+    if (<CommandEntry>request.known).command is XGROUP and request.count > 1 and is_word(&request.word[1], b"SETID", 5):
+        setid = lane.entry_of_command(SETID)
+        request.known = <PyObject *>setid
     cdef CommandEntry known = <CommandEntry>request.known
     if not known.fewest <= request.count <= known.most:
         return False
     if known.writes:
-        return known.keyed and not known.scripted
+        return (known.keyed and not known.scripted) or known.command is SETID
     return known.command is SELECT or (known.command is PUBLISH and not lane.replaying)
 
 
-cdef Shape transaction_at(Lane lane, const char *start, const char *end) noexcept:
+cdef Shape transaction_at(Lane lane, const char *start, const char *end) except *:
     """Look ahead from the end of a MULTI. Only a transaction that the lane can finish is begun."""
     cdef Word[FITTING_WORDS] words
     cdef Request request = new_request()
@@ -41,6 +46,7 @@ cdef Shape transaction_at(Lane lane, const char *start, const char *end) noexcep
 
 cdef int follow(Lane lane, Turn *turn, Request *request) except -1:
     """Apply a request. The reply is discarded, but an error is reported. A transaction collects in ``lane.ended``."""
+    cdef bint follows = can_follow(lane, request)
     cdef CommandEntry known = <CommandEntry>request.known
     cdef size_t before = lane.size
     cdef Shape shape = UNUSUAL
@@ -48,7 +54,7 @@ cdef int follow(Lane lane, Turn *turn, Request *request) except -1:
         if known.command is not EXEC:
             (<list>lane.ended).append((known.command, words_of(lane, request)))
             return 0
-    elif not can_follow(lane, request):
+    elif not follows:
         if not lane.replaying and request.end - request.start == len(ASKS) and not memcmp(request.start, <char *>ASKS, len(ASKS)):
             lane.propagation.asked = request.start
             return 0

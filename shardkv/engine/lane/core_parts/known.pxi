@@ -23,7 +23,7 @@ cdef class CommandEntry:
         self.event = None if command.module else EVENTS.get(command.name)
         self.tracked = not self.keyless and Flags.READONLY in command.flags and command.group != "scripting"
         self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"  # its reply differs
-        self.nests = self.keyed and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING)
+        self.nests = not self.keyless and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING)
         self.path = NULL
 
 

@@ -3,6 +3,8 @@
 cdef Py_ssize_t READERS = field_offset(InvalidationTable, b"_readers"), ITEMS = field_offset(InvalidationTable, b"items")
 cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes"), TRACKED_BYTES = field_offset(InvalidationTable, b"_bytes")
 cdef Py_ssize_t TRACKED_KEY_BYTES = KEY_BYTES, TWO_READERS_BYTES = TWO_READERS
+cdef Py_ssize_t WATCHED = field_offset(Watches, b"_by_key"), AWAITED = field_offset(BlockedClients, b"_by_key")
+cdef Py_ssize_t DB_INDEX = field_offset(Database, b"index")
 cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast"), OPTIN = field_offset(Tracking, b"optin")
 
 
@@ -62,8 +64,11 @@ cdef int run_reported(Lane lane, CommandEntry known, Request *request) except -1
     cdef bytes key = <bytes>request.key
     cdef PyObject *table = field_get(<PyObject *>lane.messages, MESSAGES.tracking)
     if key in lane.observed:
-        lane.watches.touched(<object>lane.db, key)
-        lane.waiting.touched(<object>lane.db, key)
+        place = (<object>field_get(lane.db, DB_INDEX), key)
+        if place in <dict>field_get(<PyObject *>lane.watches, WATCHED):
+            lane.watches.touched(<object>lane.db, key)
+        if place in <dict>field_get(<PyObject *>lane.waiting, AWAITED):  # ``BlockedClients.touched``
+            (<dict>field_get(<PyObject *>lane.waiting, READY))[place] = None
     if not lane.reports_changes:
         return DONE
     if PyDict_GetItemWithError(field_get(table, READERS), request.key) or not join_broadcasts(lane, table, key):

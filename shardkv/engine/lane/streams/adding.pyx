@@ -7,13 +7,13 @@ from xxhash import xxh3_128_digest
 
 from ....commands.streams.trimming import limit_of
 from ....values.movable_bytes cimport MovableBytes
-from ....values.pack_format cimport Encoded, encode_element, encode_integer
+from ....values.pack_format cimport Encoded, encode_element
 from ....values.stream_nodes import ENTRY_BYTES_MAX, Node
 from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
 from ..borrowed cimport (
     Py_None, Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    field_add, field_get, field_int, field_offset, field_set, type_of,
+    field_add, field_get, field_int, field_set, type_of,
 )
 from ..core cimport Lane
 from ..keyspace cimport used
@@ -21,8 +21,8 @@ from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
 from ..requests cimport Request, Word, integer, is_word, word
 from .entries cimport (
     ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS,
-    PyTuple_GET_ITEM, PyType_GenericAlloc, STREAM, TOP, find_entry, is_later, make_id, next_id, parse_id, read_id, text_of,
-    write_id,
+    PyTuple_GET_ITEM, PyType_GenericAlloc, RADIX, STREAM, TOP, cut_entries, find_entry, integer_size, is_later, make_id,
+    next_id, parse_id, read_id, text_of, write_id,
 )
 
 
@@ -32,15 +32,7 @@ cdef enum:
 
 cdef tuple last_fields = ()  #: of the stream that began last; many small streams with the same fields share them
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
-cdef Py_ssize_t RADIX = field_offset(StreamValue, b"_radix")
 cdef long BARE_NODE = Node(0, ()).size - 2  #: the size of a node without its fields and their number
-
-
-cdef inline long integer_size(long long number) noexcept:
-    """The bytes of an integer in a listpack."""
-    cdef Encoded encoded
-    encode_integer(&encoded, number)
-    return encoded.size
 
 
 cdef inline long text_size(const char *text, Py_ssize_t size) noexcept:
@@ -241,17 +233,11 @@ cdef bint trim_first_node(PyObject *held, long count) except -1:
     """``StreamValue.trim_length`` that deletes some of the first node's entries. False, with nothing changed, if it
     has no more than these."""
     cdef PyObject *node = PyList_GET_ITEM(field_get(held, NODES), 0)
-    cdef long left = field_int(node, NODE.count) - count, deleted = field_int(node, NODE.deleted)
     cdef Id first
-    cdef Py_ssize_t size = find_entry(node, count, &first) if left > 0 else -1
+    cdef Py_ssize_t size = find_entry(node, count, &first) if count < field_int(node, NODE.count) else -1
     if size < 0:
         return False
-    (<MovableBytes?><object>field_get(node, NODE.data)).cut(0, size)
-    field_set(node, NODE.count, left)
-    field_set(node, NODE.deleted, deleted + count)
-    field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))
-    field_add(held, HELD, -size)
-    field_add(held, LENGTH, -count)
+    cut_entries(held, node, 0, size, count)
     field_set(held, FIRST_ID, make_id(first))
     return True
 

@@ -2,6 +2,7 @@
 
 from cpython.object cimport PyObject, PyTypeObject
 
+from ....values.pack_format cimport Encoded, encode_integer
 from ..core cimport Lane
 from ..output cimport add_reply_bulk, digits
 from ..requests cimport Word
@@ -47,11 +48,17 @@ cdef enum:
     MANY = 4096  #: maximum entries per reply; larger ones are left to Python
 
 cdef PyObject *STREAM  #: the class
-cdef Py_ssize_t NODES, GROUPS, PRODUCERS, HELD, TOP, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED  #: its fields
+cdef Py_ssize_t NODES, GROUPS, PRODUCERS, HELD, TOP, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED, RADIX  #: its fields
 
 cdef struct NodeSlots:
     Py_ssize_t first, last, fields, count, deleted, data, size
 cdef NodeSlots NODE
+
+cdef enum:  #: an entry; UNREADABLE: its node is kept in Redis's form
+    ABSENT, PRESENT, UNREADABLE
+
+cdef struct Found:  #: where an entry is
+    Py_ssize_t node, begin, end
 
 
 cdef inline bint below(Id one, Id other) noexcept:
@@ -67,6 +74,13 @@ cdef inline Id next_id(Id id) noexcept:
 
 cdef inline bint is_later(Id id, Id than) noexcept:
     return id.ms > than.ms or (id.ms == than.ms and id.seq > than.seq)
+
+
+cdef inline long integer_size(long long number) noexcept:
+    """The bytes of an integer in a listpack."""
+    cdef Encoded encoded
+    encode_integer(&encoded, number)
+    return encoded.size
 
 
 cdef inline char *write_id(char *at, Id id) noexcept:
@@ -90,4 +104,8 @@ cdef bint parse_end(Word *text, Id *id, bint last) noexcept
 cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2
 cdef long add_reply_backwards(Lane lane, PyObject *held, Id start, Id end, long most) except -2
 cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2
+cdef int read_top(PyObject *held, Id *id) except -1
+cdef int look_up(PyObject *held, Id id, Found *found) except -1
+cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1
+cdef int delete_found(PyObject *held, Id id, Found *found) except -1
 cdef int lead(Lane lane, size_t before, char sign, long count) except -1

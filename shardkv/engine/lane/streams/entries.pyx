@@ -8,7 +8,7 @@ from ....values.stream_nodes import Node
 from ....values.streams import StreamValue
 from ..borrowed cimport (
     PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    field_get, field_int, field_offset,
+    Py_None, field_add, field_get, field_int, field_offset, field_set,
 )
 from ..core cimport Lane
 from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, digits, room
@@ -26,6 +26,7 @@ LAST_ID = field_offset(StreamValue, b"last_id")
 FIRST_ID = field_offset(StreamValue, b"first_id")
 MAX_DELETED = field_offset(StreamValue, b"max_deleted_id")
 ADDED = field_offset(StreamValue, b"entries_added")
+RADIX = field_offset(StreamValue, b"_radix")
 
 NODE.first = field_offset(Node, b"first")
 NODE.last = field_offset(Node, b"last")
@@ -205,6 +206,73 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
             low = middle
         middle = (low + high) >> 1
     return low
+
+
+cdef int read_top(PyObject *held, Id *id) except -1:
+    """``StreamValue.top_id``."""
+    top = <object>field_get(held, TOP) if field_get(held, TOP) != Py_None else (<object>held).top_id
+    return read_id(<PyObject *>top, id)
+
+
+cdef int look_up(PyObject *held, Id id, Found *found) except -1:
+    cdef PyObject *nodes = field_get(held, NODES)
+    cdef Entry entry
+    cdef Id first
+    if not PyList_GET_SIZE(nodes):
+        return ABSENT
+    found.node = node_of(nodes, id)
+    cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
+    cdef const unsigned char *start = packed(node)
+    if start == NULL:
+        return UNREADABLE
+    read_id(field_get(node, NODE.first), &first)
+    found.end = 0
+    for _ in range(field_int(node, NODE.count)):
+        found.begin, found.end = found.end, read_entry(start + found.end, first, &entry) - start
+        if not below(entry.id, id):
+            return ABSENT if below(id, entry.id) else PRESENT
+    return ABSENT
+
+
+cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1:
+    """Delete consecutive entries of a node, which are in these bytes."""
+    cdef long left = field_int(node, NODE.count) - count, deleted = field_int(node, NODE.deleted)
+    (<MovableBytes?><object>field_get(node, NODE.data)).cut(begin, end)
+    field_set(node, NODE.count, left)
+    field_set(node, NODE.deleted, deleted + count)
+    field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))
+    field_add(held, HELD, begin - end)
+    return field_add(held, LENGTH, -count)
+
+
+cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
+    """``StreamValue.delete`` of one entry, after ``look_up``. Returns 1."""
+    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
+    cdef Id other
+    cut_entries(held, node, found.begin, found.end, 1)
+    if not field_int(node, NODE.count):
+        del (<list>nodes)[found.node]
+        field_set(held, RADIX, None)
+    read_id(field_get(held, MAX_DELETED), &other)
+    if below(other, id):
+        field_set(held, MAX_DELETED, make_id(id))
+    if not field_int(held, LENGTH):
+        field_set(held, TOP, 0)
+        field_set(held, FIRST_ID, 0)
+        return 1
+    if field_get(held, TOP) != Py_None:
+        read_id(field_get(held, TOP), &other)
+        if not below(id, other):
+            field_set(held, TOP, None)
+    read_id(field_get(held, FIRST_ID), &other)
+    if not below(other, id):
+        node = PyList_GET_ITEM(nodes, 0)
+        if field_int(node, NODE.count) and find_entry(node, 0, &other) >= 0:
+            field_set(held, FIRST_ID, make_id(other))
+        else:
+            (<object>held)._settle()
+    return 1
 
 
 cdef long add_reply_forwards(Lane lane, PyObject *held, Id start, Id end, long most, Id *found) except -2:

@@ -7,12 +7,23 @@ from ..requests cimport Request, Word
 
 cdef struct Reading:
     long long most  #: entries, -1: any number
-    bint waits
+    bint waits  #: it blocks if there is nothing to read
+    long long timeout  #: of BLOCK, in milliseconds; -1 without that
     bint noack
     Word *group
     Word *consumer
     Word *key
     Word *id
+
+
+cdef inline bint is_retry(Request *request) noexcept:
+    """Whether a blocked client is being served. Its keys were counted as used when it blocked."""
+    return request.start == NULL
+
+
+cdef inline bint is_nested(Request *request) noexcept:
+    """Whether another command runs this one, which therefore has no bytes of its own and cannot block."""
+    return request.start != NULL and request.start == request.end
 
 
 cdef inline int add_reply_nothing(Lane lane) except -1:

@@ -8,8 +8,8 @@ from ..keyspace cimport miss, used
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from ..requests cimport Request, integer, is_word, word
 from .entries cimport (
-    ADDED, FIRST_ID, GROUPS, Id, LAST_ID, LENGTH, MAX_DELETED, NODES, PRODUCERS, STREAM, TOP, below, lead, next_id,
-    parse_end, parse_id, read_id, add_reply_backwards, add_reply_forwards, add_reply_id,
+    ADDED, FIRST_ID, GROUPS, Id, LAST_ID, LENGTH, MAX_DELETED, NODES, PRODUCERS, STREAM, below, lead, next_id,
+    parse_end, parse_id, read_id, read_top, add_reply_backwards, add_reply_forwards, add_reply_id,
 )
 
 
@@ -65,7 +65,7 @@ cdef bint parse_reading(Request *request, Reading *reading) noexcept:
     """Reads XREAD or XREADGROUP of one stream."""
     cdef long long number
     cdef int at = 1, end = request.count - 3
-    reading.most = -1
+    reading.most = reading.timeout = -1
     reading.waits = reading.noack = False
     reading.group = NULL
     while at < end:
@@ -77,7 +77,7 @@ cdef bint parse_reading(Request *request, Reading *reading) noexcept:
         elif is_word(&request.word[at], b"BLOCK", 5):
             if not integer(&request.word[at + 1], &number) or number < 0:
                 return False
-            reading.waits = True
+            reading.waits, reading.timeout = not is_nested(request), number
             at += 2
         elif is_word(&request.word[at], b"GROUP", 5) and at + 2 < end:
             reading.group = &request.word[at + 1]
@@ -110,7 +110,6 @@ cdef int xread(Lane lane, Request *request) except -1:
 
 cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
     cdef PyObject *held = request.value
-    cdef PyObject *top
     cdef size_t before = lane.size, begin
     cdef Id id, last
     cdef long count = 0
@@ -120,10 +119,7 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
         read_id(field_get(held, LAST_ID), &id)
     elif not parse_id(reading.id, &id, 0):
         return FALLBACK
-    top = field_get(held, TOP)
-    if top == Py_None:
-        return FALLBACK
-    read_id(top, &last)
+    read_top(held, &last)
     if field_int(held, LENGTH) and below(id, last):
         add_reply_stream(lane, reading.key)
         begin = lane.size
@@ -136,6 +132,8 @@ cdef int read_stream(Lane lane, Request *request, Reading *reading) except -1:
         return FALLBACK
     else:
         add_reply_nothing(lane)
+    if is_retry(request):
+        return DONE
     lane.hits += 2  # once for the position, once for the entries
     used(lane, request)
     return DONE
@@ -211,3 +209,4 @@ def install(Lane lane):
     lane.add_path("xrevrange", xrevrange)
     lane.add_path("xread", xread)
     lane.add_path("xinfo|stream", xinfo_stream)
+    lane.entry_of_command(lane.engine.commands.names.table["xread"]).nests = True
