@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Sequence
-from itertools import accumulate
+from itertools import accumulate, chain, compress, repeat
+from operator import add, sub
 from typing import Final
 
 #: Buckets of the fine part: ``fine[int(microseconds * FINE_SCALE)]``.
@@ -28,12 +29,14 @@ _FINE_BOUNDS: Final = list(range(_EIGHTH - 1, FINE * _EIGHTH, _EIGHTH))
 class Durations:
     """The histogram of one command."""
 
-    __slots__ = ("_bounds", "coarse", "fine")
+    __slots__ = ("_bounds", "_coarse_taken", "_fine_taken", "coarse", "fine")
 
     def __init__(self) -> None:
         self.fine: list[int] = []  #: empty until the first call
         self.coarse: dict[int, int] = {}  #: by upper bound; buckets are only added until ``reset``
         self._bounds: list[int] = []  #: the keys of ``coarse``, as they were last sorted
+        self._fine_taken: list[int] = []  #: the counts at the last ``add_new_to``
+        self._coarse_taken: list[int] = []
 
     def prepare(self) -> list[int]:
         """The fine part, ready to be added to."""
@@ -53,7 +56,19 @@ class Durations:
         """Clear in place, because the hot path keeps a reference to the list."""
         self.fine[:] = [0] * len(self.fine)
         self.coarse.clear()
-        self._bounds = []
+        self._bounds, self._fine_taken, self._coarse_taken = [], [], []
+
+    def add_new_to(self, total: Durations) -> None:
+        """Add the calls since this was last called to another histogram. Only changed buckets cost a step in Python."""
+        if self.fine != self._fine_taken:
+            total.fine = list(map(add, total.prepare(), map(sub, self.fine, self._fine_taken or repeat(0))))
+            self._fine_taken = self.fine.copy()
+        counts = list(self.coarse.values())
+        if counts != self._coarse_taken:
+            new = list(map(sub, counts, chain(self._coarse_taken, repeat(0))))
+            for place, count in zip(compress(self.coarse, new), filter(None, new), strict=True):
+                total.coarse[place] = total.coarse.get(place, 0) + count
+            self._coarse_taken = counts
 
     def _passed(self) -> tuple[list[int], list[int]]:
         """The buckets' upper bounds in nanoseconds, ascending, and the number of calls up to each."""

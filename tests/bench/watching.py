@@ -19,6 +19,8 @@ from tests.support.painted_cluster import paint, thirty_shards
 ROUNDS: Final = 200
 #: The number of distinct commands on a typical node.
 COMMANDS: Final = 40
+#: After a long time each has taken every time from a microsecond to a second, which fills all buckets.
+DURATIONS: Final = tuple(1.003**step for step in range(4700))
 #: Limit for one step, in microseconds.
 STEP_MOST: Final = 2000.0
 
@@ -33,12 +35,12 @@ class Work:
 
 
 def measure(progress: Callable[[str], None]) -> list[Work]:
-    """Run each task ``ROUNDS`` times, on an engine with widely spread command latencies."""
+    """Run each task ``ROUNDS`` times, on an engine whose latency histograms are full."""
     engine = EngineClient().engine
     paint(engine, thirty_shards())
     for command in list(TABLE.values())[:COMMANDS]:
         engine.statistics.stats.by_command[command.name].calls += 1
-        for microseconds in (1, 3, 10, 100, 3_000, 70_000):
+        for microseconds in DURATIONS:
             engine.statistics.stats.by_command[command.name].durations.add(microseconds)
     history = History()
     for second in range(KEPT + 1):

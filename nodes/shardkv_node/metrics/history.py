@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 from collections import deque
 from itertools import islice
-from operator import sub
 from typing import Any, Final, TypeAlias
 
 from shardkv.commands.server.info.memory import in_use
@@ -49,7 +48,6 @@ class History:
         self.next = 0
         self._samples: deque[bytes] = deque(maxlen=KEPT)
         self._before: tuple[float, Numbers] | None = None
-        self._durations = Durations()
 
     def sample(self, engine: Engine, now: float) -> None:
         """Record the activity since the last call, at monotonic time ``now``. The first call only sets the baseline."""
@@ -68,7 +66,7 @@ class History:
             facts["cpu_user"] + facts["cpu_sys"],
         ]
         before, self._before = self._before, (now, counters)
-        durations, self._durations = self._durations, _all_durations(engine)
+        durations = _new_durations(engine)
         if before is None or now <= before[0]:
             return
         passed = now - before[0]
@@ -80,7 +78,7 @@ class History:
         row: list[Any] = [
             round(engine.time.now / 1000, 1),
             commands,
-            *_latency(_between(durations, self._durations)),
+            *_latency(durations),
             in_use(engine.context)[0],
             facts["rss"],
             len(engine.clients.sessions) - len(engine.replication.primary),
@@ -101,24 +99,12 @@ class History:
         return b"[" + b",".join(islice(self._samples, skipped, None)) + b"]"
 
 
-def _all_durations(engine: Engine) -> Durations:
-    """The durations of all commands together."""
+def _new_durations(engine: Engine) -> Durations:
+    """The durations of all commands since the last sample."""
     total = Durations()
-    each = [stats.durations for stats in engine.statistics.stats.by_command.values()]
-    total.fine = list(map(sum, zip(total.prepare(), *(one.fine for one in each if one.fine), strict=True)))
-    for durations in each:
-        for place, count in durations.coarse.items():
-            total.coarse[place] = total.coarse.get(place, 0) + count
+    for stats in engine.statistics.stats.by_command.values():
+        stats.durations.add_new_to(total)
     return total
-
-
-def _between(before: Durations, after: Durations) -> Durations:
-    """The durations added since the last sample, or all of them after a reset."""
-    passed = Durations()
-    passed.fine = list(map(sub, after.fine, before.fine))
-    passed.coarse = {place: count - before.coarse.get(place, 0) for place, count in after.coarse.items()}
-    fewer = min(passed.fine) < 0 or min(passed.coarse.values(), default=0) < 0 or before.coarse.keys() - after.coarse
-    return after if fewer else passed
 
 
 def _latency(durations: Durations) -> list[float | None]:
