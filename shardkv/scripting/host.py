@@ -34,6 +34,8 @@ from .port import ScriptPort
 
 #: Kept free for allocations by Lua and lupa between two checks.
 RESERVE: Final = 256 * 1024
+#: So many keys or arguments are passed quickly even if Lua gives them the same hash.
+FEW_WORDS: Final = 200
 #: One call of Lua into Python has fewer arguments than this.
 REFERENCES: Final = 8192
 #: Garbage under this is left to Lua's own collector.
@@ -86,6 +88,7 @@ class Sandbox:
         if quicken is None:
             self.fast_path = None
         compiled = None if self.fast_path is None else self.fast_path.libraries(self._lua)
+        self._make_table = None if compiled is None else compiled[b"own"][b"make_table"]
         options = self._lua.table_from(
             {
                 b"depth": DEPTH_MAX,
@@ -203,13 +206,18 @@ class Sandbox:
         if self._used() + size > self.api.ceiling and not self.has_room(size):
             return ScriptError("ERR not enough memory for the keys and arguments of the script")
         try:
-            result = self._run(function, resp3, self._lua.table_from(words[:keys]), self._lua.table_from(words[keys:]))
+            result = self._run(function, resp3, self._table_of(words[:keys]), self._table_of(words[keys:]))
         except LuaError as error:
             return self.aborted(str(error))
         kind = type(result)
         if kind is bytes or (kind is int and result != SATURATED) or result is None:
             return result
         return self.outcome(name, result)
+
+    def _table_of(self, words: list[bytes]) -> Any:
+        if len(words) <= FEW_WORDS or self.fast_path is None or self._make_table is None:
+            return self._lua.table_from(words)
+        return self.fast_path.string_table(self._make_table, words)
 
     def aborted(self, message: str) -> ScriptError:
         """The reply for an error that Lua raised outside of the script's own code."""

@@ -13,7 +13,11 @@ class FastPath(Protocol):
 
     def libraries(self, runtime: Any) -> Any:
         """A Lua table of the compiled functions by library and name; None if unavailable. The library ``own`` has
-        ``compile_json(cjson, settings, null)``, and ``pace(hook)``, which wraps the instruction hook."""
+        ``compile_json(cjson, settings, null)``, ``pace(hook)``, which wraps the instruction hook, and
+        perhaps ``make_table``."""
+
+    def string_table(self, make: Any, strings: list[bytes]) -> Any:
+        """A Lua table of these strings, in linear time even if their hashes are equal. ``make`` is ``make_table``."""
 
     def set_ceiling(self, ceiling: float) -> None:
         """Set the memory usage below which small values need no check."""

@@ -29,6 +29,7 @@ IDLE: Final = 1000
 ARGUMENTS: Final = 10_000
 #: Requests in one script, transaction or pipeline.
 _BATCH: Final = 50
+_MEGABYTE: Final = "m" * 1_000_000
 _SCRIPT: Final = """
 local at = 1
 while ARGV[at] do
@@ -149,7 +150,7 @@ def _words(line: str, number: int) -> Words:
     """As in ``sweep.REQUESTS``. Further, ``<MB>`` is a megabyte, and what follows ``...`` is repeated to 10,000
     arguments, with ``@`` for the number of the repetition."""
     head, _, tail = line.replace("#", str(number + 1)).partition(" ... ")
-    words = [word.replace("_", " ").replace("<MB>", "m" * 1_000_000) for word in head.split()]
+    words = [word.replace("_", " ").replace("<MB>", _MEGABYTE) for word in head.split()]
     for turn in range(ARGUMENTS // len(tail.split()) if tail else 0):
         words += tail.replace("@", str(turn + 1)).split()
     return words

@@ -38,8 +38,11 @@ REQUESTS = (
     "SET a 1", "SET a 2 PX 15", "GET a", "MGET a b", "INCR a", "PTTL a", "EXISTS a h", "DEL a h", "HSET h f 1",
     "HGET h f", "OBJECT ENCODING h", "RPUSH l 1", "BLPOP l 0.02", "DBSIZE", "SWAPDB 0 1", "FLUSHDB", "HELLO 3",
     "EVAL return(redis.call('incr',KEYS[1])) 1 a", "EVAL return(redis.call('get',KEYS[1])) 1 a", "SCRIPT FLUSH",
+    "XGROUP CREATE x g 0 MKSTREAM",
+    "EVAL #!lua\0return(1) 0", "EVAL #!lua\1flags=allow-oom\0return(redis.call('incr','a')) 0",
     "PUBLISH c m", "PING", "LMOVE l m LEFT LEFT",
 )  # fmt: skip
+_BLANKS = {0: "\n", 1: " "}  #: inside a word
 
 
 def history(seed: int) -> Iterator[tuple[int, str]]:
@@ -58,7 +61,7 @@ def transcript(seed: int, way: str) -> Iterator[object]:
     lane = make_lane(kv.engine, None, lambda: 0.0) if way == "lane" else None
     kv.engine.readiness.object_if(Objection.NO_QUORUM, way == "gates")  # without a cluster it refuses nothing
     for number, request in history(seed):
-        client, words = clients[number], request.encode().split()
+        client, words = clients[number], [word.translate(_BLANKS).encode() for word in request.split()]
         if lane is None or lane.feed(client.session, wire.request(*words)):
             client.send(*words)
         kv.engine.replication.downstream.check_min_replicas()

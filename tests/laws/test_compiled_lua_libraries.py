@@ -193,6 +193,21 @@ def test_no_size_and_no_error_needs_the_python_versions(clients, script):
     assert not calls
 
 
+@pytest.mark.parametrize("count", [300, 5000])
+def test_many_arguments_with_equal_hashes_stay_one_string_each(clients, count):
+    """Lua compares strings by their addresses, so an argument must be the string that a script would make."""
+    script = """
+        local distinct, seen = 0, {}
+        for i, word in ipairs(ARGV) do
+          if (word:sub(1, 9) .. word:sub(10)) ~= word then return -i end
+          distinct, seen[word] = distinct + (seen[word] and 0 or 1), true
+        end
+        return distinct + (ARGV[200] == KEYS[1] and 0 or 0.5e9) -- """ + str(count)
+    words = [f"{number % (count - 50):0140}" for number in range(count)]
+    for turn in range(2):  # each text is a new script, which Python starts; the second finds the strings of the first
+        assert clients[0]("EVAL", f"{script} {turn}", 1, words[199], *words) == count - 50
+
+
 def test_gmatch_does_not_take_the_analysis_of_another_pattern(clients):
     script = "local s = string.rep('b', 3000) s:find('ga*b*c*') for run in s:gmatch('a*b*c*') do return #run end"
     assert clients[1]("EVAL", script, 0) == 3000

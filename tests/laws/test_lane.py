@@ -91,6 +91,7 @@ REQUEST = st.one_of(
     request(b"PEXPIREAT", ANY, NUMBER | named(b"99999999999999")),
     request(named(b"EXPIRE", b"PEXPIRE"), ANY, NUMBER, named(b"NX", b"XX", b"GT", b"LT", b"no")),
     request(named(b"ECHO", b"echo"), TEXT),
+    joined(request(named(b"MGET", b"MSET", b"DEL", b"EXISTS", b"TOUCH")), st.lists(NAME, min_size=130, max_size=131)),
     request(named(b"STRLEN", b"GETEX", b"DECR", b"GETDEL"), NAME),
     request(b"MGET", ANY, NAME, ANY),
     request(b"SET", NAME, TEXT, named(b"EX", b"px", b"PX", b"EXAT"), NUMBER),

@@ -156,6 +156,15 @@ cdef inline bint has_locks(Lane lane) except -1:
     return len(lane.locked) or len(<dict>lane.engine.sharding.locks.holds)
 
 
+cdef inline bint is_gated(Lane lane, CommandEntry known, Request *request) except -1:
+    """Whether a state of the node or the client may have to refuse a request. Most scripts may start on a full node."""
+    if not known.traits & lane.gated:
+        return False
+    if not known.scripted or lane.gated != TAKES_MEMORY or request.count < known.fewest:
+        return True
+    return lane.engine.scripts.store.takes_memory(<object>lane.session, known.command, words_of(lane, request))
+
+
 cdef class Lane(Keyspace):
     """The lane of one engine. It calls these methods of ``host``:
 
@@ -488,7 +497,7 @@ cdef class Lane(Keyspace):
         cdef CommandEntry known = <CommandEntry>request.known
         if self.applying_stream:
             return self.follow(turn, request)
-        if known.traits & self.gated or (
+        if is_gated(self, known, request) or (
             known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
         ):
             return perform(self, turn, words_of(self, request))
@@ -496,7 +505,7 @@ cdef class Lane(Keyspace):
             return self.record_call(turn, request, before)
         if is_elsewhere(self, known, request) and self.forward(self, turn, request):
             return 0
-        if self.gated or self.slot_counts is not None or (self.routing and has_locks(self)):
+        if self.gated & NOT_A_READ or self.slot_counts is not None or (self.routing and has_locks(self)):
             return perform(self, turn, words_of(self, request))
         return call_plain(self, turn, request)
 

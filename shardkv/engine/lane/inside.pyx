@@ -284,6 +284,12 @@ cdef class LaneNestedCalls:
 
         return libraries(runtime, self.library)
 
+    def string_table(self, make, strings):
+        """See ``FastPath.string_table``."""
+        from .lua_libraries import string_table
+
+        return string_table(make, strings)
+
 
 # ---- Lua's side
 

@@ -17,6 +17,7 @@ from ..cluster.restore_asking import ordinary_value
 from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, field_get, field_offset
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, is_reported, table_at, used
+from .many_keys cimport drop_keys, make_keys, seek_keys
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
 from .requests cimport Request, Word, clear_requests, integer, is_word, new_request, word
 
@@ -48,18 +49,35 @@ cdef inline int count_lookup(Lane lane, Request *request) except -1:
     return DONE
 
 
+cdef int count_existing(Lane lane, Request *request, bint touches) except -1:
+    cdef Request[KEYS_MAX] few
+    cdef int i, found = 0, count = request.count - 1
+    cdef Request *keys = make_keys(request, few, count)
+    try:
+        if not seek_keys(lane, keys, 1, count):
+            return FALLBACK
+        for i in range(count):
+            found += keys[i].value != NULL
+        if found < count and lane.inspected:
+            return FALLBACK  # a miss may need a notification
+        for i in range(count if touches else 0):
+            if keys[i].value != NULL:
+                used(lane, &keys[i])
+    finally:
+        drop_keys(keys, count)
+    lane.hits += found
+    lane.misses += count - found
+    return add_reply_integer(lane, found)
+
+
 cdef int exists(Lane lane, Request *request) except -1:
-    if request.count != 2 or not count_lookup(lane, request):
-        return FALLBACK
-    return add_reply_integer(lane, request.value != NULL)
+    if request.count != 2:
+        return count_existing(lane, request, False)
+    return count_lookup(lane, request) and add_reply_integer(lane, request.value != NULL)
 
 
 cdef int touch(Lane lane, Request *request) except -1:
-    if request.count != 2 or not count_lookup(lane, request):
-        return FALLBACK
-    if request.value != NULL:
-        used(lane, request)
-    return add_reply_integer(lane, request.value != NULL)
+    return count_existing(lane, request, True)
 
 
 cdef int type_(Lane lane, Request *request) except -1:
@@ -90,24 +108,21 @@ cdef int ttl(Lane lane, Request *request) except -1:
 
 
 cdef int delete_many(Lane lane, Request *request) except -1:
-    cdef Request[KEYS_MAX] keys
+    cdef Request[KEYS_MAX] few
     cdef int i, deleted = 0, count = request.count - 1
-    if count > KEYS_MAX or is_reported(lane, request):
+    if is_reported(lane, request):
         return FALLBACK
-    clear_requests(keys, count)
-    keys[0] = request[0]
+    cdef Request *keys = make_keys(request, few, count)
     try:
-        for i in range(1, count):
-            if not lane.seek_entry(&keys[i], &request.word[i + 1]) or (lane.clustered and keys[i].slot != request.slot):
-                return FALLBACK
+        if not seek_keys(lane, keys, 1, count):
+            return FALLBACK
         for i in range(count):
             lane.locate(&keys[i])  # the same key may be given twice
             if keys[i].value != NULL:
                 lane.remove(&keys[i])
                 deleted += 1
     finally:
-        for i in range(1, count):
-            Py_XDECREF(keys[i].key)
+        drop_keys(keys, count)
     if deleted:
         lane.add_dirty(deleted)
         lane.propagate(request.start, request.end - request.start)

@@ -9,12 +9,12 @@ from libc.limits cimport INT_MAX, LLONG_MIN
 from libc.math cimport NAN, copysign, floor, isfinite, isnan, signbit
 from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
-from libc.stdlib cimport strtod
+from libc.stdlib cimport calloc, free, strtod
 from libc.string cimport memchr, memcmp, memcpy, memset, strlen, strncasecmp, strncmp, strpbrk
 from posix.time cimport CLOCK_MONOTONIC, clock_gettime, timespec
 
 from .lua cimport *
-from .output cimport digits
+from .requests cimport Word, digits
 
 cdef extern from "string.h":
     void *memmem(const void *text, size_t size, const void *wanted, size_t length) noexcept nogil
@@ -25,6 +25,8 @@ cdef enum:
     WORK = 64 * 1024  #: units between two checks; a unit is a byte that is copied, or a step of the matcher
     VALUE = 128  #: units for a value: strings and keys with equal hashes make Lua search long chains
     FIRST_BYTES = 2048
+    GC_STOP = 0
+    GC_RESTART = 1
     HOOK_NANOSECONDS = 1000 * 1000
 
 cdef struct Shared:  #: by the functions of one interpreter
@@ -165,6 +167,7 @@ include "lua_library_parts/msgpack.pxi"
 include "lua_library_parts/struct.pxi"
 include "lua_library_parts/numbers.pxi"
 include "lua_library_parts/patterns.pxi"
+include "lua_library_parts/strings.pxi"
 
 
 # ---- installing
@@ -193,6 +196,8 @@ cdef int open_libraries(lua_State *L) noexcept nogil:
     add_library(L, b"own")
     add(L, b"pace", pace, 0)
     add(L, b"compile_json", compile_json, 0)
+    if has_known_layout(L):
+        add(L, b"make_table", make_table, 0)
     add_library(L, b"cmsgpack")
     add(L, b"pack", msgpack_pack, 0)
     add(L, b"unpack", msgpack_unpack, 0)

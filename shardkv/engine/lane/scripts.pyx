@@ -54,6 +54,7 @@ cdef struct Launch:
     int keys, count
 
 cdef int NO_WRITES = ScriptFlags.NO_WRITES, NO_CLUSTER = ScriptFlags.NO_CLUSTER, COMPATIBLE = ScriptFlags.COMPATIBLE
+cdef int ALLOW_OOM = ScriptFlags.ALLOW_OOM
 cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS
 cdef object NOT_SIMPLE = object()
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
@@ -164,7 +165,7 @@ cdef tuple results_above(lua_State *L, int base):
 
 @cython.final
 cdef class Launcher:
-    """The function of one script command, for sessions of the lane on a calm node. Errors are left to ``plain``."""
+    """The function of one script command, for sessions of the lane on a calm or full node. Errors are left to ``plain``."""
 
     cdef Lane lane
     cdef Source source
@@ -198,7 +199,7 @@ cdef class Launcher:
         launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
         if (
             not launch.handle
-            or not self.readiness.calm
+            or not (self.readiness.calm or (self.lane.full and self.lane.calm and self.lane.slot_counts is None and not self.lane.routing))
             or self.readiness.is_replica
             or field(session, SCRIPT_DEBUG)
             or (flags & NO_CLUSTER and self.lane.clustered)
@@ -280,19 +281,20 @@ cdef class Launcher:
         if self.lane.clustered and launch.keys:
             slot = slot_of(text_of(item_of(launch.words, 3)), size_of(item_of(launch.words, 3)))
         cdef bint read_only = self.read_only or flags & NO_WRITES != 0
-        cdef bint free = not self.lane.routing and not field(session, RESTRICTED)
+        cdef bint starved = self.lane.full and not flags & ALLOW_OOM
+        cdef bint free = not starved and not self.lane.routing and not field(session, RESTRICTED)
         cdef bint anywhere = journal is None and (not self.lane.routing or flags & CROSSES_SLOTS != 0)
         cdef bint direct = anywhere or slot != ANY_SLOT
         run = PyType_GenericAlloc(<PyTypeObject *>(FUNCTION_RUN if self.source == BY_NAME else SCRIPT_RUN), 0)
         cdef tuple fields = (  # in the order of their declaration
             name, words, session, self.stopwatch(), declared, read_only, free, direct, False,
-            None if slot == ANY_SLOT else slot, False, False, None, False, journal, False,
+            None if slot == ANY_SLOT else slot, starved, False, None, False, journal, False,
         )
         for i in range(len(fields)):
             field_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
         self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
-        self.inside.begin(run, direct, read_only, False)
+        self.inside.begin(run, direct, read_only, starved)
         if not anywhere:
             self.inside.only_slot = slot
         self.inside.journal = journal

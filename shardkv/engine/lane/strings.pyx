@@ -8,6 +8,7 @@ from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT, EMBEDDED_MAX, Entry, 
 from .borrowed cimport Py_XDECREF, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
 from .core cimport Lane
 from .keyspace cimport KEYS_MAX, miss, used
+from .many_keys cimport drop_keys, make_keys, seek_keys
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, clear_requests, integer, is_word, word
 
@@ -94,18 +95,13 @@ cdef int strlen(Lane lane, Request *request) except -1:
 
 
 cdef int mget(Lane lane, Request *request) except -1:
-    cdef Request[KEYS_MAX] others
+    cdef Request[KEYS_MAX] few
     cdef int i, count = request.count - 1
     cdef bint fine = True
-    if count > KEYS_MAX or (lane.clustered and count > 1):
-        return FALLBACK
-    clear_requests(others, count)
-    others[0] = request[0]
+    cdef Request *others = make_keys(request, few, count)
     try:
-        lane.fetch_ahead(others, &request.word[1], 1, count)
-        for i in range(1, count):
-            if not lane.seek_entry(&others[i], &request.word[i + 1]):
-                return FALLBACK
+        if not seek_keys(lane, others, 1, count):
+            return FALLBACK
         for i in range(count):
             fine = fine and is_small(&others[i]) and not (others[i].value == NULL and lane.inspected)
         if not fine:
@@ -120,8 +116,7 @@ cdef int mget(Lane lane, Request *request) except -1:
                 used(lane, &others[i])
                 add_reply_string(lane, &others[i])
     finally:
-        for i in range(1, count):
-            Py_XDECREF(others[i].key)
+        drop_keys(others, count)
     return DONE
 
 
@@ -251,17 +246,15 @@ cdef int setnx(Lane lane, Request *request) except -1:
 
 
 cdef int mset(Lane lane, Request *request) except -1:
-    cdef Request[KEYS_MAX] others
+    cdef Request[KEYS_MAX] few
     cdef int i, count = request.count // 2
-    if not request.count & 1 or count > KEYS_MAX or (lane.clustered and count > 1):
+    if not request.count & 1:
         return FALLBACK
-    clear_requests(others, count)
-    others[0] = request[0]
+    cdef Request *others = make_keys(request, few, count)
     try:
-        lane.fetch_ahead(others, &request.word[1], 2, count)
+        if not seek_keys(lane, others, 2, count):
+            return FALLBACK
         for i in range(count):
-            if i and not lane.seek_entry(&others[i], &request.word[2 * i + 1]):
-                return FALLBACK
             if others[i].timed or not is_small(&others[i]):
                 return FALLBACK
         for i in range(count):
@@ -271,8 +264,7 @@ cdef int mset(Lane lane, Request *request) except -1:
             used(lane, &others[i])
         lane.changed(request, count)
     finally:
-        for i in range(1, count):
-            Py_XDECREF(others[i].key)
+        drop_keys(others, count)
     return add_reply(lane, b"+OK\r\n", 5)
 
 

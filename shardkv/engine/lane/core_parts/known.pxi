@@ -31,8 +31,8 @@ cdef int traits_of(command, bint keyed) except -1:
     cdef int traits = 0
     if not keyed or command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) != Flags.READONLY:
         traits |= NOT_A_READ
-    if command.is_write or command.flags & Flags.MAY_REPLICATE or command.name in ("exec", "ping"):  # PING shows disk faults
-        traits |= MAY_WRITE
+    if command.is_write or command.runs_script or command.flags & Flags.MAY_REPLICATE or command.name in ("exec", "ping"):
+        traits |= MAY_WRITE  # PING shows a disk fault
     if command.flags & Flags.DENYOOM or command.runs_script or command.name == "exec":
         traits |= TAKES_MEMORY
     return traits

@@ -21,7 +21,7 @@ cdef int call_plain(Lane lane, Turn *turn, Request *request) except -1:
         command = subcommand_of(known, words) or lane.look_up(words)
         known = None if command is None else lane.entry_of_command(command)
         if known is not None and known.fewest <= request.count <= known.most:
-            if not is_permitted(lane, turn.session, known, request):
+            if known.traits & lane.gated or not is_permitted(lane, turn.session, known, request):
                 return perform(lane, turn, words)
             # A command with an unusual name (rename-command) comes this way too, without the key that its path needs.
             if known.path != NULL and not known.keyed:
