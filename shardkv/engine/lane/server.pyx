@@ -203,7 +203,7 @@ def install(Lane lane):
     lane.add_path("time", time)
     lane.add_path("dbsize", dbsize)
     lane.add_path("select", select)
-    for name in ("select", "time", "echo"):
+    for name in ("select", "echo"):
         lane.entry_of_command(lane.engine.commands.names.table[name]).nests = True
     lane.add_path("client|id", client_id)
     lane.add_path("client|info", client_info)
