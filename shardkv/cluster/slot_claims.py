@@ -46,6 +46,8 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
         core.peers[sender].unclaimed = node.slots & ~claimed
         if core.view.taken and not header.mflags & UNSETTLED:
             core.view = core.view.released_by(sender, claimed)
+    if not claimed and _name_failed_owner(core, node, link):
+        return False
     if claimed == speaks_for.slots:
         if node.is_primary:
             settle_losses(core, node)
@@ -114,6 +116,17 @@ def _correct(core: Core, claimant: NodeId, epoch: int, claimed: int, link: int) 
             core.send(link, Update(core.header, owner.id, owner.config_epoch, pack_bitmap(owner.slots)))
             return True
     return False
+
+
+def _name_failed_owner(core: Core, sender: Node, link: int) -> bool:
+    """Send ``Update`` to a replica of this shard that knows no owner of the shard's slots, if that owner has failed and
+    cannot say so itself. Late messages can leave a replica in that state, and it may be the only one that can take
+    over."""
+    owner = core.view.my_shard_primary
+    if not (sender.is_replica and owner.failing and owner.slots and sender.shard_id == owner.shard_id):
+        return False
+    core.send(link, Update(core.header, owner.id, owner.config_epoch, pack_bitmap(owner.slots)))
+    return True
 
 
 def receive_update(core: Core, update: Update) -> None:

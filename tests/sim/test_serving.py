@@ -10,7 +10,7 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster import gossip, serving
+from shardkv.cluster import gossip, serving, slot_claims
 from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
@@ -215,6 +215,20 @@ def winner_dies_before_the_old_primary_has_heard_of_it(seed):
     assert expect_service(world) < float("inf")
 
 
+def late_messages_hide_the_failed_primary(seed):
+    """The last in-sync copy takes the dead primary for a replica of the other node, which it follows too."""
+    world = three_hosts(seed)
+    world.crash("n1")
+    until_in_sync(world, 2)
+    world.crash("n0")
+    world.wait(0.1)
+    core, (dead, other, member) = world.machine("n2")._core, map(world.id, NODES)
+    core.view = core.view.follow(dead, other).follow(member, other)
+    world.restart("n1")
+    world.wait(2 * NODE_TIMEOUT)
+    assert expect_service(world) < float("inf")
+
+
 def only_one_copy_is_left(seed):
     world = three_hosts(seed, replicas=1, min_replicas=1)
     world.freeze("n1", 10 * NODE_TIMEOUT)
@@ -303,6 +317,7 @@ RULES = [
     (second_node_returns_after_the_primary_has_died, disable(election, "guarding_set", None)),
     (copy_has_missed_its_admission, disable(comparison, "_compare_without_primary", None)),
     (winner_dies_before_the_old_primary_has_heard_of_it, disable(serving, "follow_failed_heir", None)),
+    (late_messages_hide_the_failed_primary, disable(slot_claims, "_name_failed_owner", False)),
     (only_one_copy_is_left, count_lag),
     (disks_are_slow, fix_the_round),
     (disks_are_slow, claim_for_a_second),
