@@ -35,6 +35,13 @@ LONGEST = 4.0  # node timeouts that a fault lasts, at most
 Undo = Callable[[], object]
 
 
+def _stall(server: Server) -> None:
+    """Stop a node for so short a time that it only leaves the in-sync set, if another replica is faster."""
+    server.pause()
+    time.sleep(0.2)
+    server.resume()
+
+
 class Storm:
     """Injects faults at times and on nodes chosen by ``rng``."""
 
@@ -86,6 +93,7 @@ class Storm:
             "killed": (server.kill, lambda: self._world.start(server)),
             "ended in good order": (server.terminate, lambda: self._world.start(server)),
             "frozen": (server.pause, server.resume),
+            "stalled": (lambda: _stall(server), lambda: None),
             "told to take over": (lambda: self._tell(server, "CLUSTER", "FAILOVER"), lambda: None),
             "told to rewrite its AOF": (lambda: self._tell(server, "BGREWRITEAOF"), lambda: None),
         }

@@ -32,7 +32,7 @@ class Deployment:
 _SINGLE_ENDPOINT: Final = {"cluster_proxy": "yes", "cluster_proxy_cross_slot": "yes"}
 DEPLOYMENTS: Final = {
     "quorum": Deployment(3, 1, _SINGLE_ENDPOINT | {"durability": "quorum"}),
-    "endpoint": Deployment(1, 2, {"durability": "quorum", "shutdown_on_sigterm": "failover"}, "endpoint-port"),
+    "endpoint": Deployment(1, 2, {"durability": "quorum", "min_replicas_to_write": 1}, "endpoint-port"),
     "disk": Deployment(3, 0, _SINGLE_ENDPOINT),
 }
 

@@ -16,7 +16,12 @@ from . import queues, writes
 from .deployments import KINDS, deployed
 
 #: The longest pause of shardkv's clients, in seconds.
-PAUSES: Final = {"kill -9 of the primary's host": 3.0, "SIGTERM of the primary": 0.2}
+PAUSES: Final = {
+    "kill -9 of the primary's host": 3.0,
+    "kill -9: primary, slow replica": 3.0,
+    "kill -9: the faster replica": 0.3,
+    "SIGTERM of the primary": 0.2,
+}
 
 
 def main() -> int:

@@ -20,6 +20,8 @@ from .deployments import HOSTS, NAME, Trio
 WARM: Final = 1.0
 OUTAGE: Final = 4 * NODE_TIMEOUT_MS / 1000
 PATIENCE: Final = 0.3
+#: Seconds for which a slow replica stands still.
+STALL: Final = 0.1
 
 
 def _writer(trio: Trio, host: int) -> Writer:
@@ -54,6 +56,15 @@ def freeze_host(trio: Trio, host: int) -> None:
         time.sleep(seconds)
 
 
+def lose_host_beside_a_slow_one(trio: Trio, host: int) -> None:
+    """Another replica has just stood still, so under ``durability quorum`` it is a standby."""
+    slow = trio.servers[min({0, 1, 2} - {host, trio.primary()})]
+    slow.pause()
+    time.sleep(STALL)
+    slow.resume()
+    lose_host(trio, host)
+
+
 def cut_host_off(trio: Trio, host: int) -> None:
     trio.network.cut(HOSTS[host])
     time.sleep(OUTAGE)
@@ -84,6 +95,8 @@ def restart_all(trio: Trio, host: int) -> None:
 STORIES: Final[dict[str, tuple[Callable[[Trio, int], None], int]]] = {
     "kill -9 of the primary's host": (lose_host, 0),
     "kill -9 of a replica's host": (lose_host, 1),
+    "kill -9: primary, slow replica": (lose_host_beside_a_slow_one, 0),
+    "kill -9: the faster replica": (lose_host_beside_a_slow_one, 1),
     "SIGSTOP of the primary's host": (freeze_host, 0),
     "the primary's host cut off": (cut_host_off, 0),
     "the primary's host muted": (mute_host, 0),
