@@ -9,7 +9,7 @@ from typing import Final
 from shardkv.resp.request_bytes import pack_request
 from tests.support.processes import Node
 from tests.support.replication import replication
-from tests.support.sized_values import TYPES
+from tests.support.sized_values import TYPES, Words
 
 from .memory import resident
 from .pipelines import Pipelines
@@ -26,15 +26,19 @@ _BATCH: Final = 200
 _MARK: Final = b"########"
 
 
+def _requests(kind: str, key: bytes, size: int, rng: Random) -> list[Words]:
+    """Requests that fail if their key is evicted between them are sent as a transaction."""
+    requests = TYPES[kind](key, rng.randint(size * 9 // 10, size * 11 // 10), rng)
+    return [(b"MULTI",), *requests, (b"EXEC",)] if kind in ("count-min sketch", "top-k", "t-digest") else requests
+
+
 def highest_resident(kind: str, limit: int) -> int:
     """The most bytes that the node's process holds."""
     rng, highest, batches = Random(1), 0, 0
     with Node(save="", maxmemory=limit, maxmemory_policy="allkeys-lfu") as node, node.client() as client:
         for size, share in PHASES:
             keys = [b"%b:%d" % (_MARK, number) for number in range(_BATCH)]
-            requests = [
-                words for key in keys for words in TYPES[kind](key, rng.randint(size * 9 // 10, size * 11 // 10), rng)
-            ]
+            requests = [words for key in keys for words in _requests(kind, key, size, rng)]
             template, written, batch_bytes = b"".join(map(pack_request, requests)), 0, 0
             with Pipelines(node) as writer:
                 while written < share * limit:
