@@ -71,7 +71,11 @@ def measure(seconds: int, progress: Callable[[str], None]) -> list[list[Sample]]
             backlog = int(client.must("CONFIG", "GET", "repl-backlog-size")[1])
         began = time.monotonic()
         for second in count(1):
-            _write(cluster, rng, 2 * backlog // seconds)
+            try:
+                _write(cluster, rng, 2 * backlog // seconds)
+            except (OSError, AssertionError) as error:
+                error.add_note("\n".join(f"{host.place}:\n{host.log[-3000:]}" for host in cluster.hosts))
+                raise
             _scrape(cluster.hosts[second % 3])
             if time.monotonic() - began >= (len(samples) + 1) * seconds / _SAMPLES:
                 samples.append(list(map(_sample, cluster.hosts)))

@@ -16,7 +16,7 @@ PAGE: Final = 2048
 #: The most parts of a branch.
 FANOUT: Final = 32
 #: A document of up to this many bytes is kept in one block that compaction can move. Each use then copies it.
-MOVABLE_MAX: Final = 16 * 1024
+MOVABLE_MAX: Final = 8 * 1024
 #: Bytes of text that are parsed or joined without a pause.
 AT_ONCE: Final = 192 * 1024
 #: Levels of nesting that a client can store, as in Redis, and that a snapshot, an AOF or a primary can.
