@@ -81,7 +81,7 @@ def unfreed_values(kv: EngineClient, tag: bytes, count: int, size: int, rng: Ran
 
 
 def unfreed_database(kv: EngineClient, tag: bytes, count: int, size: int, rng: Random) -> None:
-    kv.raw("MSET", *(word for name in names(tag, max(count, 1100), min(size, 300)) for word in (name, name)))
+    kv.raw("MSET", *(word for name in names(tag, max(count, 1100), min(size, 300)) for word in (name, name + b".")))
     kv.raw("FLUSHDB")
 
 
