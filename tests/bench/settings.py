@@ -112,7 +112,7 @@ SETTINGS_BY_NAME: Final = {
     "groups": Setting(_things("XGROUP", "CREATE", "x", "idle@", "$")),
     "consumers": Setting(_things("XGROUP", "CREATECONSUMER", "x", "grp", "idle@")),
     "indexes": Setting(_things("FT.CREATE", "idle@", "PREFIX", "1", "idle:@:", "SCHEMA", "f", "TAG")),
-    "users": Setting(_things("ACL", "SETUSER", "idle@", "on", "nopass", "~idle:*", "+@read")),
+    "users": Setting(_things("ACL", "SETUSER", "idle@", "on", "nopass", "~idle:*", "+get")),
     "functions": Setting(_things("FUNCTION", "LOAD", _LIBRARY)),
 }
 
