@@ -47,12 +47,14 @@ class Registry:
     def __init__(self) -> None:
         self.libraries: dict[bytes, Library] = {}
         self.functions: dict[bytes, Function] = {}  #: by lower-case name
+        self._code_bytes = 0
 
     def copy(self) -> Registry:
         """Another registry with the same libraries."""
         other = Registry()
         other.libraries = dict(self.libraries)
         other.functions = dict(self.functions)
+        other._code_bytes = self._code_bytes
         return other
 
     def add(self, library: Library, *, replace: bool = False) -> None:
@@ -67,6 +69,7 @@ class Registry:
             self.remove(library.name)
         self.libraries[library.name] = library
         self.functions.update(library.functions)
+        self._code_bytes += len(library.code)
 
     def remove(self, name: bytes) -> bool:
         """Remove a library; False if there is none."""
@@ -75,14 +78,16 @@ class Registry:
             return False
         for function in library.functions:
             del self.functions[function]
+        self._code_bytes -= len(library.code)
         return True
 
     def clear(self) -> None:
         """Remove all entries."""
         self.libraries.clear()
         self.functions.clear()
+        self._code_bytes = 0
 
     @property
     def bytes(self) -> int:
         """About how much memory the libraries take outside Lua."""
-        return sum(len(library.code) + 200 * len(library.functions) for library in self.libraries.values())
+        return self._code_bytes + 200 * len(self.functions)
