@@ -43,6 +43,7 @@ from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
+from shardkv.replication.replica import State
 from shardkv.replication.stuck_link import OutageWatch
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
@@ -112,6 +113,7 @@ class ClusterNode:
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
         self._outages = OutageWatch()
+        self._redialled_for = (0, "")  #: the ballot of a leader
         self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
@@ -261,6 +263,7 @@ class ClusterNode:
         self._proxy.announce()
         self._forget_empty_strays()
         self._redial_if_stuck()
+        self._redial_if_led()
         still_idle()
         self._reactor.flush_woken()
         if self.machine.failover_pending or (self.machine.is_admitting and self.driver.persisted):
@@ -269,6 +272,17 @@ class ClusterNode:
     def _report_progress_soon(self) -> None:
         self._progress_needed.set()
         self._reactor.yield_soon()
+
+    def _redial_if_led(self) -> None:
+        """A new primary refuses replicas until it leads its shard. Its writes may wait for this one, so skip the pause
+        before the next attempt, once."""
+        view, link = self.machine.view, self._engine.replication.link
+        noted = view.in_sync.get(view.me.shard_id)
+        if link is None or link.state is not State.CONNECT or noted is None or not noted.number:
+            return
+        if noted.leader == view.me.primary and noted.ballot != self._redialled_for:
+            self._redialled_for = noted.ballot
+            self.redial()
 
     def _redial_if_stuck(self) -> None:
         """Replace a link to the primary that has not recovered from an outage, although the bus has."""
