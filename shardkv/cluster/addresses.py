@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from .bus.messages import Header
 from .bus.validation import valid_address
-from .core import Core
 from .effects import Follow
 from .events import Received
 from .nodes import NOADDR
 from .peers import Peer
+
+if TYPE_CHECKING:
+    from .core import Core
 
 
 def learn_own_address(core: Core, local_ip: str) -> None:

@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from ipaddress import ip_address
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply, Simple
 
-from .core import Core
 from .effects import CountKeys, Persist
 from .failover.manual_failover import fail_over
 from .failover.resignation import resign
+from .gossip import ban, lift_bans
 from .migration.handover import begin_taking, doubt
 from .migration.losses import hand_over, keep
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
@@ -49,8 +49,11 @@ from .orders import (
 from .publishing import send_publish
 from .slot_claims import announce, announce_soon, bump_without_consensus
 from .view import ClusterView
-from .voters.changes import set_voters
+from .voters.changes import abandon_change, set_voters
 from .voters.records import NO_LIST
+
+if TYPE_CHECKING:
+    from .core import Core
 
 
 def perform(core: Core, order: AdminCommand) -> Reply:
@@ -94,8 +97,7 @@ def _forget(core: Core, order: ForgetNode) -> Reply:
         raise ReplyError("ERR Can't forget my master!")
     if node in core.view.voter_list.ids:
         raise ReplyError("ERR Can't forget a voter. Remove it with CLUSTER SETVOTERS first")
-    core.forgotten[node] = core.now + core.settings.forget_ttl
-    core.remove_nodes([node])
+    ban(core, node, core.settings.forget_ttl)
     return OK
 
 
@@ -120,12 +122,12 @@ def _reset(core: Core, order: ResetNode) -> Reply:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.
     core.view = core.view.amend(me.id, shard_id=core.new_id())
-    core.losses.successor = None
-    core.losses.unclaimed.clear()
+    core.losses.forget()
     core.remove_nodes(list(core.peers))
-    core.forgotten.clear()
+    lift_bans(core)
     core.view = core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={})
-    core.view, core.change = core.view.but(voter_list=NO_LIST, holders={}), None
+    core.view = core.view.but(voter_list=NO_LIST, holders={})
+    abandon_change(core)
     if order.hard:
         fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id(), config_epoch=0)
         core.view = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, current_epoch=0, last_vote_epoch=0)
@@ -283,7 +285,7 @@ def _give_slots(core: Core, order: GiveSlots) -> Reply:
 def _lost_last(core: Core, owner: NodeId) -> None:
     """If this node lost its last slot, replicate the new owner once no keys are left."""
     if not core.view.me.slots and core.settings.allow_replica_migration:
-        core.losses.successor = owner
+        core.losses.lose_last_slot(owner)
         core.out.append(CountKeys(0))
 
 

@@ -14,10 +14,14 @@ its own address, a link without one cannot speak in its name.
 
 from __future__ import annotations
 
-from .core import Core
+from typing import TYPE_CHECKING
+
 from .events import Credential, LinkUp, Received
 from .nodes import HANDSHAKE
 from .peers import Peer
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _COMPLAIN_EVERY = 10.0
 _TIME_TO_PROVE = 1.0

@@ -1,7 +1,11 @@
 """The cluster machine's mutable state, shared by its modules, and basic operations on it.
 
-The rules are in other modules, which ``machine.py`` lists. Each keeps its own state in one record here. What they share
-is the current view, the peers, the effects collected so far and the header that every message carries.
+The rules are in other modules, which ``machine.py`` lists. A module keeps its state in a record here, whose class it
+defines, and only that module writes the record. Other modules read it, and call its methods.
+``tests/house/test_cluster_state.py`` checks that.
+
+All modules share three things: the current view, which is immutable and replaced as a whole, the ``Peer`` of each other
+node, and the effects that the current event has had so far.
 """
 
 from __future__ import annotations
@@ -13,20 +17,34 @@ from operator import or_
 from typing import TYPE_CHECKING
 
 from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, Header, Message, Pong
+from .discovery import Search
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
+from .failover.comparison import Comparison
+from .failover.election import Election
+from .failover.manual_failover import ManualFailover
 from .failover.position import Position
+from .failover.primary_watch import Watch
 from .failover.replica_staleness import ReplicaStaleness
-from .failover.state import Comparison, Election, ManualFailover, Resignation, Watch
-from .migration.state import Doubts, Losses, Strays, Succession
+from .failover.resignation import Resignation
+from .failure_detection import Health
+from .gossip import GossipRate
+from .migration.handover import Doubts
+from .migration.losses import Losses
+from .migration.strays import Strays
+from .migration.succession import Succession
 from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
-from .peers import Pace, Peer, Search
-from .phases import Health, Phase, Standing
+from .peers import Peer
+from .phases import Phase, Standing
 from .promises import Promises
-from .quorum.leadership import Leadership, Standbys
+from .quorum.durability import Standbys
+from .quorum.leading import Leadership
+from .quorum.selection import Selection
 from .replica_lag import ReplicaLag
 from .view import ClusterView
-from .voters.state import Change, Leases
+from .voters.changes import Change
+from .voters.leases import Leases
+from .write_lease import Partners
 
 if TYPE_CHECKING:
     from random import Random
@@ -42,7 +60,7 @@ class Core:
     """The machine's whole state. ``now`` is the time of the current event, ``out`` its effects so far."""
 
     def __init__(self, view: ClusterView, settings: Settings, rng: Random, now: float) -> None:
-        self.view = view
+        self.view = view.but(newborn=False)
         self.settings = settings
         self.rng = rng
         self.now = now
@@ -54,18 +72,21 @@ class Core:
         self.discovered = False
         # Who may serve
         self.standing = Standing(Phase.LOADING, "it is loading its data")
-        self.health = Health(now)
+        self.health = Health(now, newborn=view.newborn)
         self.watch = Watch(now)
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
         self.election = Election()
         self.manual = ManualFailover()
         self.resignation = Resignation()
-        self.comparison = Comparison(now, pending=bool(view.me.slots and view.shard_mates), electable_since=now)
+        must_compare = bool(view.me.slots and view.shard_mates) and not view.newborn
+        self.comparison = Comparison(now, pending=must_compare, electable_since=now)
         self.promises = Promises(view, now + settings.node_timeout)
         self.leases = Leases(owned_slots=view.me.owns_slots)
+        self.partners = Partners()
         self.change: Change | None = None
         self.leadership = Leadership()
+        self.selection = Selection()
         self.standbys = Standbys()
         # Slots that move
         self.succession = Succession()
@@ -81,7 +102,12 @@ class Core:
         self.inbound: dict[int, NodeId] = {}
         self.forgotten: dict[NodeId, float] = {}
         self.agenda: list[tuple[float, int, NodeId]] = []
-        self.pace = Pace(now, now, now)
+        self.gossip_rate = GossipRate(now)
+        self.next_random_ping = now
+        self.adopt_due = now
+        """When this replica next looks for a primary without replicas."""
+        self.news_due = float("inf")
+        """When this node next broadcasts its configuration."""
         self.refused_at = float("-inf")
         """When it was last logged that a node cannot join."""
         self.address_confirmed = False
@@ -110,7 +136,7 @@ class Core:
         peer = self.peers[node.id] = Peer(node.id, born=self.now, pong_received=self.now, fail_time=self.now)
         self.ids.append(node.id)
         if node.flags & PFAIL:
-            self.suspects[node.id] = None
+            self.add_suspect(node.id)
         self.schedule_check(peer, self.now)
 
     def remove_nodes(self, gone: list[NodeId]) -> None:
@@ -120,13 +146,21 @@ class Core:
             for link in (peer.link, peer.inbound):
                 if link is not None:
                     self.cut(link)
-            self.suspects.pop(node, None)
+            self.drop_suspect(node)
         self.ids = list(self.peers)
         self._deck.clear()
         for peer in self.peers.values():
             for node in gone:
                 peer.reports.pop(node, None)
         self.view = self.view.without(gone)
+
+    def add_suspect(self, node: NodeId) -> None:
+        """A node has got the flag PFAIL, so gossip must mention it."""
+        self.suspects[node] = None
+
+    def drop_suspect(self, node: NodeId) -> None:
+        """A node no longer has the flag PFAIL."""
+        self.suspects.pop(node, None)
 
     def recognise(self, temporary_id: NodeId, node: Node) -> Peer:
         """Replace a handshake node's temporary id with its real one."""
@@ -194,6 +228,11 @@ class Core:
         self.out.append(Disconnect(link))
         self.lose(link)
 
+    def add_inbound(self, peer: Peer, link: int) -> None:
+        """Record the link on which a peer sends its requests."""
+        peer.inbound = link
+        self.inbound[link] = peer.id
+
     def lose(self, link: int) -> None:
         """Record that a link has closed."""
         if link < 0:
@@ -241,24 +280,18 @@ class Core:
             self.log("notice", f"Clear FAIL state for node {primary} ({node.human_nodename}): it has a lease again.")
             self.view = self.view.flag(primary, off=FAIL)
 
-    def end_takeover(self) -> None:
-        """Forget a manual failover, on either side."""
-        if self.manual.ordered:
-            self.election.candidacy = None  # a vote that comes later is void: the primary may be writing again
-        self.manual = ManualFailover()
-
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
         if primary is None:
             self.view = self.view.promote(self.view.myself)
         else:
             self.view = self.view.follow(self.view.myself, primary)
-        self.strays.named = 0
+        self.strays.forget_primary()
         self.promises.take_back_all(self.view.myself)
-        self.election.called_until = 0.0
-        self.standbys = Standbys()
+        self.election.call(0.0)
+        self.standbys.forget()
         if self.manual.pausing_for is None:
-            self.end_takeover()  # it was meant for the former primary
+            self.manual.forget(self.election)  # it was meant for the former primary
         self.replica_staleness.forget()
         self.replica_lag.forget()
         self.out.append(Follow(primary))

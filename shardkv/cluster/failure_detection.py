@@ -7,13 +7,19 @@ accept it unchecked. Failed voters count towards the total, so two sides of a pa
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
 from .bus.messages import Fail
-from .core import Core
 from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
+from .view import ClusterView
 from .write_lease import leased_until
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _LOOK_AGAIN = 0.1
 _LOOK_SOON = 0.01
@@ -25,6 +31,24 @@ _SCAN_PAUSE = 100e-6
 after each change would starve all other work."""
 _REPORT_LIFE = 2
 """How long a failure report is valid, in node timeouts."""
+
+
+@dataclass(slots=True)
+class Health:
+    """What ``assess`` remembers."""
+
+    due: float
+    newborn: bool = False
+    """The cluster has never served a client, so this node cannot have missed any change."""
+    backed: bool = False
+    """Most voters are reachable, and no other node can have replaced this one."""
+    minority_until: float = -1e18
+    assessed: ClusterView | None = None
+    scan_paused_until: float = 0.0
+
+    def assess_at(self, time: float) -> None:
+        """Decide again at that time whether this node may serve."""
+        self.due = time
 
 
 def reports(core: Core, peer: Peer) -> int:
@@ -39,7 +63,8 @@ def reports(core: Core, peer: Peer) -> int:
 def suspect(core: Core, peer: Peer) -> None:
     """Mark a node PFAIL, or FAIL if that completes a majority."""
     core.view = core.view.flag(peer.id, on=PFAIL)
-    core.suspects[peer.id], peer.suspected_at = None, core.now
+    core.add_suspect(peer.id)
+    peer.suspected_at = core.now
     core.log("verbose", f"*** NODE {peer.id} possibly failing")
     mark_failed_if_agreed(core, peer)
 
@@ -56,7 +81,7 @@ def trust(core: Core, peer: Peer) -> None:
     flags = core.view.nodes[peer.id].flags
     if flags & PFAIL:
         core.view = core.view.flag(peer.id, off=PFAIL)
-        core.suspects.pop(peer.id, None)
+        core.drop_suspect(peer.id)
     elif flags & FAIL:
         clear_fail_if_safe(core, peer)
 
@@ -67,7 +92,7 @@ def trust_elected(core: Core, peer: Peer) -> None:
     if core.view.nodes[peer.id].flags & FAILING:
         core.log("notice", f"Clear FAIL state for node {peer.id}: it has taken over slots.")
         core.view = core.view.flag(peer.id, off=FAILING)
-        core.suspects.pop(peer.id, None)
+        core.drop_suspect(peer.id)
 
 
 def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
@@ -85,7 +110,7 @@ def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
 def mark_failed(core: Core, peer: Peer) -> None:
     """Set FAIL in place of PFAIL."""
     core.view = core.view.flag(peer.id, on=FAIL, off=PFAIL)
-    core.suspects.pop(peer.id, None)
+    core.drop_suspect(peer.id)
     peer.fail_time = core.now
 
 
@@ -148,10 +173,7 @@ def assess(core: Core) -> None:
     """Decide whether this node may serve clients, and when to check again (``core.health.due``)."""
     view, settings, now = core.view, core.settings, core.now
     core.health.due, core.health.backed = float("inf"), False
-    if view.me.owns_slots and not core.leases.owned_slots:
-        # Promotion by election or command also grants a lease.
-        core.leases.granted_until = now + settings.node_timeout
-    core.leases.owned_slots = view.me.owns_slots
+    core.leases.note_role(view.me.owns_slots, now + settings.node_timeout)
     waiting_from_start = core.started + settings.writable_delay
     if core.health.newborn:
         if _in_minority(core):

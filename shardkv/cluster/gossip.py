@@ -7,19 +7,32 @@ pong of the sender renews.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
 from .addresses import relocate
 from .bus.messages import GossipEntry, Meet, Ping, Pong
 from .bus.validation import valid_entry, valid_id
-from .core import Core
 from .failure_detection import receive_fail_report
 from .nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from .peers import Peer
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _TIME_TO_ANSWER = 0.25
 """Seconds for which a pending connect is not interrupted by an address from gossip."""
 _GOSSIP_PINGS_MAX = 32
 """Pings per second that may carry gossip. Bounds its cost at any cluster size."""
 _SILENT = PFAIL | UNKNOWN_YET
+
+
+@dataclass(slots=True)
+class GossipRate:
+    """How many pings with gossip were asked for since a time."""
+
+    since: float
+    pings: int = 0
 
 
 def ping(core: Core, peer: Peer) -> None:
@@ -44,10 +57,10 @@ def ping_without_gossip(core: Core, peer: Peer) -> None:
 def may_gossip(core: Core) -> bool:
     """Whether the next ping may carry gossip; only the first few per second do. Otherwise a node that joins a thousand
     others would spend seconds exchanging the same entries with each."""
-    if core.now >= core.pace.gossip_since + 1.0:
-        core.pace.gossip_since, core.pace.gossip_pings = core.now, 0
-    core.pace.gossip_pings += 1
-    return core.pace.gossip_pings <= _GOSSIP_PINGS_MAX
+    if core.now >= core.gossip_rate.since + 1.0:
+        core.gossip_rate.since, core.gossip_rate.pings = core.now, 0
+    core.gossip_rate.pings += 1
+    return core.gossip_rate.pings <= _GOSSIP_PINGS_MAX
 
 
 def notify_replicas(core: Core, primary: Node) -> None:
@@ -177,6 +190,16 @@ def apply_forgotten(core: Core, pairs: tuple[tuple[NodeId, float], ...]) -> None
     kept = (core.view.me.primary, *core.view.voter_list.ids)
     for node, seconds in pairs:
         if node in core.peers and node not in kept and valid_id(node) and 0 < seconds <= 3600:
-            core.forgotten[node] = core.now + seconds
             core.log("notice", f"Forgetting node {node} as another node did")
-            core.remove_nodes([node])
+            ban(core, node, seconds)
+
+
+def ban(core: Core, node: NodeId, seconds: float) -> None:
+    """Remove a node, and ignore gossip about it for so long."""
+    core.forgotten[node] = core.now + seconds
+    core.remove_nodes([node])
+
+
+def lift_bans(core: Core) -> None:
+    """Let all forgotten nodes join again."""
+    core.forgotten.clear()

@@ -12,14 +12,17 @@ handshake after max(T, 1 s), retrying every second until then. Also ping one of 
 from __future__ import annotations
 
 from heapq import heappop
+from typing import TYPE_CHECKING
 
-from .core import Core
 from .failure_detection import suspect
 from .gossip import may_gossip, notify_replicas, ping, ping_random_peer, ping_without_gossip
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .peers import Peer
 from .voters.leases import RENEWAL
 from .write_lease import partners
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _PING_EVERY = 1.0
 _GREET_EVERY = 1.0
@@ -30,8 +33,8 @@ _AGAIN = 0.01
 
 def tend(core: Core) -> None:
     """Run the checks that are due."""
-    if core.now >= core.pace.next_random_ping:
-        core.pace.next_random_ping = core.now + _PING_EVERY
+    if core.now >= core.next_random_ping:
+        core.next_random_ping = core.now + _PING_EVERY
         ping_random_peer(core)
     agenda = core.agenda
     while agenda and agenda[0][0] <= core.now:
@@ -45,7 +48,7 @@ def tend(core: Core) -> None:
 def _postpone(core: Core) -> None:
     """Move the next checks back where pongs have made them needless, which saves a wake-up for each."""
     agenda = core.agenda
-    while agenda and agenda[0][0] < core.pace.next_random_ping:
+    while agenda and agenda[0][0] < core.next_random_ping:
         due, _, node = agenda[0]
         peer = core.peers.get(node)
         if peer is not None and peer.due == due:
@@ -58,7 +61,7 @@ def _postpone(core: Core) -> None:
 
 def deadline(core: Core) -> float:
     """When ``tend`` is next due."""
-    return min(core.pace.next_random_ping, core.agenda[0][0]) if core.agenda else core.pace.next_random_ping
+    return min(core.next_random_ping, core.agenda[0][0]) if core.agenda else core.next_random_ping
 
 
 def link_up(core: Core, peer: Peer) -> None:

@@ -73,7 +73,7 @@ from .events import (
     Strayed,
     Tick,
 )
-from .failover.manual_failover import send_paused_offset, time_out
+from .failover.manual_failover import confirm_pause, time_out
 from .failover.position import Position
 from .failure_detection import is_lost_alone, reports
 from .links import deadline, link_lost, link_up, tend
@@ -113,9 +113,7 @@ class ClusterMachine:
         # PFAIL flags and the cluster state do not carry over from the previous process.
         nodes = {n.id: replace(n, flags=n.flags & ~PFAIL) if n.flags & PFAIL else n for n in view.nodes.values()}
         doubted = reduce(or_, view.offered.values(), 0)
-        self._core = Core(view.but(nodes=nodes, state="fail", newborn=False, doubted=doubted), settings, rng, now)
-        if view.newborn:
-            self._core.health.newborn, self._core.comparison.pending = True, False
+        self._core = Core(view.but(nodes=nodes, state="fail", doubted=doubted), settings, rng, now)
         self._started = False
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
@@ -136,9 +134,7 @@ class ClusterMachine:
         core = self._core
         if not self._started:
             return core.started
-        due = min(
-            deadline(core), core.health.due, core.pace.news_due, core.search.due, core.leadership.due, core.leases.due
-        )
+        due = min(deadline(core), core.health.due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
         if core.change is not None:
             due = min(due, core.change.due)
         due = min(due, core.doubts.due, core.comparison.due)
@@ -277,7 +273,7 @@ class ClusterMachine:
         elif isinstance(event, Strayed):
             core.view = core.view.but(strays=event.slots)
         elif isinstance(event, Emptied):
-            core.strays.inherited &= ~event.slots
+            core.strays.emptied(event.slots)
         elif isinstance(event, KeysLeft):
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
@@ -286,14 +282,15 @@ class ClusterMachine:
             self._announce_self()
             if ports != (core.settings.endpoint_port, core.settings.replica_port):
                 announce(core)
-            core.health.due = core.search.due = core.now
+            core.health.assess_at(core.now)
+            core.search.check_at(core.now)
         if core.change is not None:
             change_voters(core)
         if core.view.me.is_replica:
             ask_offset(core)
             adopt(core)
         advance(core)
-        if core.now >= core.pace.news_due:
+        if core.now >= core.news_due:
             announce(core)
         if core.doubts.since:
             tend_doubts(core)
@@ -311,8 +308,7 @@ class ClusterMachine:
         elif (
             core.manual.pausing_for is not None and not event.transferring and not admits(core, core.manual.pausing_for)
         ):
-            core.manual.paused = True
-            send_paused_offset(core)
+            confirm_pause(core)
         if core.losses.successor is not None:
             follow_successor(core)
 

@@ -8,6 +8,7 @@ unknown node can only change state with ``Meet``.
 from __future__ import annotations
 
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from .addresses import learn_own_address, relocate, update_address
 from .bus.messages import (
@@ -37,7 +38,6 @@ from .bus.messages import (
     VotersRequest,
 )
 from .bus.validation import valid_address, valid_header
-from .core import Core
 from .discovery import found
 from .effects import Follow
 from .events import Received
@@ -59,6 +59,9 @@ from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _NUDGE_EVERY = 1.0
 """A failing node is pinged as soon as it is heard from, at most once in this many seconds."""
@@ -136,8 +139,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     elif header.mflags & RESIGNING and header.primary is not None:
         receive_leave(core, peer)
     if link < 0 and peer.inbound != link:
-        peer.inbound = link
-        core.inbound[link] = peer.id
+        core.add_inbound(peer, link)
     node = core.view.nodes[peer.id]
     if header.current_epoch > core.view.current_epoch or header.config_epoch > node.config_epoch:
         learn_epochs(core, node, header)

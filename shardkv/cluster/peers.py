@@ -92,36 +92,6 @@ class Peer:
     """A header that changed nothing in the view with this token. It is skipped while both stay the same."""
 
 
-@dataclass(slots=True)
-class Pace:
-    """When the periodic work for the whole cluster is due."""
-
-    next_random_ping: float
-    adopt_due: float
-    gossip_since: float
-    gossip_pings: int = 0
-    """How many pings with gossip were asked for since then."""
-    news_due: float = float("inf")
-
-
-@dataclass(slots=True)
-class Search:
-    """The state of the search for nodes whose addresses have changed (``discovery.py``)."""
-
-    due: float
-    missing: int = 0
-    """How many nodes were missing at the last check."""
-    ask_at: float = 0.0
-    pause: float = 0.0
-    """When the next attempt is due, and the current interval."""
-    links: dict[int, tuple[str, int]] = field(default_factory=dict)
-    """Links to addresses of no known node, with the address of each."""
-    dialled: dict[int, float] = field(default_factory=dict)
-    """When those links were opened."""
-    places: dict[tuple[str, int], NodeId] = field(default_factory=dict)
-    """The node that answered at each address in this search."""
-
-
 @dataclass(frozen=True, slots=True)
 class Liveness:
     """A peer's liveness for CLUSTER NODES, SLOTS and the like. Times as in ``Peer``."""

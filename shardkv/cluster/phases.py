@@ -2,11 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import Enum
 from typing import NamedTuple
-
-from .view import ClusterView
 
 
 class Phase(Enum):
@@ -29,17 +26,3 @@ class Standing(NamedTuple):
 
     phase: Phase
     reason: str = ""
-
-
-@dataclass(slots=True)
-class Health:
-    """What ``failure_detection.assess`` remembers."""
-
-    due: float
-    newborn: bool = False
-    """The cluster has never served a client, so this node cannot have missed any change."""
-    backed: bool = False
-    """Most voters are reachable, and no other node can have replaced this one."""
-    minority_until: float = -1e18
-    assessed: ClusterView | None = None
-    scan_paused_until: float = 0.0

@@ -7,13 +7,15 @@ with an earlier link.
 
 from __future__ import annotations
 
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from .bus.messages import Publish, PublishPart, PublishShard
-from .core import Core
 from .effects import Deliver
 from .orders import SendPublish
 from .peers import Peer
+
+if TYPE_CHECKING:
+    from .core import Core
 
 PART: Final = 512 * 1024
 """Bytes of channel and payload per message: half the frame limit, which leaves room for the header."""

@@ -21,6 +21,10 @@ class ReplicaLag:
         self.ask_at = 0.0
         self.marks: deque[tuple[float, int]] = deque()  #: (time, the primary's offset then), not yet reached
 
+    def ask_again_at(self, time: float) -> None:
+        """The replica has asked for its primary's offset, and asks again at that time."""
+        self.ask_at = time
+
     def reached(self, offset: int, *, linked: bool = True) -> None:
         """Record the replica's offset. If not ``linked``, the next stream may use different offsets."""
         if not linked:

@@ -12,9 +12,13 @@ With quorum durability, in-sync copies and standbys never migrate.
 
 from __future__ import annotations
 
-from .core import Core
+from typing import TYPE_CHECKING
+
 from .nodes import FAIL, FAILING, HANDSHAKE, MIGRATE_TO, Node, NodeId
 from .quorum.durability import is_standby
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _EVERY = 1.0
 _ORPHANED_SECONDS = 5.0
@@ -22,9 +26,9 @@ _ORPHANED_SECONDS = 5.0
 
 def adopt(core: Core) -> None:
     """Migrate to an orphaned primary if the rule selects this replica."""
-    if core.now < core.pace.adopt_due:
+    if core.now < core.adopt_due:
         return
-    core.pace.adopt_due = core.now + _EVERY
+    core.adopt_due = core.now + _EVERY
     view = core.view
     me = view.me
     if me.primary is None or not core.settings.allow_replica_migration or core.manual.until is not None:

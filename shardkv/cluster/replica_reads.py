@@ -27,7 +27,7 @@ def ask_offset(core: Core) -> None:
     lag, limit = core.replica_lag, core.settings.replica_max_lag
     if not limit or core.now < lag.ask_at:
         return
-    lag.ask_at = core.now + max(limit * _PACE, _OFTEN)
+    lag.ask_again_at(core.now + max(limit * _PACE, _OFTEN))
     peer = core.peers.get(core.view.me.primary or "")
     if peer is not None and peer.link is not None and peer.link_up:
         core.send(peer.link, OffsetRequest(core.header, core.now))

@@ -18,7 +18,8 @@ to these phases when one of them runs out. Without ``durability quorum`` it need
 
 from __future__ import annotations
 
-from .core import Core
+from typing import TYPE_CHECKING
+
 from .failover.comparison import compare
 from .failover.election import campaign
 from .failover.manual_failover import tend_manual
@@ -31,6 +32,9 @@ from .phases import Phase, Standing
 from .quorum.durability import is_member, is_standby
 from .quorum.leading import await_copies, has_leadership, lead_shard
 from .voters.leases import renew_lease
+
+if TYPE_CHECKING:
+    from .core import Core
 
 
 def advance(core: Core) -> None:

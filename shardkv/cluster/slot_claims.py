@@ -13,13 +13,17 @@ disk, and the owner reported to the operator stays the owner.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from .bus.messages import UNSETTLED, Header, Pong, Update
-from .core import Core
 from .effects import CountKeys
 from .failure_detection import trust_elected
 from .migration.losses import settle_losses
 from .nodes import MASTER, Node, NodeId, pack_bitmap, unpack_bitmap
 from .view import ClusterView
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _MOMENT = 0.05
 
@@ -79,7 +83,7 @@ def take_slots(core: Core, claimant: NodeId, epoch: int, claimed: int) -> None:
         core.view = _follow_source(before, core.view)
     lost = before.my_shard_primary.slots & won
     if lost and before.my_shard_primary.id != claimant:
-        core.losses.unclaimed[claimant] = core.losses.unclaimed.get(claimant, 0) | lost
+        core.losses.record(claimant, lost)
     # An unassigned slot may have keys here: after DELSLOTS, or after FORGET of the node it was being imported from.
     if before.me.is_primary and (unassigned := won & ~before.assigned):
         core.out.append(CountKeys(unassigned))
@@ -168,11 +172,11 @@ def bump_without_consensus(core: Core) -> bool:
 
 def announce(core: Core) -> None:
     """Broadcast this node's configuration without waiting for the next ping."""
-    core.pace.news_due = float("inf")
+    core.news_due = float("inf")
     core.broadcast(Pong(core.header))
 
 
 def announce_soon(core: Core) -> None:
     """Broadcast after a short delay, to batch changes. Resharding tools notify every primary of each slot anyway, and
     one broadcast per slot would cost more than the moves."""
-    core.pace.news_due = min(core.pace.news_due, core.now + _MOMENT)
+    core.news_due = min(core.news_due, core.now + _MOMENT)

@@ -13,32 +13,46 @@ With a voter list, the voters grant leases explicitly instead (``voters/leases.p
 
 from __future__ import annotations
 
-from .core import Core
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
 from .nodes import FAILING, MYSELF, Node, NodeId
+from .view import ClusterView
 from .voters.leases import backed_until
+
+if TYPE_CHECKING:
+    from .core import Core
 
 _SPARE = 4
 """A quarter more partners than needed, so that one that fails does not end the lease."""
 
 
+@dataclass(slots=True)
+class Partners:
+    """The nodes whose answers renew this primary's lease, and the view from which they were chosen."""
+
+    ids: dict[NodeId, None] = field(default_factory=dict)
+    chosen_from: ClusterView | None = None
+
+
 def partners(core: Core) -> dict[NodeId, None]:
     """The lease partners of a primary with slots: the next primaries in id order. Empty for other nodes."""
-    view, before = core.view, core.leases.partners_of
+    view, before = core.view, core.partners.chosen_from
     if view.voter_list.ids:
         return {}
     if before is not None and view.nodes is before.nodes:
-        return core.leases.partners
-    core.leases.partners_of = view
+        return core.partners.ids
+    core.partners.chosen_from = view
     if before is not None and all(_stands(old) == _stands(new) for old, new in view.changes_since(before)):
-        return core.leases.partners
-    core.leases.partners = {}
+        return core.partners.ids
+    core.partners.ids = {}
     if view.me.owns_slots:
         voters = sorted(node.id for node in view.nodes.values() if node.owns_slots and not node.flags & FAILING)
         start = next((index for index, node in enumerate(voters) if node > view.myself), 0)
         ring = [node for node in voters[start:] + voters[:start] if node != view.myself]
         needed = view.quorum - 1
-        core.leases.partners = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
-    return core.leases.partners
+        core.partners.ids = dict.fromkeys(ring[: needed + needed // _SPARE + 1])
+    return core.partners.ids
 
 
 def _stands(node: Node | None) -> tuple[str, bool] | None:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from itertools import combinations
 from random import Random
 
@@ -232,7 +233,7 @@ def keep_takeover(patch):
     follow = Core.follow
 
     def forgetful(core, primary):
-        kept = core.manual
+        kept = replace(core.manual)
         follow(core, primary)
         core.manual = kept
 

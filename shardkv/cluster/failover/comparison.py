@@ -11,21 +11,52 @@ them without a set, are compared if they answer within a node timeout.
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from math import inf
+from typing import TYPE_CHECKING
 
 from ..bus.messages import StepAside
-from ..core import Core
 from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.in_sync import InSync
 from .position import Position
-from .state import Comparison
+
+if TYPE_CHECKING:
+    from ..core import Core
 
 _PATIENCE = 5
 """Without an in-sync set: node timeouts for which it waits for a better replica, while an election is possible."""
 _ASK_EVERY = 0.2
 _INSIST_EVERY = 0.5
+
+
+@dataclass(slots=True)
+class Comparison:
+    """The search for the shard's best copy, by a node whose own may lack writes."""
+
+    asked_since: float
+    pending: bool = False
+    """This primary may not serve before it has ended."""
+    reason: str = ""
+    """What it waits for."""
+    best: NodeId | None = None
+    """The node that should take over, once that is known."""
+    electable_since: float = 0.0
+    version: tuple[int, str, int] | None = None
+    """That of the in-sync set whose members are asked."""
+    copy_ids: dict[NodeId, str] = field(default_factory=dict)
+    """The ids of other nodes' copies, in answers to questions since ``asked_since``."""
+    won: tuple[int, str, int] | None = None
+    """The version of the set among whose copies this one has proved the best."""
+    ask_at: float = 0.0
+    insist_at: float = 0.0
+    due: float = inf
+
+    def record_copy(self, node: NodeId, copy_id: str, asked_at: float) -> None:
+        """A node has told the ID of its copy, in answer to a question that was sent at that time."""
+        if asked_at >= self.asked_since:
+            self.copy_ids[node] = copy_id
 
 
 def compare(core: Core) -> None:
@@ -57,7 +88,8 @@ def _is_unproven(core: Core) -> bool:
 
 def _compare_as_primary(core: Core) -> None:
     comparison = core.comparison
-    core.losses.split |= any(node.slots for node in core.view.shard_mates)
+    if any(node.slots for node in core.view.shard_mates):
+        core.losses.record_second_primary()
     _ask_for_copies(core)
     awaited, best = _survey(core)
     comparison.best = None if best is None else best.id
@@ -79,7 +111,7 @@ def _compare_as_primary(core: Core) -> None:
 def _end(core: Core) -> None:
     noted = _binding_set(core) if core.view.me.owns_slots else None
     core.comparison = Comparison(core.now, won=None if noted is None else noted.since)
-    core.health.due = core.now
+    core.health.assess_at(core.now)
 
 
 def _has_waited_in_vain(core: Core) -> bool:
@@ -96,7 +128,7 @@ def _compare_without_primary(core: Core) -> None:
     failed primary was not in."""
     _ask_for_copies(core)
     if _survey(core) == ([], None) and not core.data.loading:
-        core.election.called_until = core.now + _ASK_EVERY
+        core.election.call(core.now + _ASK_EVERY)
 
 
 def _ask_for_copies(core: Core) -> None:

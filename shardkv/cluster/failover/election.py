@@ -23,8 +23,11 @@ included; the election's epoch becomes the winner's config epoch. These are the 
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+from math import inf
+from typing import TYPE_CHECKING
+
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
-from ..core import Core
 from ..effects import Follow
 from ..gossip import ping_without_gossip
 from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
@@ -32,7 +35,9 @@ from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, objection
 from ..slot_claims import announce
 from ..voters.ballots import ballot_refusal, cast_vote
-from .state import Candidacy
+
+if TYPE_CHECKING:
+    from ..core import Core
 
 RANK_STEP = 0.5
 """Seconds that a candidate waits for every sibling with more data than itself."""
@@ -42,6 +47,45 @@ _SHORTEST_ROUND = 0.5
 _VOTE_LIFE = 1.0
 _ASK_AGAIN = 0.2
 _COMPLAIN_EVERY = 10.0
+
+
+@dataclass(slots=True)
+class Candidacy:
+    """A replica's attempt to replace its primary."""
+
+    primary: NodeId
+    election_at: float
+    rank: int
+    epoch: int = 0
+    """The epoch in which votes were requested; 0: not yet."""
+    asked_at: float = 0.0
+    ask_again_at: float = 0.0
+    votes: dict[NodeId, float] = field(default_factory=dict)
+    """By voter: when the last request that it has granted was sent."""
+
+
+@dataclass(slots=True)
+class Election:
+    """This node as a candidate and as a voter."""
+
+    candidacy: Candidacy | None = None
+    due: float = inf
+    last_vote: tuple[int, NodeId] = (0, "")
+    complained_at: float = -inf
+    called_until: float = 0.0
+    """Until when it may stand although it has restarted: no copy of the in-sync set survives, and its disk is best."""
+
+    def withdraw(self) -> None:
+        """Give up the candidacy, if there is one. A vote that arrives later does not count."""
+        self.candidacy = None
+
+    def call(self, until: float) -> None:
+        """Let this replica stand until that time, although its copy is not in the in-sync set."""
+        self.called_until = until
+
+    def record_vote(self, epoch: int, candidate: NodeId) -> None:
+        """This node has voted."""
+        self.last_vote = (epoch, candidate)
 
 
 # The candidate ------------------------------------------------------------------------------------------------------
@@ -213,7 +257,7 @@ def _count(core: Core, candidacy: Candidacy) -> None:
     if sum(core.now < sent + _VOTE_LIFE for sent in candidacy.votes.values()) >= core.view.quorum:
         core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
         if core.view.voter_list.ids:  # the promotion grants no lease, except while the primary is known to be paused
-            core.leases.owned_slots, core.leases.granted_until = True, core.manual.paused_until
+            core.leases.grant(core.manual.paused_until)
         become_primary(core, candidacy.primary, candidacy.epoch)
 
 
@@ -230,7 +274,7 @@ def become_primary(core: Core, primary: NodeId, epoch: int) -> None:
         importing=moves[1],
     )
     core.election.candidacy = None
-    core.end_takeover()
+    core.manual.forget(core.election)
     core.out.append(Follow(None))
     announce(core)
 

@@ -7,11 +7,14 @@ although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER als
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from math import inf
+from typing import TYPE_CHECKING
+
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import PAUSED, Header, MfStart, Ping
-from ..core import Core
+from ..bus.messages import FORCEACK, PAUSED, Header, MfStart, Ping
 from ..effects import PauseWrites
 from ..nodes import FAIL, NOFAILOVER, NodeId
 from ..orders import Failover
@@ -19,7 +22,10 @@ from ..peers import Peer
 from ..quorum.leading import take_over
 from ..slot_claims import bump_without_consensus
 from ..voters.changes import drop_lost_voters
-from .election import become_primary
+from .election import Election, become_primary
+
+if TYPE_CHECKING:
+    from ..core import Core
 
 _PAUSE_LIFE = 2
 """The write pause outlasts the failover timeout, so no write slips in at the last moment."""
@@ -28,6 +34,39 @@ _LAST_MOMENT = 0.5
 _INSIST_EVERY = 0.5
 _STILL_PAUSED = 1.0
 """Seconds for which a paused primary accepts no writes even if it restarts (``Settings.writable_delay``)."""
+
+
+@dataclass(slots=True)
+class ManualFailover:
+    """Either side of a failover that does not wait for a failure."""
+
+    until: float | None = None
+    """When it times out; None: there is none."""
+    # ---- the replica
+    insist_at: float = 0.0
+    target: int | None = None
+    """The final offset of its paused primary."""
+    paused_until: float = -inf
+    """Until when that primary is sure to accept no writes."""
+    ordered: bool = False
+    """It stands for election although its primary has not failed."""
+    # ---- the primary
+    pausing_for: NodeId | None = None
+    paused: bool = False
+    """Its offset is final."""
+
+    @property
+    def flags(self) -> int:
+        """For ``Header.mflags``."""
+        return FORCEACK * self.ordered | PAUSED * self.paused
+
+    def forget(self, election: Election) -> None:
+        """End the manual failover, on either side. Its election ends too, because the primary may be writing again."""
+        if self.ordered:
+            election.withdraw()
+        self.until = self.target = self.pausing_for = None
+        self.insist_at, self.paused_until = 0.0, -inf
+        self.ordered = self.paused = False
 
 
 def fail_over(core: Core, order: Failover) -> Reply:
@@ -73,7 +112,7 @@ def reset_manual_failover(core: Core) -> None:
     """Reset the manual failover state, on either side."""
     if core.manual.pausing_for is not None:
         core.out.append(PauseWrites(0.0))
-    core.end_takeover()
+    core.manual.forget(core.election)
 
 
 def time_out(core: Core) -> None:
@@ -134,6 +173,12 @@ def _has_successor(core: Core) -> bool:
     return asking and first is not None and first.link_up
 
 
+def confirm_pause(core: Core) -> None:
+    """Writes have stopped, so this primary's offset is final."""
+    core.manual.paused = True
+    send_paused_offset(core)
+
+
 def send_paused_offset(core: Core) -> None:
     """Send the final offset to the waiting replica."""
     peer = core.peers.get(core.manual.pausing_for or "")
@@ -158,7 +203,7 @@ def receive_step_aside(core: Core, primary: NodeId) -> None:
     """Take over from a primary that has less data than this replica, for as long as it keeps asking."""
     if core.view.me.primary != primary:
         return
-    core.election.called_until = core.now + core.settings.manual_failover_timeout
+    core.election.call(core.now + core.settings.manual_failover_timeout)
     if core.view.me.flags & NOFAILOVER:
         return
     if not core.manual.ordered:

@@ -7,13 +7,26 @@ them then detect a hung primary together, one node timeout later.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
 from ..bus.messages import Alert, Pong
-from ..core import Core
 from ..gossip import ping, ping_without_gossip
 from ..nodes import FAIL
 from ..peers import Peer
 
+if TYPE_CHECKING:
+    from ..core import Core
+
 _PATIENCE_MAX = 0.15
+
+
+@dataclass(slots=True)
+class Watch:
+    """A replica's check of its primary."""
+
+    due: float
+    alerted: bool = False
 
 
 def _pong_timeout(core: Core) -> float:

@@ -10,12 +10,13 @@ standby (``quorum/selection.py``). It keeps acknowledging until the standby has 
 
 from __future__ import annotations
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from math import inf
+from typing import TYPE_CHECKING
 
 from shardkv.resp.replies import Reply
 
 from ..bus.messages import RESIGNING, Ping
-from ..core import Core
 from ..gossip import ping
 from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..orders import Failover, Resign
@@ -24,10 +25,23 @@ from ..phases import Phase
 from ..quorum.durability import guarding_set, is_member, is_standby, standbys
 from .manual_failover import fail_over
 
+if TYPE_CHECKING:
+    from ..core import Core
+
 _TURN = 0.25
 """Seconds that a replica has to answer before the next one is asked."""
 _PATIENCE = 1.0
 """Seconds after which the primary stops without a successor, unless one has answered."""
+
+
+@dataclass(slots=True)
+class Resignation:
+    """A primary's search for a successor."""
+
+    asked_at: float = -inf
+    turns: int = 0
+    """How often it has asked a replica because it cannot write."""
+    replaced_at: float | None = None
 
 
 def resign(core: Core, order: Resign) -> Reply:
@@ -101,7 +115,7 @@ def _is_still_needed(core: Core) -> bool:
 def receive_leave(core: Core, replica: Peer) -> None:
     """A replica is about to stop: prefer an in-sync set without it."""
     if core.view.nodes[replica.id].primary == core.view.myself:
-        core.leadership.leaving[replica.id] = core.now + 2 * _PATIENCE
+        core.selection.note_leaving(replica.id, core.now + 2 * _PATIENCE)
 
 
 def receive_resignation(core: Core, primary: Peer) -> None:

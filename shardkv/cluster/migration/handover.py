@@ -12,15 +12,28 @@ holds their keys. Without ``durability quorum`` it also ends after a node timeou
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from ..bus.messages import UNSETTLED, Header
-from ..core import Core
 from ..gossip import ping_without_gossip
 from ..nodes import NodeId, unpack_bitmap
 from ..peers import Peer
 from ..slot_claims import announce, announce_soon, bump_without_consensus
 
+if TYPE_CHECKING:
+    from ..core import Core
+
 _ASK_EVERY = 0.05
+
+
+@dataclass(slots=True)
+class Doubts:
+    """The offered slots that their targets may have taken."""
+
+    since: dict[NodeId, float]
+    """By target: since when its answer counts."""
+    due: float
 
 
 # The target ---------------------------------------------------------------------------------------------------------
@@ -28,17 +41,14 @@ _ASK_EVERY = 0.05
 
 def begin_taking(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
     """Take slots from their ``previous`` owners, as soon as the replicas know of it."""
-    core.succession.taking = {
-        **core.succession.taking,
-        **{node: core.succession.taking.get(node, 0) | slots for node in previous},
-    }
+    core.succession.begin_taking(slots, previous)
     if not core.settings.quorum or (core.leadership.last_order.copies == () and not core.succession.unsettled):
         complete_taking(core)
 
 
 def complete_taking(core: Core) -> None:
     """Take the slots. The new owner's claim must beat the old one's on every node, so the epoch is bumped."""
-    taking, core.succession.taking = core.succession.taking, {}
+    taking = core.succession.end_taking()
     view, opened = core.view, core.view.importing
     for node, slots in taking.items():
         view = view.take(slots, [node] if node in view.nodes else [])

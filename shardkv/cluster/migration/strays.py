@@ -10,13 +10,42 @@ in a message. Until then they may be the only copy: the shard may have taken the
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
 from ..bus.messages import Header, Pong
-from ..core import Core
 from ..effects import DropSlots
 from ..gossip import ping_without_gossip
 from ..nodes import Node, bitmap_of, slots_of, unpack_bitmap
 from ..view import ClusterView
 from .losses import keep, may_delete_keys
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+
+@dataclass(slots=True)
+class Strays:
+    """Bitmaps of the stray slots whose keys this node may not delete yet."""
+
+    inherited: int
+    """Those that it has from its primary, or from before its restart."""
+    named: int = 0
+    """Those that this replica's primary has in ``Header.strays``."""
+    owners_asked: bool = False
+    """This primary has asked the owners of these slots since it began to serve."""
+
+    def inherit(self, slots: int) -> None:
+        """Keep the keys of these slots until this node serves, and their owner claims them."""
+        self.inherited |= slots
+
+    def emptied(self, slots: int) -> None:
+        """These slots hold no keys any more."""
+        self.inherited &= ~slots
+
+    def forget_primary(self) -> None:
+        """This node no longer follows the primary that has named the slots."""
+        self.named = 0
 
 
 def tend_strays(core: Core, before: ClusterView) -> None:

@@ -13,16 +13,41 @@ Primaries of earlier releases write no state. Their replicas copy the open slots
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
-from ..core import Core
 from ..nodes import Node, NodeId
 from ..quorum.leading import leads
 from ..slot_claims import announce, take_slots
 from ..slot_state import SlotState
 from ..view import ClusterView
 from .handover import complete_taking, doubt
+
+if TYPE_CHECKING:
+    from ..core import Core
+
+
+@dataclass(slots=True)
+class Succession:
+    """What a primary tells the copies that could replace it."""
+
+    state: SlotState | None = None
+    """On a primary its own, on a replica the one in its data."""
+    stated_view: ClusterView | None = None
+    unsettled: bool = False
+    left: Mapping[NodeId, int] = field(default_factory=dict)
+    taking: Mapping[NodeId, int] = field(default_factory=dict)
+
+    def begin_taking(self, slots: int, previous: Iterable[NodeId]) -> None:
+        """This primary is about to take slots from their previous owners."""
+        self.taking = {**self.taking, **{node: self.taking.get(node, 0) | slots for node in previous}}
+
+    def end_taking(self) -> Mapping[NodeId, int]:
+        """Return the slots that it was about to take, by previous owner, and forget them."""
+        taking, self.taking = self.taking, {}
+        return taking
 
 
 def tend_succession(core: Core, before: ClusterView) -> None:
@@ -117,7 +142,7 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
             heir = view.successor_of(view.nodes[node])
             if heir.is_primary and heir.id != owner:
                 view = view.assign(heir.id, gone)
-                core.losses.unclaimed[heir.id] = core.losses.unclaimed.get(heir.id, 0) | gone
+                core.losses.record(heir.id, gone)
     mine = view.nodes[owner].slots
     migrating = {slot: there for slot, there in state.migrating.items() if there in view.nodes and mine >> slot & 1}
     importing = {slot: there for slot, there in state.importing.items() if there in view.nodes and not mine >> slot & 1}

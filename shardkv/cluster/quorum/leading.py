@@ -6,6 +6,7 @@ A primary whose copy is not in the set asks only once it has proved the best tha
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
@@ -34,6 +35,49 @@ _ASK_AGAIN = 0.2
 _NEVER = float("inf")
 
 
+@dataclass(slots=True)
+class Leadership:
+    """Times are on the machine's clock."""
+
+    last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
+    """The last ``AwaitCopies`` sent to the engine."""
+    since: float = 0.0
+    """When it became a primary with slots, or lost the right to lead; 0: not such a primary."""
+    trouble_at: float = 0.0
+    """When to start refusing clients if no majority has agreed."""
+    patient_until: float = 0.0
+    """Until when the replies that it holds may wait for its first agreement; 0 once it has had one."""
+    gathering_until: float = 0.0
+    """Until when writes wait for the replicas of ``min-replicas-to-write``; 0 once those have come."""
+    term: int = 0
+    """The epoch since which it leads; 0: it does not."""
+    claim: int = 0
+    """The epoch in which it is requesting leadership."""
+    forced: bool = False
+    """The operator has promoted it regardless of its data."""
+    settled: tuple[Copy, ...] | None = None
+    """The last set of this term that a majority has recorded."""
+    asked: dict[Copy, None] = field(default_factory=dict)
+    """The copies of all sets proposed since then."""
+    acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
+    """By node: the last change number it acknowledged in this term, and when that request was sent."""
+    joining: tuple[Copy, ...] = ()
+    """The replicas that it waits for in order to admit them."""
+    ask_at: float = 0.0
+    due: float = float("inf")
+
+
+def _resign(core: Core, since: float) -> None:
+    """Stop leading."""
+    lead = core.leadership
+    lead.since = since
+    lead.term = lead.claim = 0
+    lead.ask_at = 0.0
+    lead.forced = False
+    lead.settled, lead.asked, lead.acks, lead.joining = None, {}, {}, ()
+    core.selection.forget_standbys()
+
+
 def leads(core: Core) -> bool:
     """Whether replicas may sync from this node: it leads its shard, or the shard needs no leader. A primary that has
     lost its slots must not overwrite better copies before they learn of their new primary."""
@@ -46,7 +90,7 @@ def leads(core: Core) -> bool:
 
 def take_over(core: Core) -> None:
     """Record that the operator has promoted this node regardless of its data."""
-    core.leadership.resign(core.now)
+    _resign(core, core.now)
     core.leadership.forced = True
 
 
@@ -62,7 +106,7 @@ def lead_shard(core: Core) -> None:
         lead.since, lead.trouble_at = core.now, core.now + _GRACE
         lead.patient_until, lead.gathering_until = lead.trouble_at + _PATIENCE * core.settings.node_timeout, _NEVER
     if lead.term and (noted is None or noted.ballot != (lead.term, view.myself)):
-        lead.resign(core.now)
+        _resign(core, core.now)
     if core.data.copy_id and not lead.term and (not core.comparison.pending or _sponsored(core)):
         _request_leadership(core)
     if lead.term:
@@ -90,7 +134,7 @@ def _retire(core: Core) -> None:
         if noted is not None and noted.ballot == (lead.term, core.view.myself):
             _spread(core, noted, 0.0)
     if lead.since:
-        lead.resign(0.0)
+        _resign(core, 0.0)
 
 
 def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
@@ -102,8 +146,8 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
         number, sent = lead.acks.get(sender.id, (0, 0.0))
         lead.acks[sender.id] = (max(number, ack.number), max(sent, min(ack.sent, core.now)))
-    if not ack.term and ack.sent >= core.comparison.asked_since:
-        core.comparison.copy_ids[sender.id] = ack.copy_id
+    if not ack.term:
+        core.comparison.record_copy(sender.id, ack.copy_id, ack.sent)
 
 
 def _backed(core: Core, number: int) -> float | None:
@@ -200,20 +244,21 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
         lead.joining = tuple(state.copy for state in chosen if state.copy not in members)
         others = tuple(copy for copy in members if copy.node != mine.node)
     wanted = (mine, *dict.fromkeys(others))
-    note_choice(core, members, replicas, wanted)
+    if note_choice(core, members, replicas, wanted):
+        lead.ask_at = core.now
     return wanted
 
 
 def admits(core: Core, node: NodeId) -> bool:
     """Whether this leader is about to have a replica in its set, and a majority has yet to record that."""
     lead = core.leadership
-    coming = (*lead.joining, *lead.asked, *lead.outside)
+    coming = (*lead.joining, *lead.asked, *core.selection.outside)
     return any(copy.node == node and copy not in (lead.settled or ()) for copy in coming)
 
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
     """Ask all nodes to record the set and grant a lease."""
-    standby = core.leadership.standby
+    standby = core.selection.standby
     request = SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease, standby=standby)
     for node in core.view.nodes:
         core.send_to(node, request)

@@ -10,6 +10,7 @@ replica, as many as ``min-replicas-to-write`` asks for, one that may be elected,
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from math import inf
 from typing import TYPE_CHECKING, Final
 
@@ -18,6 +19,7 @@ from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:
     from ..core import Core
+    from ..nodes import NodeId
 
 #: Seconds for which a replica must keep pace before it joins: at first, after its first departure, and at most. Each
 #: further departure doubles the time.
@@ -28,6 +30,28 @@ _LONGEST_TRIAL: Final = 32.0
 _FORGIVEN: Final = 120.0
 #: Seconds after which a replica that has caught up, but is too slow to join, counts as a standby.
 _STANDBY_AFTER: Final = 1.0
+
+
+@dataclass(slots=True)
+class Selection:
+    """What a leader remembers of its replicas' speed. Times are on the machine's clock."""
+
+    outside: dict[Copy, float] = field(default_factory=dict)
+    """The replicas that have caught up but are not in the set, and since when."""
+    standby: tuple[Copy, ...] = ()
+    """Those of them that are left out only because of their speed."""
+    departures: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
+    """How often each node was dropped because of its speed, and when that last happened."""
+    leaving: dict[NodeId, float] = field(default_factory=dict)
+    """The replicas that have announced that they stop, and until when each announcement counts."""
+
+    def note_leaving(self, node: NodeId, until: float) -> None:
+        """Prefer a set without this replica until the given time."""
+        self.leaving[node] = until
+
+    def forget_standbys(self) -> None:
+        """Call this when the node stops leading."""
+        self.outside, self.standby = {}, ()
 
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
@@ -62,11 +86,11 @@ def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
 
 
 def _is_leaving(core: Core, copy: Copy) -> bool:
-    return core.now < core.leadership.leaving.get(copy.node, 0.0)
+    return core.now < core.selection.leaving.get(copy.node, 0.0)
 
 
 def _trial(core: Core, copy: Copy) -> float:
-    count, last = core.leadership.departures.get(copy.node, (0, -inf))
+    count, last = core.selection.departures.get(copy.node, (0, -inf))
     if core.now >= last + _FORGIVEN:
         return _FIRST_TRIAL
     return min(_TRIAL * 2.0 ** min(count - 1, 16), _LONGEST_TRIAL)
@@ -90,16 +114,15 @@ def _needs(core: Core) -> list[tuple[Callable[[Copy], bool], int]]:
     ]
 
 
-def note_choice(core: Core, members: tuple[Copy, ...], replicas: list[CopyState], wanted: tuple[Copy, ...]) -> None:
-    """Count the departures from ``members`` to the new set ``wanted``, and determine the standbys."""
-    lead = core.leadership
-    outside = [state.copy for state in replicas if state.copy not in wanted]
+def note_choice(core: Core, members: tuple[Copy, ...], replicas: list[CopyState], wanted: tuple[Copy, ...]) -> bool:
+    """Count the departures from ``members`` to the new set ``wanted``. Returns whether the standbys have changed."""
+    state, before = core.selection, core.selection.standby
+    outside = [replica.copy for replica in replicas if replica.copy not in wanted]
     for copy in outside:
         if copy in members and not _is_leaving(core, copy):
-            count, last = lead.departures.get(copy.node, (0, -inf))
-            lead.departures[copy.node] = (count + 1 if core.now < last + _FORGIVEN else 1, core.now)
-    lead.outside = {copy: -inf if copy in members else lead.outside.get(copy, core.now) for copy in outside}
-    has_replica = len(wanted) > 1
-    standby = tuple(copy for copy, since in lead.outside.items() if has_replica and core.now >= since + _STANDBY_AFTER)
-    if standby != lead.standby:
-        lead.standby, lead.ask_at = standby, core.now
+            count, last = state.departures.get(copy.node, (0, -inf))
+            state.departures[copy.node] = (count + 1 if core.now < last + _FORGIVEN else 1, core.now)
+    state.outside = {copy: -inf if copy in members else state.outside.get(copy, core.now) for copy in outside}
+    waited = (copy for copy, since in state.outside.items() if core.now >= since + _STANDBY_AFTER)
+    state.standby = tuple(waited) if len(wanted) > 1 else ()
+    return state.standby != before

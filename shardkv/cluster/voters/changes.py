@@ -15,6 +15,8 @@ because an earlier release would count its own majority; afterwards none is admi
 
 from __future__ import annotations
 
+from dataclasses import dataclass, field
+from math import inf
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError
@@ -26,8 +28,7 @@ from ..slot_claims import announce
 from ..write_lease import leased_until
 from .ballots import ballot_refusal, cast_vote
 from .leases import backed_until
-from .records import VOTERS_MAX, VoterList
-from .state import Change
+from .records import NO_LIST, VOTERS_MAX, VoterList
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -41,15 +42,39 @@ _PATIENCE = 5.0
 """Seconds, besides the node timeout, that a step may take."""
 
 
+@dataclass(slots=True)
+class Change:
+    """A change of voters that this node leads."""
+
+    goal: tuple[NodeId, ...]
+    gives_up_at: float
+    known: VoterList = NO_LIST
+    """The list that this node last saw or made. Any other is another node's change."""
+    epoch: int = 0
+    """The epoch of the present step; 0: it has not begun."""
+    acks: dict[NodeId, None] = field(default_factory=dict)
+    """Who has voted, or after the election, who has recorded the list."""
+    election_ends_at: float = 0.0
+    recorded_at: float = float("inf")
+    """When a majority had recorded the list."""
+    due: float = 0.0
+
+    @property
+    def elected(self) -> bool:
+        """Whether the step's election is won."""
+        return 0 < self.epoch == self.known.epoch
+
+
 def adopt_list(core: Core, voters: VoterList) -> None:
     """Go by this list from now on. A lease under the former one runs out, unless it is given up sooner."""
     if core.view.me.owns_slots:
-        core.leases.granted_until = min(leased_until(core), core.now + core.settings.node_timeout)
+        core.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
     core.view = core.view.but(voter_list=voters)
-    core.election.candidacy = None
-    core.leases.due = core.health.due = core.now
+    core.election.withdraw()
+    core.leases.renew_at(core.now)
+    core.health.assess_at(core.now)
 
 
 def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
@@ -221,5 +246,11 @@ def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
 def _has_switched(core: Core) -> bool:
     """Whether this node has no lease that rests on an earlier list. It gives one up once the present voters back it."""
     if core.view.me.owns_slots and core.now < backed_until(core):
-        core.leases.granted_until, core.health.due = float("-inf"), core.now
+        core.leases.limit(-inf)
+        core.health.assess_at(core.now)
     return not core.view.me.owns_slots or core.now >= core.leases.granted_until
+
+
+def abandon_change(core: Core) -> None:
+    """Stop changing the voters."""
+    core.change = None

@@ -1,0 +1,73 @@
+"""Each record of the cluster machine's state is written by one module only (``shardkv/cluster/core.py``)."""
+
+from __future__ import annotations
+
+import ast
+from collections import defaultdict
+
+from tests.house.sources import modules
+
+#: What all modules share.
+SHARED = {"view", "peers", "out"}
+#: Classes whose instances never change.
+IMMUTABLE = {"Header", "Position", "Progress", "Standing"}
+CHANGING_METHODS = {"add", "append", "clear", "discard", "extend", "pop", "popitem", "remove", "setdefault", "update"}
+
+
+def _path_of(node, aliases):
+    """The names in an expression such as ``core.leases.held[voter]``, with a local name replaced by its meaning."""
+    names = []
+    while isinstance(node, ast.Attribute | ast.Subscript):
+        names = [node.attr, *names] if isinstance(node, ast.Attribute) else names
+        node = node.value
+    names = [*aliases.get(node.id, [node.id]), *names] if isinstance(node, ast.Name) else []
+    return ["core", *names[2:]] if names[:2] == ["self", "_core"] else names
+
+
+def _aliases(function, is_core):
+    """The local names that stand for the state or a part of it."""
+    aliases = {"self": ["core"]} if is_core else {}
+    for node in ast.walk(function):
+        for target in node.targets if isinstance(node, ast.Assign) else ():
+            are_tuples = isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple)
+            for name, value in (
+                zip(target.elts, node.value.elts, strict=False) if are_tuples else [(target, node.value)]
+            ):
+                if isinstance(name, ast.Name) and isinstance(value, ast.Attribute):
+                    aliases[name.id] = _path_of(value, aliases)
+    return aliases
+
+
+def written_records(function, is_core=False):
+    """The fields of ``Core`` that a function replaces or changes, other than by calling one of their own methods."""
+    aliases = _aliases(function, is_core)
+    for node in ast.walk(function):
+        is_target = isinstance(node, ast.Attribute | ast.Subscript) and not isinstance(node.ctx, ast.Load)
+        if is_target or (isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS):
+            path = _path_of(node, aliases)
+            if len(path) > 1 and path[0] == "core":
+                yield path[1]
+
+
+def test_each_record_has_one_module_that_writes_it():
+    writers, homes = defaultdict(set), {}
+    for path, tree in modules("shardkv/cluster"):
+        for node in ast.walk(tree):
+            if isinstance(node, ast.ClassDef):
+                homes[node.name] = path
+            if isinstance(node, ast.FunctionDef) and node.name != "__init__":
+                for record in written_records(node, path.name == "core.py"):
+                    writers[record].add(path)
+    ((_, core),) = modules("shardkv/cluster/core.py")
+    for node in ast.walk(core):  # the module of a record's class writes it in its methods
+        if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and isinstance(node.value.func, ast.Name):
+            record, kind = getattr(node.targets[0], "attr", ""), node.value.func.id
+            if record and kind in homes and kind not in IMMUTABLE:
+                writers[record].add(homes[kind])
+    assert {"election", "leases", "health"} <= writers.keys()
+    assert {record: paths for record, paths in writers.items() if len(paths) > 1 and record not in SHARED} == {}
+
+
+def test_a_write_through_a_local_name_is_seen():
+    source = "def f(core):\n  lead, now = core.leadership, core.now\n  lead.acks[1] = now\n  core.leases.held.clear()"
+    assert set(written_records(ast.parse(source))) == {"leadership", "leases"}
