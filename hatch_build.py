@@ -2,7 +2,7 @@
 
 Where there is no C compiler (or no header of Python's) the wheel is pure: everything works, more slowly.
 ``SHARDKV_PURE=1`` asks for that, ``SHARDKV_COMPILED=1`` fails instead. On Windows it is always pure, because the C
-code is written for gcc and clang.
+code is written for gcc and clang. If there is a compiler, a module that does not compile makes the build fail.
 
 ``python hatch_build.py`` compiles the modules whose sources have changed, and shows its progress.
 """
@@ -16,6 +16,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
@@ -156,8 +157,6 @@ def digests_of(modules: list[Module]) -> dict[Module, str]:
 def compile_module(module: Module) -> None:
     """Translate one module to C and compile it. Raises BuildError; the compilers print the details."""
     from Cython.Compiler.Main import CompilationOptions, compile_single, default_options
-    from setuptools import Distribution, Extension
-    from setuptools.errors import BaseError, CCompilerError
 
     gc.disable()  # collections would take a third of Cython's time
     module.stamp.unlink(missing_ok=True)
@@ -168,20 +167,37 @@ def compile_module(module: Module) -> None:
     if compile_single(str(module.source), options, module.name).num_errors:
         raise BuildError(f"Cython could not translate {module.source}")
     gc.collect(0)
-    extension = Extension(
-        module.name,
-        [str(module.generated)],
-        include_dirs=[str(module.source.parent), *HEADERS],
-        extra_compile_args=module.flags,
-        extra_link_args=module.flags,
-    )
+    try:
+        compile_c(module.name, module.generated, OUTPUT, module.flags, [str(module.source.parent), *HEADERS])
+    except BuildError as error:
+        raise BuildError(f"{module.source} could not be compiled: {error}") from None
+
+
+def compile_c(name: str, source: Path, output: Path, flags: list[str], headers: list[str]) -> None:
+    """Compile and link one extension module, into the folder ``output``. Raises BuildError."""
+    from setuptools import Distribution, Extension
+    from setuptools.errors import BaseError, CCompilerError
+
+    extension = Extension(name, [str(source)], include_dirs=headers, extra_compile_args=flags, extra_link_args=flags)
     command: Any = Distribution({"ext_modules": [extension]}).get_command_obj("build_ext")
-    command.build_lib, command.build_temp, command.force = str(OUTPUT), str(OUTPUT / "objects"), True
+    command.build_lib, command.build_temp, command.force = str(output), str(output / "objects"), True
     command.ensure_finalized()
     try:
         command.run()
     except (BaseError, CCompilerError) as error:
-        raise BuildError(f"{module.source}: {error}") from None
+        raise BuildError(str(error)) from None
+
+
+def has_compiler() -> bool:
+    """Whether this machine can compile any extension module."""
+    with tempfile.TemporaryDirectory() as folder:
+        source = Path(folder, "empty.c")
+        source.write_text("#include <Python.h>\nPyMODINIT_FUNC PyInit_empty(void) { return NULL; }\n")
+        try:
+            compile_c("empty", source, Path(folder), FLAGS, [])
+        except BuildError:
+            return False
+    return True
 
 
 def install(module: Module) -> None:
@@ -191,7 +207,7 @@ def install(module: Module) -> None:
 
 
 def build(modules: list[Module]) -> None:
-    """Bring the modules up to date. After a BuildError none is installed: old ones may not fit the sources."""
+    """Bring the modules up to date. After a BuildError the installed ones are left as they were."""
     digests = digests_of(modules)
     outdated = [
         module
@@ -205,10 +221,6 @@ def build(modules: list[Module]) -> None:
                 job.result()
                 jobs[job].stamp.write_text(digests[jobs[job]])
                 print(f"[{count}/{len(jobs)}] {jobs[job].name}", flush=True)
-        except BuildError:
-            for module in modules:
-                module.installed.unlink(missing_ok=True)
-            raise
         finally:
             pool.shutdown(cancel_futures=True)
     for module in modules:
@@ -242,11 +254,14 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="Compile the data plane of the checkout in this directory.")
     parser.add_argument("--sanitize", action="store_true", help="with ASan, UBSan and bounds checks")
     arguments = parser.parse_args()
+    modules = find_modules(sanitized=arguments.sanitize)
     try:
-        build(find_modules(sanitized=arguments.sanitize))
+        build(modules)
     except BuildError as error:
-        if arguments.sanitize or os.environ.get("SHARDKV_COMPILED"):
-            sys.exit(str(error))
+        if arguments.sanitize or os.environ.get("SHARDKV_COMPILED") or has_compiler():
+            sys.exit(f"ERROR: {error}")
+        for module in modules:  # old ones may not fit the sources
+            module.installed.unlink(missing_ok=True)
         print(
             f"WARNING: the data plane is not compiled, so shardkv is slower: {error} "
             "(a C compiler and Python's headers are needed; Debian packages: gcc python3-dev)",
