@@ -12,6 +12,18 @@ permissions:
   contents: read
 
 jobs:
+  # All checks and tests. They run earlier releases too, so they need the whole history.
+  ci:
+    runs-on: ubuntu-24.04
+    container: python:3.11-bookworm
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - run: bash .ci/run
+
   # What docs/using.md says works on every platform, from an installed package.
   in-process:
     strategy:
