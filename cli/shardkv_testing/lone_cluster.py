@@ -120,7 +120,7 @@ class LoneCluster:
     def prevent_migration_pause(self, on: bool) -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
-    def take_slots(self, job: Any) -> None:
+    def take_slots(self, session: Session) -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
     def lease_over(self) -> None:

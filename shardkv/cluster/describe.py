@@ -7,11 +7,13 @@ gets TLS ports.
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import Reply
 
+from .events import LinkId
 from .nodes import FAIL, HANDSHAKE, PFAIL, Node, NodeId, ranges_of
 from .nodesconf import node_line
 from .peers import Liveness
@@ -21,6 +23,20 @@ from .view import ClusterView
 
 _UNHEARD = Liveness(connected=False)
 Seen = Mapping[NodeId, Liveness]
+
+
+@dataclass(frozen=True, slots=True)
+class LinkRecord:
+    """One link as CLUSTER LINKS shows it. ``create_time`` in ms since the epoch; ``node`` is empty until the peer's
+    first message."""
+
+    link: LinkId
+    direction: str
+    node: str
+    create_time: int
+    events: str
+    send_buffer_allocated: int
+    send_buffer_used: int
 
 
 def nodes_text(view: ClusterView, seen: Seen, tls: bool = False) -> str:

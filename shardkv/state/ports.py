@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Protocol
 
 from ..cluster.migration_tasks import MigrationTask
 from ..cluster.nodes import Node, NodeId
@@ -13,6 +13,14 @@ from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..scripting.port import FastPath
 from .session import Session
+
+if TYPE_CHECKING:
+    from ..cluster.describe import LinkRecord
+    from ..cluster.machine import ClusterMachine
+    from ..cluster.orders import AdminCommand
+    from ..cluster.view import ClusterView
+    from ..resp.replies import Reply
+    from .scripting.running import Journal, Running
 
 
 class SharedConfigPort(Protocol):
@@ -32,6 +40,32 @@ class SharedConfigPort(Protocol):
         stored it."""
 
 
+class SlotJobPort(Protocol):
+    """One atomic slot migration, as its source or its target sees it. Times are Unix seconds."""
+
+    name: str
+    operation: str
+    slots: int
+    source: str
+    target: str
+    created: int
+    updated: int
+    acknowledged: int
+    state: str
+    message: str
+    session: Session | None  #: on the target, the source's connection
+    unanswered_bytes: int  #: on the source
+    largest_request: int  #: on the target, in bytes
+
+    @property
+    def over(self) -> bool:
+        """Whether it has ended, one way or another."""
+
+    @property
+    def remaining(self) -> int:
+        """The number of keys that have changed since they were sent."""
+
+
 class ClusterPort(Protocol):
     """The cluster side of the node."""
 
@@ -40,14 +74,14 @@ class ClusterPort(Protocol):
         """The cluster's options and users."""
 
     @property
-    def machine(self) -> Any:
-        """The ``ClusterMachine``, for CLUSTER INFO and the like."""
+    def machine(self) -> ClusterMachine:
+        """The state machine, for CLUSTER INFO and the like."""
 
     @property
-    def view(self) -> Any:
-        """The ``ClusterView`` for routing. It lags the machine's while a takeover of slots is being persisted."""
+    def view(self) -> ClusterView:
+        """The view for routing. It lags the machine's while a takeover of slots is being persisted."""
 
-    def order(self, order: Any) -> Any:
+    def order(self, order: AdminCommand) -> Reply:
         """Run a CLUSTER subcommand that changes state. Returns its reply or a ReplyError."""
 
     @property
@@ -75,8 +109,8 @@ class ClusterPort(Protocol):
     def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
 
-    def slot_migrations(self) -> list[Any]:
-        """Running and recent migrations (the node's ``SlotJob``)."""
+    def slot_migrations(self) -> Sequence[SlotJobPort]:
+        """Running and recent migrations."""
 
     def cancel_slot_migrations(self) -> bool:
         """Cancel the running migrations. Returns whether there were any."""
@@ -93,7 +127,7 @@ class ClusterPort(Protocol):
     def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
         """Start accepting keys of these slots from their owner. Raises ReplyError."""
 
-    def import_of(self, session: Session) -> Any:
+    def import_of(self, session: Session) -> SlotJobPort:
         """The import that a session has begun. Raises ReplyError for none, or one that has failed."""
 
     @property
@@ -103,8 +137,8 @@ class ClusterPort(Protocol):
     def prevent_migration_pause(self, on: bool) -> None:
         """Hold this node's atomic migrations after their snapshot, or let them finish."""
 
-    def take_slots(self, job: Any) -> None:
-        """Finish an import by taking ownership of its slots. Raises ReplyError."""
+    def take_slots(self, session: Session) -> None:
+        """Finish a session's import by taking ownership of its slots. Raises ReplyError."""
 
     @property
     def checks_replicas(self) -> bool:
@@ -113,7 +147,7 @@ class ClusterPort(Protocol):
     def lease_over(self) -> None:
         """The engine's lease has run out: renew it, or stop serving."""
 
-    def links(self) -> list[Any]:
+    def links(self) -> list[LinkRecord]:
         """Records of the bus links for CLUSTER LINKS."""
 
     def links_exceeded(self) -> int:
@@ -157,14 +191,10 @@ class ForwarderPort(Protocol):
         """Unblock a client that is blocked on another node. Returns False if it is not."""
 
 
-#: The words and the encoded reply of each call that a script has made.
-Journal: TypeAlias = list[tuple[list[bytes], bytes]]
-
-
 class TransactionsPort(Protocol):
     """The machine for transactions across shards."""
 
-    def receive(self, session: Session, packed: Sequence[bytes]) -> Any:
+    def receive(self, session: Session, packed: Sequence[bytes]) -> Reply:
         """Serve another node's messages. Returns the reply. Raises ReplyError."""
 
     def freeze(self, session: Session, *, on: bool) -> bool:
@@ -198,7 +228,7 @@ class ModulesPort(Protocol):
     def added(self) -> list[str]:
         """The names of the modules that are not built in."""
 
-    def listing(self) -> list[dict[bytes, Any]]:
+    def listing(self) -> list[dict[bytes, Reply]]:
         """The modules as MODULE LIST and HELLO show them."""
 
     def has_type(self, name: str) -> bool:
@@ -256,7 +286,7 @@ class NestedCalls(FastPath, Protocol):
     #: unless None, it gets the words and the reply of each call that the lane answers
     journal: Journal | None
 
-    def begin(self, run: Any, free: bool, reads_only: bool, starved: bool) -> None:
+    def begin(self, run: Running, free: bool, reads_only: bool, starved: bool) -> None:
         """Start a script. ``free``: the lane may answer its calls; ``starved``: not those that need memory."""
 
     def speak(self, free: bool) -> None:

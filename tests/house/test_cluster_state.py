@@ -30,9 +30,8 @@ def _aliases(function, is_core):
     for node in ast.walk(function):
         for target in node.targets if isinstance(node, ast.Assign) else ():
             are_tuples = isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple)
-            for name, value in (
-                zip(target.elts, node.value.elts, strict=False) if are_tuples else [(target, node.value)]
-            ):
+            pairs = zip(target.elts, node.value.elts, strict=False) if are_tuples else [(target, node.value)]
+            for name, value in pairs:
                 if isinstance(name, ast.Name) and isinstance(value, ast.Attribute):
                     aliases[name.id] = _path_of(value, aliases)
     return aliases

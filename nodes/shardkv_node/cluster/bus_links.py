@@ -10,6 +10,7 @@ import trio
 
 from shardkv.cluster.bus.handshake import Sealer
 from shardkv.cluster.bus.wire import FrameReader
+from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.events import Credential, LinkId
 
 if TYPE_CHECKING:
@@ -35,20 +36,6 @@ class BusLimits:
     """From the start of a connect, or the accept, to the end of the handshake."""
     sendbuf: int = 0
     """cluster-link-sendbuf-limit: the most that is queued for a slow peer. 0: ``SENDBUF_CEILING``."""
-
-
-@dataclass(frozen=True, slots=True)
-class LinkRecord:
-    """One link as CLUSTER LINKS shows it. ``create_time`` in ms since the epoch; ``node`` is empty until the peer's
-    first message."""
-
-    link: LinkId
-    direction: str
-    node: str
-    create_time: int
-    events: str
-    send_buffer_allocated: int
-    send_buffer_used: int
 
 
 def by_peer(record: LinkRecord) -> tuple[str, bool, LinkId]:

@@ -17,6 +17,7 @@ import trio
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
 from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
+from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import (
     Emptied,
@@ -45,6 +46,7 @@ from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
 from shardkv.replication.replica import State
 from shardkv.replication.stuck_link import OutageWatch
+from shardkv.resp.replies import Reply
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
 
@@ -528,7 +530,7 @@ class ClusterNode:
 
     # ---- for commands
 
-    def order(self, order: AdminCommand) -> Any:
+    def order(self, order: AdminCommand) -> Reply:
         """Execute a CLUSTER command that changes state and return its reply."""
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
@@ -634,8 +636,8 @@ class ClusterNode:
     def prevent_migration_pause(self, on: bool) -> None:
         self._jobs.prevent_pause(on)
 
-    def take_slots(self, job: SlotJob) -> None:
-        self._jobs.take(job)
+    def take_slots(self, session: Session) -> None:
+        self._jobs.take(self._jobs.import_of(session))
 
     @property
     def checks_replicas(self) -> bool:
@@ -648,7 +650,7 @@ class ClusterNode:
         parted = [self.machine.view.nodes[node] for node in nodes if node in self.machine.view.nodes]
         return frozenset(map(self._replication_address, parted))
 
-    def links(self) -> list[Any]:
+    def links(self) -> list[LinkRecord]:
         """Records of the bus links."""
         return list(self.bus.statistics().links)
 

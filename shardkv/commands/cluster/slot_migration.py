@@ -175,7 +175,7 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
             if job.slots >> key_slot(rest[at + 1]) & 1:
                 _inside(ctx, rest[at], [b"DEL", rest[at + 1]])
     elif word == b"TAKE" and not rest:
-        port.take_slots(job)
+        port.take_slots(ctx.session)
         return after_persisting(ctx, OK, taken=job.slots)
     else:
         raise SyntaxFault

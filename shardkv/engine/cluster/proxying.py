@@ -27,7 +27,8 @@ from ...resp.parser import RequestParser
 from ...resp.replies import NO_REPLY, Encoded, NullArray
 from ...state.client_pause import POSTPONED
 from ...state.mode import Mode
-from ...state.ports import ForwarderPort, Journal, Peers
+from ...state.ports import ForwarderPort, Peers
+from ...state.scripting.running import Journal
 from ...state.session import Blocked, Session
 from ...state.sharding.ways import Queued, Way, is_excluded, is_forwarded_as_is, slots_of, uses_patterns, way_of
 from ..gate_checks import in_subscriber_mode, not_from_replicas, not_monitoring, not_paused, queued

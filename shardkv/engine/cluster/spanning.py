@@ -14,7 +14,7 @@ from ...resp.encoder import NULL_ARRAY2, OK_BYTES, encode, encode_error
 from ...resp.replies import NO_REPLY
 from ...resp.reply_cutter import elements
 from ...state.client_pause import POSTPONED
-from ...state.ports import Journal
+from ...state.scripting.running import Journal
 from ...state.sharding.ways import Queued
 from .shard_events import interests_of
 from .transactions.host import Waits

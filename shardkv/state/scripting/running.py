@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, TypeAlias
 
 from ...scripting.functions import Library
 from ...scripting.shebang import ScriptFlags
-from ..ports import Journal
 from ..session import Session
+
+#: The words and the encoded reply of each call that a script has made.
+Journal: TypeAlias = list[tuple[list[bytes], bytes]]
 
 
 @dataclass(slots=True, eq=False)

@@ -12,8 +12,9 @@ from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ..batch_time import BatchTime
 from ..mode import Mode
-from ..ports import ClusterPort, ForwarderPort, Journal, TransactionsPort
+from ..ports import ClusterPort, ForwarderPort, TransactionsPort
 from ..readiness import Objection, Readiness
+from ..scripting.running import Journal
 from ..session import Session
 from ..world import World
 from .ledger import Ledger

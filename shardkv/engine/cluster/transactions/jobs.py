@@ -12,7 +12,7 @@ from ....errors import FAULTS, OutOfMemory
 from ....keyspace.slots import key_slot
 from ....resp.encoder import NULL3, NULL_ARRAY2, encode_error
 from ....state.faults import log_fault
-from ....state.ports import Journal
+from ....state.scripting.running import Journal
 from ....state.sharding.ways import uses_patterns
 from .coordinator import TOKEN, Failed, Outdated, Restart, Transaction, WatchBroken
 from .host import RETRY_MS, Deposed, Host, Task, Waits

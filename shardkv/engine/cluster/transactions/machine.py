@@ -17,7 +17,8 @@ from ....keyspace.slots import key_slot
 from ....resp.replies import Encoded
 from ....state.call import restore_call, save_call
 from ....state.faults import log_fault
-from ....state.ports import Journal, Peers
+from ....state.ports import Peers
+from ....state.scripting.running import Journal
 from ....state.sharding.ledger import Stored, replicated
 from ....state.sharding.ways import needs_front
 from ....values.corruption import Malformed
