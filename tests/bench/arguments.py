@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import gc
 import time
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
 from itertools import chain, product
 from typing import Final
 
@@ -17,6 +16,9 @@ from shardkv.declaration.grammar import Arg, Kind
 from shardkv.declaration.spec import Command
 from tests.support.command_tables import ALL_COMMANDS
 from tests.support.engine_client import EngineClient
+
+from .figures import Figure
+from .measure import Plan
 
 COUNTS: Final = (1_000, 10_000)
 #: Allowed growth of the time for one argument. A quadratic request would approach 10.
@@ -57,19 +59,6 @@ WORDS: Final = {
 }
 #: They need another node, or end this one.
 SKIPPED: Final = ("cluster", "migrate", "module", "debug", "shutdown", "trimslots")
-
-
-@dataclass(frozen=True)
-class Row:
-    """Microseconds for each argument, by their number. A request that was refused shows only its parsing."""
-
-    name: str
-    times: tuple[float, ...]
-    refused: bool
-
-    @property
-    def growth(self) -> float:
-        return self.times[-1] / self.times[0]
 
 
 def _repeats(arg: Arg) -> bool:
@@ -118,31 +107,9 @@ def _time(command: Command, count: int) -> tuple[float, bool]:
         gc.enable()
 
 
-def measure(counts: Sequence[int] = COUNTS, progress: Callable[[str], None] = lambda line: None) -> list[Row]:
-    """One row for each command."""
-    rows = []
+def figures(plan: Plan) -> Iterator[Figure]:
+    """The time for an argument among many, beside that among few. A refused request shows only its parsing."""
     for name, command in ALL_COMMANDS.items():
-        if any(map(_repeats, command.grammar)) and not name.startswith(SKIPPED):
-            progress(name)
-            times, refused = zip(*(_time(command, count) for count in counts), strict=True)
-            rows.append(Row(name, times, any(refused)))
-    return rows
-
-
-def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each command whose cost grows faster than its arguments."""
-    return [
-        f"arguments: each of {row.name} is {row.growth:.1f} times dearer among many, promised {MOST:.0f} at most"
-        for row in rows
-        if row.growth > MOST
-    ]
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """The commands, those that grow most first."""
-    lines = [f"{'us an argument':<28}{'few':>10}{'many':>10}{'growth':>9}"]
-    lines += [
-        f"{row.name:<28}{row.times[0]:>10.2f}{row.times[-1]:>10.2f}{row.growth:>9.1f}{'  refused' * row.refused}"
-        for row in sorted(rows, key=lambda row: -row.growth)
-    ]
-    return "\n".join(lines)
+        if any(map(_repeats, command.grammar)) and not name.startswith(SKIPPED) and plan.cases in name:
+            (few, many), refused = zip(*(_time(command, plan.size(count)) for count in COUNTS), strict=True)
+            yield Figure(name + ", refused" * any(refused), "µs", many, few, MOST)

@@ -6,10 +6,12 @@ import resource
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
+
+from .figures import Figure
+from .measure import Plan
 
 _CLIENTS: Final = {"shardkv": "shardkv.client()", "fakeredis": "fakeredis.FakeRedis()"}
 # pytest does this itself for an installed wheel with a plugin, but not for an editable checkout.
@@ -40,22 +42,13 @@ def test_it(number):
     assert client.hgetall("h") == {{b"name": b"ada"}}
     assert client.delete("a", "h") == 2
 """
-#: The rows, with their limits in seconds. None: what fakeredis takes.
-_LIMITS: Final = {
-    "the first test: import, client, SET": 0.3,
-    "a new client": 0.001,
+#: The rows, with their goals in milliseconds. None: what fakeredis takes.
+_GOALS: Final = {
+    "the first test: import, client, SET": 300,
+    "a new client": 1,
     "a new client and its first SET": None,
     "pytest, 1,000 tests: new client, 5 commands": None,
 }
-
-
-@dataclass(frozen=True, slots=True)
-class Cost:
-    """One row, in seconds of CPU time."""
-
-    what: str
-    shardkv: float
-    fakeredis: float
 
 
 def _pytest(folder: Path, tests: str) -> float:
@@ -79,29 +72,11 @@ def _costs(library: str) -> list[float]:
         return [*map(float, (folder / "costs").read_text().split()), _pytest(folder, _SUITE.format(**names))]
 
 
-def measure(rounds: int, progress: Callable[[str], None]) -> list[Cost]:
-    """The rows; of each figure the best round counts."""
-    runs: dict[str, list[list[float]]] = {library: [] for library in _CLIENTS}
-    for library in list(_CLIENTS) * rounds:
-        progress(f"tests on {library}")
-        runs[library].append(_costs(library))
-    return [
-        Cost(what, **{library: min(run[row] for run in runs[library]) for library in _CLIENTS})
-        for row, what in enumerate(_LIMITS)
-    ]
-
-
-def as_table(rows: Sequence[Cost]) -> str:
-    """A text table, in milliseconds."""
-    lines = [f"{'milliseconds of CPU':46} {'shardkv':>9} {'fakeredis':>9}"]
-    lines += [f"{row.what:46} {row.shardkv * 1000:9.2f} {row.fakeredis * 1000:9.2f}" for row in rows]
-    return "\n".join(lines)
-
-
-def missed(rows: Sequence[Cost]) -> list[str]:
-    """The limits that were exceeded."""
-    return [
-        f"{row.what}: {row.shardkv * 1000:.2f} ms, promised {limit * 1000:.2f}"
-        for row in rows
-        if row.shardkv > (limit := _LIMITS[row.what] or row.fakeredis)
-    ]
+def figures(plan: Plan) -> Iterator[Figure]:
+    """Of each figure the best round counts."""
+    runs = [[_costs(library) for library in _CLIENTS] for _ in range(plan.rounds)]
+    for row, (what, most) in enumerate(_GOALS.items()):
+        ours, theirs = (1000 * min(run[side][row] for run in runs) for side in (0, 1))
+        yield Figure(f"{what}, beside fakeredis", "ms", ours, theirs, None if most else 1)
+        if most:
+            yield Figure(what, "ms", ours, most=most)

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 import socket
-import statistics
 import threading
 import time
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator
+from functools import partial
 from typing import Final
 
 from shardkv.resp.request_bytes import pack_request
 from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
 
-from .measure import SETTINGS
+from .figures import Figure
+from .measure import SETTINGS, Plan, in_turns
 
 COMMANDS: Final = 100_000
 #: The time limit, as a multiple of redis-server's time.
@@ -39,34 +39,6 @@ REQUESTS: Final[dict[str, tuple[bytes, int]]] = {
 }
 
 
-@dataclass(frozen=True, slots=True)
-class Row:
-    """Seconds on both servers."""
-
-    what: str
-    ours: float
-    theirs: float
-
-    @property
-    def ratio(self) -> float:
-        """Our time over Redis's."""
-        return self.ours / self.theirs
-
-
-def compare(rounds: int, progress: Callable[[str], None]) -> list[Row]:
-    """Measure both servers alternately."""
-    with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
-        rows = []
-        for what, (data, lines) in REQUESTS.items():
-            progress(f"{COMMANDS:,} {what}")
-            seconds: dict[Server, list[float]] = {ours: [], theirs: []}
-            for turn in range(rounds):
-                for server in (ours, theirs) if turn % 2 == 0 else (theirs, ours):
-                    seconds[server].append(_ask(server, data, lines))
-            rows.append(Row(what, statistics.median(seconds[ours]), statistics.median(seconds[theirs])))
-        return rows
-
-
 def _ask(server: Server, data: bytes, lines: int) -> float:
     with socket.create_connection((server.host, server.port), 60) as sock:
         started = time.perf_counter()
@@ -82,18 +54,8 @@ def _ask(server: Server, data: bytes, lines: int) -> float:
         return seconds
 
 
-def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each that takes too long."""
-    return [
-        f"{COMMANDS:,} {row.what} take {row.ratio:.1f} times Redis's time, promised {MOST:.0f} at most"
-        for row in rows
-        if row.ratio > MOST
-    ]
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """All figures, a line each."""
-    lines = [f"{f'{COMMANDS:,}':<24}{'ours':>9}{'redis':>9}{'time':>7}"]
-    lines.append("-" * len(lines[0]))
-    lines += [f"{row.what:<24}{row.ours * 1000:>6.0f} ms{row.theirs * 1000:>6.0f} ms{row.ratio:>6.1f}x" for row in rows]
-    return "\n".join(lines)
+def figures(plan: Plan) -> Iterator[Figure]:
+    with Node(**SETTINGS) as ours, Redis(**SETTINGS) as theirs:
+        for what, (data, lines) in REQUESTS.items():
+            seconds = in_turns(plan.rounds, partial(_ask, data=data, lines=lines), ours, theirs)
+            yield Figure(f"{COMMANDS:,} {what}", "s", *seconds, MOST)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Iterator
 from random import Random
 from typing import Final
 
@@ -11,7 +11,8 @@ from tests.support.processes import Node
 from tests.support.replication import replication
 from tests.support.sized_values import TYPES, Words
 
-from .memory import resident
+from .figures import Figure
+from .measure import Plan, resident
 from .pipelines import Pipelines
 
 LIMIT: Final = 200 * 2**20
@@ -53,34 +54,15 @@ def highest_resident(kind: str, limit: int) -> int:
                         counted = [usage for usage in usages if usage]  # some may have been evicted
                         batch_bytes = sum(counted) * _BATCH // len(counted)
                     written += batch_bytes
-                    highest = max(highest, resident(node.pid))
+                    highest = max(highest, resident(node))
         assert int(replication(client, "stats")["evicted_keys"])
     return highest
 
 
-def measure(limit: int, cases: str, progress: Callable[[str], None]) -> dict[str, int]:
-    """``highest_resident`` of the types whose names contain one of ``cases``, which commas separate."""
-    found = {}
+def figures(plan: Plan) -> Iterator[Figure]:
+    """The goal is what the manual advises. ``plan.cases`` has parts of the types' names, separated by commas."""
+    limit = plan.size(LIMIT)
     for kind in TYPES:
-        if any(case in kind for case in cases.split(",")):
-            found[kind] = highest_resident(kind, limit)
-            progress(f"cache-types: {kind}: {found[kind] >> 20} MB")
-    return found
-
-
-def missed(found: dict[str, int], limit: int) -> list[str]:
-    """One sentence for each type that needs more than the manual advises."""
-    advised = {kind: round(FACTORS.get(kind, FACTOR) * limit) + BESIDE for kind in found}
-    return [
-        f"cache-types: {kind}: {size >> 20} MB, advised {advised[kind] >> 20}"
-        for kind, size in found.items()
-        if size > advised[kind]
-    ]
-
-
-def as_table(found: dict[str, int], limit: int) -> str:
-    """One line for each type."""
-    return "\n".join(
-        f"{kind:<20}{size >> 20:>5} MB: 100 MB plus {(size - BESIDE) / limit:.2f} times maxmemory"
-        for kind, size in found.items()
-    )
+        if any(case in kind for case in plan.cases.split(",")):
+            factor = (highest_resident(kind, limit) - BESIDE) / limit
+            yield Figure(f"{kind}: memory beyond 100 MB", "times maxmemory", factor, most=FACTORS.get(kind, FACTOR))

@@ -6,10 +6,11 @@ from __future__ import annotations
 
 import socket
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import partial
+from itertools import product
 from typing import Final
 
 from tests.support.oracle import Redis
@@ -17,7 +18,8 @@ from tests.support.processes import Node, OptionValue, Server
 from tests.support.replication import link_to
 from tests.support.wire import request
 
-from .measure import CLIENTS, SETTINGS, Plan, Row, Sample, in_turns, run
+from .figures import Figure
+from .measure import CLIENTS, SETTINGS, Plan, in_turns, run
 from .workloads import BY_NAME, RANDOM, Workload
 
 #: Target throughput relative to redis-server in each condition, by pipeline depth.
@@ -52,44 +54,8 @@ CONDITIONS: Final = (
 )
 
 
-def compare(plan: Plan, progress: Callable[[str], None]) -> list[Row]:
-    """Measures all conditions."""
-    return [row for condition in CONDITIONS for row in _rows(condition, plan, progress)] + _mixed(plan, progress)
-
-
-def _rows(condition: Condition, plan: Plan, progress: Callable[[str], None]) -> list[Row]:
-    options = SETTINGS | condition.options
-    with ExitStack() as stack:
-        servers = stack.enter_context(Node(**options)), stack.enter_context(Redis(**options))
-        if condition.followed:
-            for server, kind in zip(servers, (Node, Redis), strict=True):
-                link_to(server, stack.enter_context(stack.enter_context(kind(**options)).client()))
-        rows = []
-        for depth in plan.requests:
-            for workload in condition.workloads:
-                progress(f"{condition.name}: {workload.name}, depth {depth}")
-                measure = partial(run, workload=workload, depth=depth, plan=plan, clients=condition.clients)
-                ours, theirs = in_turns(*servers, plan.rounds, measure, LEAST[depth])
-                rows.append(Row(f"{condition.name}: {workload.name}", depth, ours, theirs))
-        return rows
-
-
-def _mixed(plan: Plan, progress: Callable[[str], None]) -> list[Row]:
-    """Pipelines of different commands, which redis-benchmark does not send."""
-    rows = []
-    with Node(**SETTINGS) as node, Redis(**SETTINGS) as redis:
-        for depth in plan.requests:
-            for clients in (CLIENTS, 1):
-                name = "mixed pipeline" if clients > 1 else "mixed pipeline, alone"
-                progress(f"a {name}, depth {depth}")
-                measure = partial(_send_mixed, depth=depth, clients=clients, count=plan.requests[depth] // 2)
-                ours, theirs = in_turns(node, redis, plan.rounds, measure, LEAST[depth])
-                rows.append(Row(name, depth, ours, theirs))
-    return rows
-
-
-def _send_mixed(server: Server, depth: int, clients: int, count: int) -> Sample:
-    """Each client has one pipeline in flight. Requests are built in advance, so that only the server is measured."""
+def _send_mixed(server: Server, depth: int, clients: int, count: int) -> float:
+    """Requests a second. Each client has one pipeline in flight, which was built in advance."""
     requests = [_MIXED[number % len(_MIXED)] for number in range(depth * len(_MIXED))]
     batches = [requests[start : start + depth] for start in range(0, len(requests), depth)]
     data = [b"".join(request(*words) for words in batch) for batch in batches]
@@ -102,7 +68,7 @@ def _send_mixed(server: Server, depth: int, clients: int, count: int) -> Sample:
         ]
         for sock in sockets:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        before, started = server.cpu_seconds(), time.perf_counter()
+        started = time.perf_counter()
         rounds = max(1, count // (depth * clients))
         for sock in sockets:
             sock.sendall(data[0])
@@ -111,9 +77,7 @@ def _send_mixed(server: Server, depth: int, clients: int, count: int) -> Sample:
                 _read_lines(sock, lines[number % len(lines)])
                 if number + 1 < rounds:
                     sock.sendall(data[(number + 1) % len(data)])
-        seconds = time.perf_counter() - started
-        answered = rounds * depth * clients
-        return Sample(answered / seconds, (server.cpu_seconds() - before) / answered * 1e6)
+        return rounds * depth * clients / (time.perf_counter() - started)
 
 
 def _read_lines(sock: socket.socket, count: int) -> None:
@@ -123,18 +87,31 @@ def _read_lines(sock: socket.socket, count: int) -> None:
         count -= data.count(b"\n")
 
 
-def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each missed target."""
-    return [
-        f"{row.test}, depth {row.depth}: {row.ratio:.2f} of redis-server's throughput, promised {LEAST[row.depth]}"
-        for row in rows
-        if row.ratio < LEAST[row.depth]
-    ]
+def figures(plan: Plan) -> Iterator[Figure]:
+    for condition in CONDITIONS:
+        options = SETTINGS | condition.options
+        with ExitStack() as stack:
+            servers = stack.enter_context(Node(**options)), stack.enter_context(Redis(**options))
+            for server in servers if condition.followed else ():
+                link_to(server, stack.enter_context(stack.enter_context(type(server)(**options)).client()))
+            for depth, workload in product(plan.requests, condition.workloads):
+                measure = partial(run, workload=workload, depth=depth, plan=plan, clients=condition.clients)
+                rates = (sample.rps for sample in in_turns(plan.rounds, measure, *servers))
+                yield Figure(
+                    f"{condition.name}: {workload.name}, depth {depth}", "a second", *rates, least=LEAST[depth]
+                )
+    with Node(**SETTINGS) as node, Redis(**SETTINGS) as redis:
+        for depth, clients in product(plan.requests, (CLIENTS, 1)):
+            measure = partial(_send_mixed, depth=depth, clients=clients, count=plan.requests[depth] // 2)
+            rates = in_turns(plan.rounds, measure, node, redis)
+            yield Figure(f"mixed commands, {clients} clients, depth {depth}", "a second", *rates, least=LEAST[depth])
 
 
-def as_table(rows: Sequence[Row]) -> str:
-    """All figures, a line each."""
-    lines = [f"{'condition':<28}{'depth':>6}{'throughput':>12}{'CPU':>7}   ratios to redis-server, more is better"]
-    lines.append("-" * len(lines[0]))
-    lines += [f"{row.test:<28}{row.depth:>6}{row.ratio:>12.2f}{row.cpu_ratio:>7.2f}" for row in rows]
-    return "\n".join(lines)
+def large_values(plan: Plan) -> Iterator[Figure]:
+    """SET and GET of large values in pipelines of 16, where copying the bytes is most of the work."""
+    with Node(**SETTINGS) as node, Redis(**SETTINGS) as redis:
+        for kilobytes, test in product((100, 300, 1000), ("set", "get")):
+            workload = Workload(test, (), weight=kilobytes, size=kilobytes * 1000)
+            measure = partial(run, workload=workload, depth=16, plan=plan, keyspace=100, clients=10)
+            ours, theirs = in_turns(plan.rounds, measure, node, redis)
+            yield Figure(f"{test} of {kilobytes} KB", "a second", ours.rps, theirs.rps, least=1.0)

@@ -7,14 +7,12 @@ same number of keys.
 from __future__ import annotations
 
 import random
-import re
 import socket
-import statistics
-import threading
 import time
 from bisect import bisect
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from itertools import accumulate
 from typing import Final
 
@@ -22,10 +20,10 @@ import hiredis
 
 from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
-from tests.support.wire import Client
 
-from .measure import SETTINGS, Plan, Sample, median, run
-from .memory import resident, send
+from .figures import Figure
+from .measure import SETTINGS, Plan, in_turns, info_field, resident, run
+from .pipelines import send
 from .workloads import RANDOM, Workload
 
 #: Keys in the trace, keys in the cache, requests, and the Zipf exponent.
@@ -40,61 +38,17 @@ _CHUNK: Final = 50
 #: The limit is adjusted after this many batches, by this many bytes per surplus key.
 _STEADY: Final = 20
 _KEY_BYTES: Final = 200
-#: Tolerance for random variation.
-CHANCE: Final = 0.005
+#: The goal for the hit rate, as a share of redis-server's. It allows for chance.
+HITS_LEAST: Final = 0.99
 
 #: Of memory: the limit, and by how much it may be exceeded.
 LIMIT: Final = 100 * 2**20
 MOST_OVER: Final = 0.05
-#: Minimum share of throughput while every write evicts a key, and with a limit that is never reached.
-LEAST_EVICTING: Final = 0.5
-LEAST_BOOKED: Final = 0.75
-ROUNDS: Final = 3
+#: The goals for the CPU time of SET, as multiples of its time without a limit.
+EVICTING_MOST: Final = 2.0
+LIMITED_MOST: Final = 1.33
 _WRITE: Final = Workload("set", ("SET", f"key:{RANDOM}", "v" * 100))
 _KEYSPACE: Final = 100_000_000  # nearly every write is one of a new key
-
-
-@dataclass(frozen=True, slots=True)
-class Hits:
-    """The hit rate of one policy on one server, and how many keys that held."""
-
-    server: str
-    policy: str
-    rate: float
-    keys: int
-
-
-@dataclass(frozen=True, slots=True)
-class Fullness:
-    """Peak memory under full write load, as the node reports it and as process growth."""
-
-    limit: int
-    used: int
-    grown: int
-
-
-@dataclass(frozen=True, slots=True)
-class Price:
-    """SET at one pipeline depth: without a limit, with one that is never reached, and while each SET evicts a key."""
-
-    server: str
-    depth: int
-    free: Sample
-    accounted: Sample
-    evicting: Sample
-
-    @property
-    def left(self) -> float:
-        """The share of throughput that remains during eviction, by server CPU time."""
-        return self.free.cpu_us / self.evicting.cpu_us
-
-    @property
-    def left_by_books(self) -> float:
-        """The same for the limit alone."""
-        return self.free.cpu_us / self.accounted.cpu_us
-
-
-# ---- hit rates
 
 
 def trace(requests: int, keys: int, seed: int = 1) -> list[int]:
@@ -106,28 +60,15 @@ def trace(requests: int, keys: int, seed: int = 1) -> list[int]:
     return [names[bisect(sums, rng.random() * sums[-1])] for _ in range(requests)]
 
 
-def hit_rates(scale: int, progress: Callable[[str], None]) -> list[Hits]:
-    """Play the trace to both servers under both policies; all sizes are divided by ``scale``."""
-    asked = trace(REQUESTS // scale, KEYS // scale)
-    found = []
-    for policy in ("allkeys-lru", "allkeys-lfu"):
-        for kind in (Node, Redis):
-            progress(f"hit rate: {kind.__name__.lower()}, {policy}")
-            with kind(**SETTINGS, maxmemory="10gb", maxmemory_policy=policy, maxmemory_samples=SAMPLES) as server:
-                found.append(_play(server, kind.__name__.lower(), policy, asked, HELD // scale))
-    return found
-
-
-def _play(server: Server, name: str, policy: str, asked: Sequence[int], held: int) -> Hits:
-    """The first half of the trace fills the cache and the second is measured.
+def _play(server: Server, asked: Sequence[int], held: int) -> float:
+    """The hit rate in percent. The first half of the trace fills the cache and the second is measured.
 
     Key sizes differ between servers, so the limit is adjusted continuously to hold a fixed number of keys.
     """
     half, hits = len(asked) // 2, 0
-    sizes: list[int] = []
     with server.client() as client, socket.create_connection((server.host, server.port)) as sock:
         send(server, ((b"SET", b"other:%012d" % number, VALUE) for number in range(held)))
-        limit = _used(client)
+        limit = info_field(server, "used_memory")
         for start in range(0, len(asked), _CHUNK):
             if start % (_CHUNK * _STEADY) == 0:
                 keys = int(client.must("DBSIZE"))
@@ -136,8 +77,7 @@ def _play(server: Server, name: str, policy: str, asked: Sequence[int], held: in
             found = _cached(sock, [b"key:%012d" % number for number in asked[start : start + _CHUNK]])
             if start >= half:
                 hits += found
-                sizes.append(keys)
-    return Hits(name, policy, hits / (len(asked) - half), round(statistics.fmean(sizes)))
+    return 100 * hits / (len(asked) - half)
 
 
 def _cached(sock: socket.socket, names: Sequence[bytes]) -> int:
@@ -162,42 +102,6 @@ def _answers(sock: socket.socket, requests: Sequence[tuple[bytes, ...]]) -> list
     return replies
 
 
-def _used(client: Client) -> int:
-    found = re.search(r"used_memory:(\d+)", str(client.must("INFO", "memory")))
-    assert found is not None
-    return int(found[1])
-
-
-# ---- memory
-
-
-def fullness(scale: int, progress: Callable[[str], None]) -> Fullness:
-    """Write four times the limit at full speed, and sample the memory."""
-    limit = LIMIT // scale
-    progress(f"memory at full write load, limit {limit >> 20} MB")
-    with Node(**SETTINGS, maxmemory=limit, maxmemory_policy="allkeys-lru") as server, server.client() as client:
-        before = resident(server.pid)
-        done = threading.Event()
-        count = 4 * limit // 200
-        writer = threading.Thread(target=_write, args=(server, count, done))
-        writer.start()
-        used = grown = 0
-        while not done.is_set():
-            time.sleep(0.05)
-            grown = max(grown, resident(server.pid) - before)
-            used = max(used, _used(client))
-        writer.join()
-        assert int(client.must("DBSIZE")) < count
-    return Fullness(limit, used, grown)
-
-
-def _write(server: Server, count: int, done: threading.Event) -> None:
-    try:
-        send(server, _sizes(count))
-    finally:
-        done.set()
-
-
 def _sizes(count: int) -> Iterator[tuple[bytes, ...]]:
     """Strings of many lengths, and small hashes and lists among them."""
     rng = random.Random(7)
@@ -211,66 +115,44 @@ def _sizes(count: int) -> Iterator[tuple[bytes, ...]]:
             yield b"SET", b"key:%d" % number, b"x" * size
 
 
-# ---- throughput
+def _fullness(limit: int) -> Iterator[Figure]:
+    """Write four times the limit at full speed, and sample the memory."""
+    with Node(**SETTINGS, maxmemory=limit, maxmemory_policy="allkeys-lru") as server, ThreadPoolExecutor(1) as pool:
+        before, used, grown = resident(server), 0, 0
+        writing = pool.submit(send, server, _sizes(4 * limit // 200))
+        while not writing.done():
+            time.sleep(0.05)
+            grown, used = max(grown, resident(server) - before), max(used, info_field(server, "used_memory"))
+        writing.result()
+        assert info_field(server, "evicted_keys")
+    yield Figure("used_memory beside maxmemory", "bytes", used, limit, 1 + MOST_OVER)
+    yield Figure("growth of the process beside maxmemory", "bytes", grown, limit, 1 + MOST_OVER)
 
 
-def prices(plan: Plan, progress: Callable[[str], None]) -> list[Price]:
-    """Measure SET of new keys on both servers."""
-    return [price for kind in (Node, Redis) for price in _prices(kind, plan, progress)]
+def _price(limit: str, kind: type[Server], depth: int, plan: Plan) -> float:
+    """Microseconds of CPU for a SET of a new key."""
+    with kind(**SETTINGS, maxmemory_policy="allkeys-lru") as server, server.client() as client:
+        if limit != "none":
+            client.must("CONFIG", "SET", "maxmemory", "10gb")
+        if limit == "reached":
+            send(server, ((b"SET", b"key:%012d" % number, VALUE) for number in range(20_000)))
+            client.must("CONFIG", "SET", "maxmemory", info_field(server, "used_memory"))
+        return run(server, _WRITE, depth, plan, keyspace=_KEYSPACE).cpu_us
 
 
-def _prices(kind: type[Server], plan: Plan, progress: Callable[[str], None]) -> list[Price]:
-    name = kind.__name__.lower()
-    found = []
+def figures(plan: Plan) -> Iterator[Figure]:
+    asked = trace(plan.size(REQUESTS), plan.size(KEYS))
+    for policy in ("allkeys-lru", "allkeys-lfu"):
+        options = SETTINGS | {"maxmemory": "10gb", "maxmemory_policy": policy, "maxmemory_samples": SAMPLES}
+        with Node(**options) as ours, Redis(**options) as theirs:
+            rates = [_play(server, asked, plan.size(HELD)) for server in (ours, theirs)]
+        yield Figure(f"hit rate of {policy}", "%", *rates, least=HITS_LEAST)
+    yield from _fullness(plan.size(LIMIT, 2))
     for depth in plan.requests:
-        samples: dict[str, list[Sample]] = {"free": [], "accounted": [], "evicting": []}
-        for turn in range(max(plan.rounds, ROUNDS)):
-            progress(f"SET of new keys: {name}, depth {depth}, round {turn + 1}")
-            for limit in samples:
-                with kind(**SETTINGS, maxmemory_policy="allkeys-lru") as server, server.client() as client:
-                    if limit != "free":
-                        client.must("CONFIG", "SET", "maxmemory", "10gb")
-                    if limit == "evicting":
-                        send(server, ((b"SET", b"key:%012d" % number, VALUE) for number in range(20_000)))
-                        client.must("CONFIG", "SET", "maxmemory", _used(client))
-                    samples[limit].append(run(server, _WRITE, depth, plan, keyspace=_KEYSPACE))
-        found.append(Price(name, depth, *(median(samples[limit]) for limit in ("free", "accounted", "evicting"))))
-    return found
-
-
-# ---- the outcome
-
-
-def missed(hits: Sequence[Hits], full: Fullness, costs: Sequence[Price]) -> list[str]:
-    """One sentence for each missed target."""
-    complaints = []
-    for policy in dict.fromkeys(each.policy for each in hits):
-        rates = {each.server: each.rate for each in hits if each.policy == policy}
-        if rates["node"] < rates["redis"] - CHANCE:
-            complaints.append(f"{policy} hits {rates['node']:.1%}, promised redis-server's {rates['redis']:.1%}")
-    for what, size in (("by its own account", full.used), ("by its growth", full.grown)):
-        if size > full.limit * (1 + MOST_OVER):
-            complaints.append(f"memory {what} is at {size / full.limit:.0%} of its limit")
-    for price in costs:
-        if price.server != "node":
-            continue
-        if price.left < LEAST_EVICTING:
-            complaints.append(f"depth {price.depth}: giving up keys leaves {price.left:.0%} of the throughput")
-        if price.left_by_books < LEAST_BOOKED:
-            complaints.append(f"depth {price.depth}: a limit leaves {price.left_by_books:.0%} of the throughput")
-    return complaints
-
-
-def as_table(hits: Sequence[Hits], full: Fullness, costs: Sequence[Price]) -> str:
-    """The three outcomes, one below the other."""
-    lines = [f"{'hit rate':<16}{'policy':<14}{'rate':>8}{'keys':>9}", "-" * 47]
-    lines += [f"{each.server:<16}{each.policy:<14}{each.rate:>8.2%}{each.keys:>9,}" for each in hits]
-    lines += ["", f"full write load: limit {full.limit >> 20} MB, accounted {full.used / full.limit:.1%}"]
-    lines[-1] += f", growth of the process {full.grown / full.limit:.1%}"
-    lines += ["", f"{'SET of new keys':<16}{'depth':>6}{'us/op':>8}{'limit':>8}{'evicting':>10}{'left':>7}{'left':>9}"]
-    lines += [
-        f"{each.server:<16}{each.depth:>6}{each.free.cpu_us:>8.2f}{each.accounted.cpu_us:>8.2f}"
-        f"{each.evicting.cpu_us:>10.2f}{each.left_by_books:>7.0%}{each.left:>9.0%}"
-        for each in costs
-    ]
-    return "\n".join(lines)
+        measure = partial(_price, kind=Node, depth=depth, plan=plan)
+        free, limited, evicting = in_turns(plan.rounds, measure, "none", "far", "reached")
+        yield Figure(f"SET below a limit and without one, depth {depth}", "µs", limited, free, LIMITED_MOST)
+        yield Figure(f"SET that evicts and without a limit, depth {depth}", "µs", evicting, free, EVICTING_MOST)
+        yield Figure(
+            f"SET that evicts, beside Redis, depth {depth}", "µs", evicting, _price("reached", Redis, depth, plan)
+        )

@@ -14,9 +14,10 @@ from tests.support.oracle import Redis88
 from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import replication
 
-from .measure import memory_with_children
+from .figures import Figure
+from .measure import Plan, memory_with_children
 
-#: Limit for seconds and added memory, as a multiple of redis-server's.
+#: The goal for seconds and added memory, as a multiple of redis-server's.
 MOST_RATIO: Final = 1.0
 #: Less added memory than this is not compared.
 NOTABLE_BYTES: Final = 100_000_000
@@ -103,19 +104,17 @@ def _cost(server: Server, filled: int, begin: Callable[[], object], section: str
     return Cost(time.monotonic() - began, max(highest, memory_with_children(server.pid)) - filled)
 
 
-def measure(kind: type[Server], megabytes: int, progress: Callable[[str], None]) -> dict[str, Cost]:
+def _costs(kind: type[Server], megabytes: int) -> dict[str, Cost]:
     """The replica has an AOF, and is the one that is killed and restarted."""
     costs: dict[str, Cost] = {}
     with kind(save="", repl_diskless_sync_delay=0) as primary, kind(save="", appendonly="yes") as replica:
 
         def step(name: str, server: Server, begin: Callable[[], object], section: str, **done: str) -> None:
-            progress(f"{kind.__name__.lower()}: {name}")
             costs[name] = _cost(server, filled, begin, section, **done)
 
         def follow() -> None:
             _send(replica, "REPLICAOF", primary.host, primary.port)
 
-        progress(f"{kind.__name__.lower()}: filling {megabytes} MB")
         rng = Random(1)
         with primary.client(timeout=_PATIENCE) as client:
             for at in range(megabytes):
@@ -133,28 +132,10 @@ def measure(kind: type[Server], megabytes: int, progress: Callable[[str], None])
     return costs
 
 
-def compare(megabytes: int, progress: Callable[[str], None]) -> dict[str, tuple[Cost, Cost]]:
-    """Ours and Redis's, for each step."""
-    ours, theirs = (measure(kind, megabytes, progress) for kind in (Node, Redis88))
-    return {name: (ours[name], theirs[name]) for name in ours}
-
-
-def as_table(rows: dict[str, tuple[Cost, Cost]]) -> str:
-    lines = [f"{'large data':<36} {'shardkv, s':>10} {'redis, s':>9} {'ratio':>6} {'MB added':>9} {'redis':>6}"]
-    lines += [
-        f"{name:<36} {ours.seconds:>10.1f} {theirs.seconds:>9.1f} {ours.seconds / theirs.seconds:>6.2f} "
-        f"{ours.added / 1e6:>9.0f} {theirs.added / 1e6:>6.0f}"
-        for name, (ours, theirs) in rows.items()
-    ]
-    return "\n".join(lines)
-
-
-def missed(rows: dict[str, tuple[Cost, Cost]]) -> list[str]:
-    """One sentence for each missed target."""
-    complaints = []
-    for name, (ours, theirs) in rows.items():
-        if ours.seconds > MOST_RATIO * theirs.seconds:
-            complaints.append(f"{name} takes {ours.seconds:.1f} s, and redis-server {theirs.seconds:.1f}")
-        if ours.added > max(NOTABLE_BYTES, MOST_RATIO * theirs.added):
-            complaints.append(f"{name} adds {ours.added / 1e6:.0f} MB, and redis-server {theirs.added / 1e6:.0f}")
-    return complaints
+def figures(plan: Plan) -> Iterator[Figure]:
+    megabytes = MEGABYTES // (10 if plan.quick else 4 if plan.short else 1)
+    ours, theirs = (_costs(kind, megabytes) for kind in (Node, Redis88))
+    for name, cost in ours.items():
+        yield Figure(f"{name}: time", "s", cost.seconds, theirs[name].seconds, MOST_RATIO)
+        most = MOST_RATIO if cost.added > NOTABLE_BYTES else None
+        yield Figure(f"{name}: added memory", "MB", cost.added / 1e6, max(theirs[name].added, 1e6) / 1e6, most)

@@ -3,24 +3,20 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass
-from itertools import islice
-from pathlib import Path
 from random import Random
 from typing import Final
 
-from shardkv.resp.request_bytes import pack_request
 from tests.support.oracle import Redis
 from tests.support.processes import Node, Server
 
-from .measure import SETTINGS
-from .pipelines import Pipelines
+from .figures import Figure
+from .measure import SETTINGS, Plan, resident
+from .pipelines import Words, send
+from .speed import product
 
-Words = tuple[bytes, ...]
-
-CHUNK: Final = 500  # requests in one pipeline
 #: Seconds in which a server may give back what it needed while it was filled.
 REST_SECONDS: Final = 2.0
 
@@ -33,23 +29,6 @@ class Data:
     most: float
     elements: int
     requests: Callable[[], Iterator[Words]]
-
-
-@dataclass(frozen=True, slots=True)
-class Growth:
-    """Bytes an element, ours and Redis's."""
-
-    name: str
-    most: float
-    ours: float
-    theirs: float
-    others: tuple[float, ...] = ()  #: of the servers of ``--beside``
-    totals: tuple[int, ...] = ()  #: the resident memory of all servers, in the same order
-
-    @property
-    def ratio(self) -> float:
-        """Our memory over Redis's."""
-        return self.ours / self.theirs
 
 
 def _one_hash(fields: int) -> Iterator[Words]:
@@ -104,62 +83,24 @@ def data(scale: float = 1.0) -> list[Data]:
     ]
 
 
-def compare(
-    wanted: Sequence[Data], progress: Callable[[str], None], beside: Sequence[type[Server]] = ()
-) -> list[Growth]:
-    """Fills a fresh node, redis-server and server of each kind in ``beside`` with each of ``wanted``."""
-    kinds: list[type[Server]] = [Node, Redis, *beside]
-    rows = []
-    for one in wanted:
-        progress(f"memory of {one.name}")
-        with ExitStack() as stack:
-            servers = [stack.enter_context(kind(**SETTINGS)) for kind in kinds]
-            before = [_fill(server, one) for server in servers]
-            time.sleep(REST_SECONDS)
-            after = tuple(resident(server.pid) for server in servers)
-        ours, theirs, *others = ((end - start) / one.elements for start, end in zip(before, after, strict=True))
-        rows.append(Growth(one.name, one.most, ours, theirs, tuple(others), after))
-    return rows
-
-
-def missed(rows: Iterable[Growth]) -> list[str]:
-    """One sentence for each missed target."""
-    return [
-        f"memory: {row.name} take {row.ratio:.2f} times Redis's, promised {row.most} at most"
-        for row in rows
-        if row.ratio > row.most
-    ]
-
-
-def as_table(rows: Sequence[Growth]) -> str:
-    """Bytes an element, side by side."""
-    heading = f"{'bytes an element':<18}{'shardkv':>10}{'redis':>10}{'ratio':>8}{'most':>6}"
-    lines = [heading + f"{'--beside':>10}" * len(rows[0].others) + "   resident MB"]
-    for row in rows:
-        line = f"{row.name:<18}{row.ours:>10.1f}{row.theirs:>10.1f}{row.ratio:>8.2f}{row.most:>6.1f}"
-        line += "".join(f"{other:>10.1f}" for other in row.others)
-        lines.append(f"{line}   {' / '.join(str(total >> 20) for total in row.totals)}")
-    return "\n".join(lines)
-
-
 def _fill(server: Server, one: Data) -> int:
     """Load a data set. Returns the resident memory before."""
     send(server, [(b"SET", b"first", b"x")])
     time.sleep(0.5)
-    before = resident(server.pid)
+    before = resident(server)
     send(server, one.requests())
     return before
 
 
-def resident(pid: int) -> int:
-    """The resident memory of a process in bytes."""
-    pages = Path(f"/proc/{pid}/statm").read_text().split()[1]
-    return int(pages) * 4096
-
-
-def send(server: Server, requests: Iterable[Words]) -> None:
-    """Send requests in pipelines and read all replies. Raises RuntimeError for an error among them."""
-    left = iter(requests)
-    with Pipelines(server) as client:
-        while chunk := list(islice(left, CHUNK)):
-            client.run(b"".join(map(pack_request, chunk)), len(chunk))
+def figures(plan: Plan) -> Iterator[Figure]:
+    """Each data set goes into a new node, a new redis-server, and new servers of ``--beside``."""
+    for one in (one for one in data(0.1 if plan.quick else 1.0) if plan.cases in one.name):
+        with ExitStack() as stack:
+            servers = [stack.enter_context(kind(**SETTINGS)) for kind in (Node, Redis, *plan.beside)]
+            before = {server: _fill(server, one) for server in servers}
+            time.sleep(REST_SECONDS)
+            ours, *others = ((resident(server) - before[server]) / one.elements for server in servers)
+            for server, theirs in zip(servers[1:], others, strict=True):
+                name, most = f"{one.name}, beside {product(server)}", one.most if server is servers[1] else None
+                yield Figure(name, "bytes an element", ours, theirs, most)
+                yield Figure(f"{name}: the whole process", "MB", resident(servers[0]) / 2**20, resident(server) / 2**20)

@@ -7,7 +7,6 @@ that moment, so a stall is charged to every pipeline that it delays. It means so
 
 from __future__ import annotations
 
-import re
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
@@ -18,9 +17,9 @@ from typing import Final
 from tests.support.oracle import Redis88
 from tests.support.processes import Node, Server
 
-from .measure import SETTINGS, cpu_seconds
-from .memory import resident, send
-from .pipelines import Pipelines, encoded
+from .figures import Figure
+from .measure import SETTINGS, Plan, cpu_seconds, info_field, resident
+from .pipelines import Pipelines, encoded, send
 
 #: CPU time, memory and the pages that a snapshot copies, as a multiple of Redis's.
 MOST: Final = 1.25
@@ -78,22 +77,6 @@ class Figures:
     copied_mb: float = 0.0  #: by a snapshot
 
 
-@dataclass(frozen=True, slots=True)
-class Row:
-    """Both servers in one scene."""
-
-    scene: str
-    ours: Figures
-    theirs: Figures
-
-
-def _field(server: Server, name: str) -> int:
-    with server.client() as client:
-        text = client.must("INFO")
-    assert isinstance(text, bytes)
-    return int(re.findall(rf"\n{name}:(\d+)", text.decode())[0])
-
-
 def _add_expiring(server: Server, keys: int) -> None:
     at = b"%d" % (time.time() * 1000 + 6000)
     send(server, ((b"SET", b"x:%d" % number, b"v", b"PXAT", at) for number in range(keys // 2)))
@@ -110,7 +93,7 @@ def _thin_out(server: Server, keys: int) -> None:
 
 def _limit_memory(server: Server, keys: int) -> None:
     with server.client() as client:
-        client.must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", _field(server, "used_memory"))
+        client.must("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", info_field(server, "used_memory"))
 
 
 SCENES: Final = (
@@ -121,17 +104,6 @@ SCENES: Final = (
     Scene("evicting; half of the requests add a key", _limit_memory, new=DEPTH // 2, counter="evicted_keys"),
     Scene("compacting after deletions", _thin_out, "CONFIG SET activedefrag yes", counter="active_defrag_hits"),
 )
-
-
-def compare(scale: float, progress: Callable[[str], None], cases: str = "") -> list[Row]:
-    """Play the scenes whose names contain ``cases``, on one server after the other."""
-    keys, scenes = int(KEYS * scale), [scene for scene in SCENES if cases in scene.name]
-    loads = {new: _load(keys, new) for new in {scene.new for scene in scenes}}
-    sides = []
-    for kind in (Node, Redis88):
-        with kind(**SETTINGS) as server:
-            sides.append(list(_play(server, keys, scenes, loads, progress)))
-    return [Row(scene.name, *figures) for scene, *figures in zip(scenes, *sides, strict=True)]
 
 
 def _load(keys: int, new: int) -> list[bytes]:
@@ -146,28 +118,25 @@ def _load(keys: int, new: int) -> list[bytes]:
     return [b"".join(map(request, range(first, first + DEPTH))) for first in range(0, PIPELINES * DEPTH, DEPTH)]
 
 
-def _play(
-    server: Server, keys: int, scenes: Sequence[Scene], loads: dict[int, list[bytes]], progress: Callable[[str], None]
-) -> Iterator[Figures]:
+def _play(server: Server, keys: int, scenes: Sequence[Scene], loads: dict[int, list[bytes]]) -> Iterator[Figures]:
     with ExitStack() as stack:
         clients = [stack.enter_context(Pipelines(server)) for _ in range(CLIENTS)]
-        empty = resident(server.pid)
+        empty = resident(server)
         lines = (line.format(key=key) for key in range(keys // len(_MAKING)) for line in _MAKING)
         send(server, (tuple(line.encode().split()) for line in lines))
         for scene in scenes:
-            progress(f"mixed load: {type(server).__name__}, {scene.name}")
             if scene.prepare is not None:
                 scene.prepare(server, keys)
-            counted, before = _field(server, scene.counter), cpu_seconds(server)
+            counted, before = info_field(server, scene.counter), cpu_seconds(server)
             waits = sorted(_waits(clients, loads[scene.new], scene.event))
             yield Figures(
                 (cpu_seconds(server) - before) / len(waits) / DEPTH * 1e6,
                 waits[len(waits) * 99 // 100],
                 waits[-1],
-                (resident(server.pid) - empty) / 1e6,
-                _field(server, "rdb_last_cow_size") / 1e6 if scene.event == "BGSAVE" else 0.0,
+                (resident(server) - empty) / 1e6,
+                info_field(server, "rdb_last_cow_size") / 1e6 if scene.event == "BGSAVE" else 0.0,
             )
-            assert _field(server, scene.counter) > counted, f"{scene.name}: {scene.counter} has not grown"
+            assert info_field(server, scene.counter) > counted, f"{scene.name}: {scene.counter} has not grown"
             clients[0].run(encoded("CONFIG SET appendonly no"), 1)
 
 
@@ -184,30 +153,17 @@ def _waits(clients: Sequence[Pipelines], load: Sequence[bytes], event: str) -> I
         yield (time.perf_counter() - began) * 1000 - number
 
 
-def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each missed target."""
-    return [
-        f"mixed load, {row.scene}: {what} is {ours:.1f}, promised {most:.1f} at most"
-        for row in rows
-        for what, ours, most in (
-            ("CPU per request in µs", row.ours.cpu_us, MOST * row.theirs.cpu_us),
-            ("p99 in ms", row.ours.p99_ms, max(P99_MS, P99_TIMES * row.theirs.p99_ms)),
-            ("memory in MB", row.ours.memory_mb, MOST * row.theirs.memory_mb),
-            ("copied memory in MB", row.ours.copied_mb, MOST * row.theirs.copied_mb),
-        )
-        if ours > most
-    ]
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """The table of docs/performance.md."""
-    lines = ["| shardkv / Redis | CPU per request, µs | p99, ms | slowest, ms | memory, MB |", "|---|" + "---:|" * 4]
-    for row in rows:
-        ours, theirs = row.ours, row.theirs
-        lines.append(
-            f"| {row.scene} | {ours.cpu_us:.1f} / {theirs.cpu_us:.1f} | {ours.p99_ms:.1f} / {theirs.p99_ms:.1f} "
-            f"| {ours.slowest_ms:.0f} / {theirs.slowest_ms:.0f} | {ours.memory_mb:.0f} / {theirs.memory_mb:.0f} |"
-        )
+def figures(plan: Plan) -> Iterator[Figure]:
+    """The scenes are played on one server after the other."""
+    keys, scenes = plan.size(KEYS, 5), [scene for scene in SCENES if plan.cases in scene.name]
+    loads, sides = {new: _load(keys, new) for new in {scene.new for scene in scenes}}, []
+    for kind in (Node, Redis88):
+        with kind(**SETTINGS) as server:
+            sides.append(list(_play(server, keys, scenes, loads)))
+    for scene, ours, theirs in zip(scenes, *sides, strict=True):
+        yield Figure(f"{scene.name}: CPU per request", "µs", ours.cpu_us, theirs.cpu_us, MOST)
+        yield Figure(f"{scene.name}: p99", "ms", ours.p99_ms, theirs.p99_ms, max(P99_TIMES, P99_MS / theirs.p99_ms))
+        yield Figure(f"{scene.name}: the slowest reply", "ms", ours.slowest_ms, theirs.slowest_ms)
+        yield Figure(f"{scene.name}: memory", "MB", ours.memory_mb, theirs.memory_mb, MOST)
         if theirs.copied_mb:
-            lines.append(f"| copied meanwhile | | | | {ours.copied_mb:.0f} / {theirs.copied_mb:.0f} |")
-    return "\n".join(lines)
+            yield Figure(f"{scene.name}: copied memory", "MB", ours.copied_mb, theirs.copied_mb, MOST)

@@ -10,7 +10,6 @@ import os
 import shlex
 import socket
 import statistics
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -23,6 +22,9 @@ import hiredis
 
 from tests.support.processes import Node, Server
 from tests.support.wire import Word, request
+
+from .figures import Figure
+from .measure import Plan, cpu_seconds, resident
 
 Request: TypeAlias = Sequence[Word]
 
@@ -41,7 +43,7 @@ class RedisStack(Server):
 class Speed:
     """CPU time of ``request(n)``, with ``n`` counting up through all runs, on the data that ``setup()`` creates.
 
-    ``count``: requests per run. ``most``: the budget, as a multiple of Redis Stack's time. Consecutive cases with the
+    ``count``: requests per run. ``most``: the goal, as a multiple of Redis Stack's time. Consecutive cases with the
     same ``setup`` function share their data.
     """
 
@@ -61,27 +63,6 @@ class Memory:
     fill: Callable[[int], Iterable[Request]]
     count: int
     most: float = 1.5
-
-
-@dataclass(frozen=True, slots=True)
-class Row:
-    """One result. ``theirs`` is None without Redis Stack."""
-
-    name: str
-    unit: str
-    most: float
-    ours: float
-    theirs: float | None = None
-
-
-def cpu_seconds(server: Server) -> float:
-    """CPU time of all threads of a server, from Linux's nanosecond clock for its process."""
-    return time.clock_gettime(~server.pid << 3 | 2)
-
-
-def resident_bytes(server: Server) -> int:
-    """Resident memory of a server."""
-    return int(Path(f"/proc/{server.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")
 
 
 def _receive(link: socket.socket, count: int) -> None:
@@ -135,7 +116,7 @@ def both_servers() -> Iterator[list[Server]]:
         yield [stack.enter_context(kind(save="", bind="127.0.0.1")) for kind in kinds]
 
 
-def _speed(case: Speed, servers: list[Server], rounds: int, scale: int) -> Iterator[Row]:
+def _speed(case: Speed, servers: list[Server], rounds: int, scale: int) -> Iterator[Figure]:
     sent = 0
     for depth in case.depths:
         window = depth * CONNECTIONS
@@ -146,18 +127,18 @@ def _speed(case: Speed, servers: list[Server], rounds: int, scale: int) -> Itera
             sent += count
             for server in servers[:: -1 if turn % 2 else 1]:
                 taken[server].append(_microseconds(server, requests, depth))
-        yield Row(f"{case.name}, pipeline {depth}", "µs", case.most, *map(statistics.median, taken.values()))
+        yield figure(f"{case.name}, pipeline {depth}", "µs", case.most, *map(statistics.median, taken.values()))
 
 
-def _memory(case: Memory, scale: int) -> Row:
+def _memory(case: Memory, scale: int) -> Figure:
     count, grown = case.count // scale, []
     with both_servers() as servers:
         for server in servers:
             load(server, [*case.fill(1), ("FLUSHALL",)])  # code that is loaded at first use is not data
-            before = resident_bytes(server)
+            before = resident(server)
             load(server, case.fill(count))
-            grown.append((resident_bytes(server) - before) / count)
-    return Row(case.name, "bytes", case.most, *grown)
+            grown.append((resident(server) - before) / count)
+    return figure(case.name, "bytes", case.most, *grown)
 
 
 def cases(wanted: str = "") -> list[Speed | Memory]:
@@ -169,39 +150,20 @@ def cases(wanted: str = "") -> list[Speed | Memory]:
     return [case for case in found if wanted.lower() in case.name.lower()]
 
 
-def compare(chosen: Sequence[Speed | Memory], rounds: int, scale: int, progress: Callable[[str], None]) -> list[Row]:
-    """Measures the cases, with their counts divided by ``scale``. Times are medians of ``rounds`` runs."""
-    if not RedisStack.program:
-        progress("SHARDKV_REDIS_STACK is not set: measuring shardkv alone")
-    rows: list[Row] = []
-    loaded = None
+def figure(name: str, unit: str, most: float, ours: float, theirs: float | None = None) -> Figure:
+    """A figure that has its goal only if Redis Stack was measured too."""
+    return Figure(name, unit, ours, theirs, most if theirs else None)
+
+
+def figures(plan: Plan) -> Iterator[Figure]:
+    scale, loaded = 10 if plan.quick else 1, None
     with both_servers() as servers:
-        for case in chosen:
-            progress(case.name)
+        for case in cases(plan.cases):
             if isinstance(case, Memory):
-                rows.append(_memory(case, scale))
+                yield _memory(case, scale)
                 continue
             if case.setup is not loaded or loaded is tuple:
                 loaded = case.setup
                 for server in servers:
                     load(server, [("FLUSHALL",), *case.setup()])
-            rows += _speed(case, servers, rounds, scale)
-    return rows
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """The rows as Markdown."""
-    lines = ["| | shardkv | Redis Stack | ratio |", "|---|---:|---:|---:|"]
-    for row in rows:
-        beside = f"{row.theirs:,.1f} {row.unit} | {row.ours / row.theirs:.2f}" if row.theirs else "|"
-        lines.append(f"| {row.name} | {row.ours:,.1f} {row.unit} | {beside} |")
-    return "\n".join(lines)
-
-
-def missed(rows: Sequence[Row]) -> list[str]:
-    """A line for each row that is over its budget."""
-    return [
-        f"{row.name}: {row.ours / row.theirs:.2f} times Redis Stack, budget {row.most}"
-        for row in rows
-        if row.theirs and row.ours > row.most * row.theirs
-    ]
+            yield from _speed(case, servers, plan.rounds, scale)

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import socket
+from collections.abc import Iterable
+from itertools import islice
 from typing import Self
 
 import hiredis
 
 from shardkv.resp.request_bytes import pack_request
 from tests.support.processes import Server
+
+Words = tuple[bytes, ...]
 
 
 def encoded(line: str) -> bytes:
@@ -43,3 +47,11 @@ class Pipelines:
                 self._reader.feed(received)
             else:
                 raise RuntimeError("the server has closed the connection")
+
+
+def send(server: Server, requests: Iterable[Words]) -> None:
+    """Send requests in pipelines and read all replies. Raises RuntimeError for an error among them."""
+    left = iter(requests)
+    with Pipelines(server) as client:
+        while chunk := list(islice(left, 500)):
+            client.run(b"".join(map(pack_request, chunk)), len(chunk))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import socket
 import subprocess
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator
 from contextlib import ExitStack
 from dataclasses import dataclass, field
 from functools import partial
@@ -17,7 +17,8 @@ from tests.support.oracle import Redis88
 from tests.support.ports import free_port
 from tests.support.processes import Node, OptionValue, Server, wait_for
 
-from .measure import SETTINGS, Plan, Row, in_turns, run
+from .figures import Figure
+from .measure import SETTINGS, Plan, Sample, in_turns, run
 from .workloads import RANDOM, Workload
 
 _KEY: Final = f"app:{RANDOM}"
@@ -64,20 +65,6 @@ SETTINGS_MEASURED: Final = (
     Setting("script: cjson", ("EVAL", _WITH_JSON, "1", _KEY, _JOB)),
     Setting("script: cmsgpack, a pattern", ("EVAL", _WITH_MSGPACK, "1", f"h:{RANDOM}", "job:12345")),
 )
-_MOST: Final = {setting.name: setting.most for setting in SETTINGS_MEASURED}
-
-
-def compare(plan: Plan, progress: Callable[[str], None], cases: str = "") -> list[Row]:
-    """Measure the settings whose names contain ``cases``."""
-    rows = []
-    for setting in (setting for setting in SETTINGS_MEASURED if cases in setting.name):
-        with ExitStack() as stack:
-            servers = [_start(stack, kind, setting, plan) for kind in (Node, Redis88)]
-            for depth in plan.requests:
-                progress(f"{setting.name}, depth {depth}")
-                measure = partial(_run, setting=setting, depth=depth, plan=plan)
-                rows.append(Row(setting.name, depth, *in_turns(*servers, plan.rounds, measure, 0)))
-    return rows
 
 
 def _start(stack: ExitStack, kind: type[Server], setting: Setting, plan: Plan) -> Server:
@@ -99,32 +86,17 @@ def _start(stack: ExitStack, kind: type[Server], setting: Setting, plan: Plan) -
     return server
 
 
-def _run(server: Server, setting: Setting, depth: int, plan: Plan):
+def _run(server: Server, setting: Setting, depth: int, plan: Plan) -> Sample:
     tls = ("--tls", "--insecure", "-p", str(server.options["tls-port"])) if setting.tls else ()
     workload = Workload(setting.name, setting.words, weight=4 if setting.words[0] == "EVAL" else 2)
-    return run(
-        server,
-        workload,
-        depth,
-        plan,
-        program=(str(Path(Redis88.program[0]).with_name("redis-benchmark")), *tls, *setting.client),
-    )
+    program = str(Path(Redis88.program[0]).with_name("redis-benchmark"))
+    return run(server, workload, depth, plan, program=(program, *tls, *setting.client))
 
 
-def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each missed target."""
-    return [
-        f"{row.test}, depth {row.depth}: {1 / row.cpu_ratio:.2f} times Redis 8.8's CPU, promised {_MOST[row.test]}"
-        for row in rows
-        if 1 / row.cpu_ratio > _MOST[row.test]
-    ]
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """All figures, a line each."""
-    head = f"{'microseconds of CPU':<32}{'depth':>6}{'shardkv':>9}{'Redis 8.8':>11}{'ratio':>7}"
-    lines = [
-        f"{row.test:<32}{row.depth:>6}{row.ours.cpu_us:>9.1f}{row.theirs.cpu_us:>11.1f}{1 / row.cpu_ratio:>7.2f}"
-        for row in rows
-    ]
-    return "\n".join([head, "-" * len(head), *lines])
+def figures(plan: Plan) -> Iterator[Figure]:
+    for setting in (setting for setting in SETTINGS_MEASURED if plan.cases in setting.name):
+        with ExitStack() as stack:
+            servers = [_start(stack, kind, setting, plan) for kind in (Node, Redis88)]
+            for depth in plan.requests:
+                ours, theirs = in_turns(plan.rounds, partial(_run, setting=setting, depth=depth, plan=plan), *servers)
+                yield Figure(f"{setting.name}, depth {depth}", "µs", ours.cpu_us, theirs.cpu_us, setting.most)

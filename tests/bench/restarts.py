@@ -1,33 +1,26 @@
-"""A rolling restart of the production configuration with mixed data, while an application writes."""
+"""A rolling restart of the production configuration with mixed data, and ``check --data``, while a client writes."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from random import Random
 from typing import Final
 
-from tests.support.processes import wait_for
-from tests.support.production import Host, Production
-from tests.support.replication import replication
+from tests.support.production import Production
 from tests.support.wire import Client
 from tests.support.writers import Writer
 
-from .large_data import WRITES_A_SECOND, megabyte
+from .figures import Figure
+from .large_data import MEGABYTES, WRITES_A_SECOND, megabyte
+from .measure import Plan, cpu_seconds, info_field
 
 _BATCH: Final = 50
 _PATIENCE: Final = 600
-
-
-@dataclass(frozen=True)
-class Outcome:
-    used_memory: int
-    seconds: list[float]  #: for each node, from the signal until ``check`` passes
-    rate: float  #: acknowledged writes a second
-    snapshots: int
-    lost: int
-    digests: int  #: how many different ones
+#: The goals of ``check --data``: its seconds, and the milliseconds of a node's CPU time while a client waits.
+CHECK_MOST: Final = 120
+DELAY_MOST: Final = 10
 
 
 def _set_keys(client: Client, numbers: range) -> Iterator[int]:
@@ -35,64 +28,51 @@ def _set_keys(client: Client, numbers: range) -> Iterator[int]:
     return (number for number, reply in zip(numbers, replies, strict=True) if reply == "OK")
 
 
-def _field(host: Host, section: str, name: str) -> int:
-    with host.client() as client:
-        return int(replication(client, section)[name])
-
-
 def _full_syncs(cluster: Production) -> int:
     return sum(host.log.count("Full resync from master") for host in cluster.hosts)
 
 
-def _digests(cluster: Production) -> int:
-    def agree() -> bool:
-        return len({_field(host, "replication", "master_repl_offset") for host in cluster.hosts}) == 1
+def _check_data(cluster: Production) -> Iterator[Figure]:
+    """The command raises an error if the nodes differ."""
+    primary, began, longest = cluster.primary(), time.monotonic(), 0.0
+    with ThreadPoolExecutor(1) as pool, primary.client() as client:
+        checking = pool.submit(cluster.admin, "check", primary.place, "--data")
+        while not checking.done():
+            client.send("PING")
+            sent = cpu_seconds(primary)
+            client.read()
+            longest = max(longest, cpu_seconds(primary) - sent)
+            time.sleep(0.002)
+    checking.result()
+    yield Figure("check --data", "s", time.monotonic() - began, most=CHECK_MOST)
+    yield Figure("check --data: the primary's CPU time while a PING waits", "ms", 1000 * longest, most=DELAY_MOST)
 
-    # A digest may take longer than the lease lasts.
-    cluster.admin("config", cluster.hosts[0].place, "set", "durability", "local")
-    wait_for(agree, _PATIENCE, "equal offsets")
-    digests = set()
-    for host in cluster.hosts:
-        with host.client(timeout=_PATIENCE) as client:
-            digests.add(client.must("DEBUG", "DIGEST"))
-    return len(digests)
 
-
-def measure(megabytes: int, progress: Callable[[str], None]) -> Outcome:
-    """Replicas first, as the manual says. The first node is killed, the others are stopped."""
-    with Production(enable_debug_command="yes") as cluster:
-        progress(f"filling {megabytes} MB")
+def restart_all(megabytes: int) -> Iterator[Figure]:
+    """Replicas come first, as the manual says. The first node is killed, the others are stopped."""
+    with Production() as cluster:
         rng = Random(1)
         with cluster.at_front(timeout=_PATIENCE) as client:
             for at in range(megabytes):
                 client.pipeline(megabyte(rng, at))
         cluster.wait_until_healthy(_PATIENCE)
-        primary, synced, seconds = cluster.primary(), _full_syncs(cluster), []
-        used_memory = _field(primary, "memory", "used_memory")
-        started = time.monotonic()
+        primary, synced, started = cluster.primary(), _full_syncs(cluster), time.monotonic()
+        yield Figure("used_memory", "MB", info_field(primary, "used_memory") / 1e6)
         with Writer(cluster.client, _set_keys, batch=_BATCH, pause=_BATCH / WRITES_A_SECOND, steady=True) as writer:
-            for host in sorted(cluster.hosts, key=lambda host: host is primary):
-                progress(f"restarting {host.place}")
+            for number, host in enumerate(sorted(cluster.hosts, key=lambda host: host is primary), 1):
                 began = time.monotonic()
-                host.terminate(_PATIENCE) if seconds else host.kill()
+                host.terminate(_PATIENCE) if number > 1 else host.kill()
                 host.start(_PATIENCE)
                 cluster.wait_until_healthy(_PATIENCE)
-                seconds.append(time.monotonic() - began)
+                yield Figure(f"node {number}, from the signal until check passes", "s", time.monotonic() - began)
+            yield from _check_data(cluster)
         keys = [f"new:{number}" for number in writer.numbers]
-        rate, snapshots = len(keys) / (time.monotonic() - started), _full_syncs(cluster) - synced
+        yield Figure("acknowledged writes", "a second", len(keys) / (time.monotonic() - started))
+        yield Figure("full syncs", "", _full_syncs(cluster) - synced, most=0)
         with cluster.client() as client:
             found = client.pipeline(("EXISTS", *keys[at : at + 1000]) for at in range(0, len(keys), 1000))
-        return Outcome(used_memory, seconds, rate, snapshots, len(keys) - sum(found), _digests(cluster))
+        yield Figure("lost writes", "", len(keys) - sum(found), most=0)
 
 
-def as_text(outcome: Outcome) -> str:
-    return (
-        f"a rolling restart with {outcome.used_memory / 1e6:.0f} MB and {outcome.rate:.0f} writes a second: "
-        f"{', '.join(f'{seconds:.1f}' for seconds in outcome.seconds)} s for each node, "
-        f"{outcome.snapshots} snapshots, {outcome.lost} writes lost, "
-        f"{'equal' if outcome.digests == 1 else 'different'} digests"
-    )
-
-
-def missed(outcome: Outcome) -> list[str]:
-    return [] if (outcome.snapshots, outcome.lost, outcome.digests) == (0, 0, 1) else [as_text(outcome)]
+def figures(plan: Plan) -> Iterator[Figure]:
+    return restart_all(plan.size(MEGABYTES))

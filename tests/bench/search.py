@@ -6,7 +6,7 @@ A document has 45 words of a Zipf distribution, tags, two numbers and a place; e
 from __future__ import annotations
 
 from array import array
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from functools import cache
 from itertools import accumulate, islice
 from random import Random
@@ -15,7 +15,9 @@ from typing import Final
 
 from tests.support.processes import Server
 
-from .modules import Request, Row, both_servers, cpu_seconds, load, resident_bytes
+from .figures import Figure
+from .measure import Plan, cpu_seconds, resident
+from .modules import Request, both_servers, figure, load
 
 DOCUMENTS: Final = 100_000
 _TURN: Final = 2000  #: documents
@@ -92,31 +94,31 @@ def microseconds(server: Server, requests: Iterable[Request], count: int) -> flo
     return (cpu_seconds(server) - before) / count * 1e6
 
 
-def _writes(servers: list[Server], count: int) -> Iterator[Row]:
+def _writes(servers: list[Server], count: int) -> Iterator[Figure]:
     for server in servers:
         load(server, [_CREATE.split(), *documents(1), *queries(0).values()])  # code that is loaded now is not data
-    before = {server: resident_bytes(server) for server in servers}
+    before = {server: resident(server) for server in servers}
     taken, rest = dict.fromkeys(servers, 0.0), documents(count)
     while some := list(islice(rest, _TURN)):
         for server in servers:
             taken[server] += microseconds(server, [*some, _COUNT], count)
-    yield Row("indexed HSET", "µs", 1.5, *taken.values())
-    grown = [(resident_bytes(server) - before[server]) / count for server in servers]
-    yield Row("memory of a document with its index", "bytes", 1.2, *grown)
+    yield figure("indexed HSET", "µs", 1.5, *taken.values())
+    grown = [(resident(server) - before[server]) / count for server in servers]
+    yield figure("memory of a document with its index", "bytes", 1.2, *grown)
 
 
-def _queries(servers: list[Server], rounds: int) -> Iterator[Row]:
+def _queries(servers: list[Server], rounds: int) -> Iterator[Figure]:
     turns = [[queries(turn * _INSTANCES + n) for n in range(_INSTANCES)] for turn in range(rounds)]
     for name in queries(0):
         taken = [
             [microseconds(server, [each[name] for each in turn], _INSTANCES) for server in servers] for turn in turns
         ]
-        yield Row(name, "µs", 1.0, *map(median, zip(*taken, strict=True)))
+        yield figure(name, "µs", 1.0, *map(median, zip(*taken, strict=True)))
 
 
-def compare(count: int, rounds: int, progress: Callable[[str], None]) -> list[Row]:
+def figures(plan: Plan) -> Iterator[Figure]:
     """Measures shardkv and, if ``SHARDKV_REDIS_STACK`` is set, Redis Stack. They take turns, since the speed of a
-    shared machine changes from minute to minute. A query's time is the median of ``rounds`` turns."""
+    shared machine changes from minute to minute."""
     with both_servers() as servers:
-        progress(f"{count:,} documents")
-        return [*_writes(servers, count), *_queries(servers, rounds)]
+        yield from _writes(servers, plan.size(DOCUMENTS))
+        yield from _queries(servers, plan.rounds)

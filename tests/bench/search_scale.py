@@ -4,18 +4,20 @@ from __future__ import annotations
 
 import re
 import socket
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from itertools import chain
 from math import cos, sin, tau
 from statistics import median
 from threading import Event
-from typing import Final, NamedTuple
+from typing import Final
 
 from tests.support.processes import Node, Server
 from tests.support.wire import request
 
-from .modules import TIMEOUT, Request, cpu_seconds, load
+from .figures import Figure
+from .measure import Plan, cpu_seconds
+from .modules import TIMEOUT, Request, load
 from .search import microseconds
 
 DOCUMENTS: Final = 1_000_000
@@ -27,14 +29,6 @@ MOST_LOSS: Final = 1.05
 _LONGEST_BACKLOG: Final = 50_000
 _CREATE: Final = "FT.CREATE i PREFIX 1 d: SCHEMA t TEXT id TAG c TAG SORTABLE n NUMERIC SORTABLE s GEOSHAPE FLAT"
 _CPU: Final = re.compile(rb"used_cpu_(?:sys|user):([\d.]+)")
-
-
-class Figure(NamedTuple):
-    """One result and its budget."""
-
-    name: str
-    value: float
-    most: float
 
 
 def _search(query: str, *options: str | int) -> Request:
@@ -111,7 +105,7 @@ def _watched(server: Server, name: str, requests: Iterable[Request]) -> Figure:
             load(server, requests)
         finally:
             done.set()
-    return Figure(f"longest wait in ms: {name}", longest.result(), MOST_WAIT_MS)
+    return Figure(f"longest wait: {name}", "ms", longest.result(), most=MOST_WAIT_MS)
 
 
 def _costs(server: Server, start: int, stop: int) -> dict[str, float]:
@@ -126,7 +120,7 @@ def _large_index(count: int) -> Iterator[Figure]:
         small = _costs(node, tenth - sample, tenth)
         yield _watched(node, "indexing", _documents(tenth, count - sample))
         for name, cost in _costs(node, count - sample, count).items():
-            yield Figure(f"cost per document, against a tenth of them: {name}", cost / small[name], MOST_GROWTH)
+            yield Figure(f"cost per document, against a tenth of them: {name}", "µs", cost, small[name], MOST_GROWTH)
         for name, requests in _long_work(count).items():
             yield _watched(node, name, requests)
 
@@ -140,24 +134,8 @@ def _other_writes() -> Iterator[Figure]:
                 load(node, [_CREATE.replace("SCHEMA", "SKIPINITIALSCAN SCHEMA").split()])
                 ratios.append(microseconds(node, writes, 1) / without)
                 load(node, [("FT.DROPINDEX", "i")])
-            yield Figure(f"cost outside of an index, against none: {name}", median(ratios), MOST_LOSS)
+            yield Figure(f"cost outside of an index, against none: {name}", "", median(ratios), most=MOST_LOSS)
 
 
-def measure(count: int, progress: Callable[[str], None]) -> list[Figure]:
-    """All figures, with up to ``count`` documents."""
-    figures = []
-    for figure in chain(_large_index(count), _other_writes()):
-        progress(f"{figure.name}: {figure.value:.2f}")
-        figures.append(figure)
-    return figures
-
-
-def as_table(figures: Sequence[Figure]) -> str:
-    """The figures as Markdown."""
-    rows = (f"| {name} | {value:.2f} | {most:g} |" for name, value, most in figures)
-    return "\n".join(["| | measured | budget |", "|---|---:|---:|", *rows])
-
-
-def missed(figures: Sequence[Figure]) -> list[str]:
-    """A line for each figure that is over its budget."""
-    return [f"{name}: {value:.2f}, budget {most:g}" for name, value, most in figures if value > most]
+def figures(plan: Plan) -> Iterator[Figure]:
+    return chain(_large_index(plan.size(DOCUMENTS)), _other_writes())

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import resource
 import statistics
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -20,9 +20,10 @@ from tests.support.replication import link_to
 from tests.support.wire import Client, request
 
 from . import sweep
-from .measure import SETTINGS, cpu_seconds
+from .figures import Figure
+from .measure import SETTINGS, Plan, cpu_seconds
 
-#: The cases above this multiple of Redis's CPU time are listed; one above ``MOST`` misses the budget.
+#: The cases above this multiple of Redis's CPU time are listed, and ``MOST`` is the goal for each.
 LISTED: Final = 5.0
 MOST: Final = 10.0
 IDLE: Final = 1000
@@ -169,51 +170,29 @@ def _side(stack: ExitStack, kind: type[Server], setting: Setting) -> Side:
     return Side(client, counted, setting)
 
 
-def measure(rounds: int, progress: Callable[[str], None], cases: str = "") -> dict[str, list[sweep.Cost]]:
-    """The costs by setting. ``cases`` may name settings in lower case and commands in upper case, with commas."""
+def _compare(sides: Sequence[Side], kind: str, rounds: int) -> tuple[float, float]:
+    count = sides[0].setting.count
+    turns = [range(turn * count, (turn + 1) * count) for turn in range(rounds)]
+    ours, theirs = map(statistics.median, zip(*([side.cost(kind, n) for side in sides] for n in turns), strict=True))
+    return ours if theirs else 0, max(theirs, _LEAST)
+
+
+def figures(plan: Plan) -> Iterator[Figure]:
+    """``plan.cases`` may name settings in lower case and commands in upper case. A named command is always listed."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    named = set(filter(None, cases.split(",")))
-    commands, found = named - SETTINGS_BY_NAME.keys(), {}
+    named = set(filter(None, plan.cases.split(",")))
+    commands = named - SETTINGS_BY_NAME.keys()
     for name, setting in SETTINGS_BY_NAME.items():
         if name not in named and named != commands:
             continue
-        progress(name)
         kinds = [kind for kind in setting.kinds if not commands or kind.split()[0] in commands]
         with ExitStack() as stack:
             sides = [_side(stack, kind, setting) for kind in (Node, Redis88)]
-            costs = [_compare(sides, kind, rounds) for kind in kinds if kind.split()[0] not in setting.leaves_out]
-        found[name] = sorted((cost for cost in costs if cost.ours), key=lambda cost: -cost.ratio)
-    return found
-
-
-def _compare(sides: Sequence[Side], kind: str, rounds: int) -> sweep.Cost:
-    count = sides[0].setting.count
-    turns = [range(turn * count, (turn + 1) * count) for turn in range(rounds)]
-    ours, theirs = map(
-        statistics.median, zip(*([side.cost(kind, turn) for side in sides] for turn in turns), strict=True)
-    )
-    return sweep.Cost(kind.partition(" <= ")[0], ours if theirs else 0, max(theirs, _LEAST))
-
-
-def missed(found: dict[str, list[sweep.Cost]]) -> list[str]:
-    """One sentence for each missed target."""
-    return [
-        f"{name}, {cost.request}: {cost.ratio:.0f} times Redis 8.8's CPU, promised {MOST:.0f} at most"
-        for name, costs in found.items()
-        for cost in costs
-        if cost.ratio > MOST
-    ]
-
-
-def as_table(found: dict[str, list[sweep.Cost]]) -> str:
-    """For each setting its median, and the cases above ``LISTED``."""
-    lines = [f"{'':<60}{'shardkv us':>11}{'redis us':>10}{'times':>7}"]
-    for name, costs in found.items():
-        median = statistics.median(cost.ratio for cost in costs) if costs else 0
-        lines.append(f"{f'{name}: median of {len(costs)}':<81}{median:>7.1f}")
-        lines += [
-            f"  {cost.request[:57]:<58}{cost.ours:>11.1f}{cost.theirs:>10.1f}{cost.ratio:>7.1f}"
-            for cost in costs
-            if cost.ratio > LISTED
-        ]
-    return "\n".join(lines)
+            costs = [
+                Figure(f"{name}: {kind.partition(' <= ')[0][:57]}", "µs", *_compare(sides, kind, plan.rounds), MOST)
+                for kind in kinds
+                if kind.split()[0] not in setting.leaves_out
+            ]
+        if costs := sorted((cost for cost in costs if cost.ours), key=lambda cost: -cost.value):
+            yield Figure(f"{name}: median of {len(costs)}", "times", statistics.median(cost.value for cost in costs))
+            yield from (cost for cost in costs if commands or cost.value > LISTED)

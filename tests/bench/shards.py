@@ -5,28 +5,29 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from pathlib import Path
-from statistics import median
 from typing import Final
 
 from shardkv_testing.cluster import Cluster
 
-from tests.support.processes import Node
+from tests.support.processes import Node, Server
 from tests.support.wire import Client
+
+from .figures import Figure
+from .measure import Plan, cpu_seconds, in_turns
 
 #: BullMQ's CPU time on the owner of its tag, as a multiple of a standalone node's.
 AT_THE_OWNER_MAX: Final = 1.5
-_AT_THE_OWNER: Final = "BullMQ, tag at the front, beside a standalone node"
-_ROUNDS: Final = 3
 
 
-def _cpu(pids: Sequence[int], work: Callable[[], None]) -> int:
-    paths = [path for pid in pids for path in Path(f"/proc/{pid}/task").glob("*/schedstat")]
-    before = sum(int(path.read_text().split()[0]) for path in paths)
-    work()
-    return sum(int(path.read_text().split()[0]) for path in paths) - before
+def _cpu(side: tuple[Sequence[Server], int], work: Callable[[int], None]) -> float:
+    """The CPU time of some servers while the work goes to a port."""
+    servers, port = side
+    before = cpu_seconds(*servers)
+    work(port)
+    return cpu_seconds(*servers) - before
 
 
 def _pipelines(port: int, length: int, count: int) -> None:
@@ -41,32 +42,17 @@ def _jobs(port: int, tag: str, count: int) -> None:
     subprocess.run([sys.executable, program], env=environment, stdout=subprocess.DEVNULL, check=True)
 
 
-def measure(count: int, progress: Callable[[str], None]) -> dict[str, float]:
-    """Ratios of the CPU time of all nodes, for ``count`` pipelines or jobs."""
+def figures(plan: Plan) -> Iterator[Figure]:
+    """The CPU time of all nodes together."""
     cluster = Cluster(shards=3, replicas=0, endpoint=True, single_endpoint=True, save="", cluster_node_timeout=15_000)
-    ratios = {}
     with cluster, Node(save="") as alone:
-        front, pids = cluster.nodes[1], [node.pid for node in cluster.nodes]
-
-        def compare(name: str, work: Callable[[int], None], other_pids: Sequence[int], other_port: int) -> None:
-            progress(name)
-            ours, theirs = partial(work, front.endpoint_port), partial(work, other_port)
-            ratios[name] = median(_cpu(pids, ours) / _cpu(other_pids, theirs) for _ in range(_ROUNDS))
-
+        front, count = cluster.nodes[1], plan.size(500, 5)
+        ours = cluster.nodes, front.endpoint_port
         for length in (2, 16, 100):
-            work = partial(_pipelines, length=length, count=count)
-            compare(f"pipeline of {length} GETs, beside one without order", work, pids, front.port)
-        compare(_AT_THE_OWNER, partial(_jobs, tag="{c}", count=count), [alone.pid], alone.port)
-        compare("BullMQ, tag on another shard", partial(_jobs, tag="{a}", count=count), [alone.pid], alone.port)
-    return ratios
-
-
-def missed(ratios: dict[str, float]) -> list[str]:
-    """One sentence for each missed target."""
-    ratio = ratios[_AT_THE_OWNER]
-    return [f"{_AT_THE_OWNER}: {ratio:.1f} times the CPU, promised {AT_THE_OWNER_MAX}"] * (ratio > AT_THE_OWNER_MAX)
-
-
-def as_table(ratios: dict[str, float]) -> str:
-    """A line for each ratio."""
-    return "\n".join(f"{name:<55}{ratio:>6.1f}" for name, ratio in ratios.items())
+            measure = partial(_cpu, work=partial(_pipelines, length=length, count=count))
+            seconds = in_turns(plan.rounds, measure, ours, (cluster.nodes, front.port))
+            yield Figure(f"pipelines of {length} GETs, beside the same without order", "s", *seconds)
+        for where, tag, most in (("the front", "{c}", AT_THE_OWNER_MAX), ("another shard", "{a}", None)):
+            measure = partial(_cpu, work=partial(_jobs, tag=tag, count=count))
+            seconds = in_turns(plan.rounds, measure, ours, ([alone], alone.port))
+            yield Figure(f"BullMQ with a tag of {where}, beside a standalone node", "s", *seconds, most)

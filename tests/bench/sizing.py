@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 from typing import Final
@@ -12,8 +12,9 @@ from typing import Final
 from tests.support.processes import Node
 from tests.support.replication import link_to, replication
 
-from .measure import memory_with_children
-from .memory import resident, send
+from .figures import Figure
+from .measure import Plan, memory_with_children, resident
+from .pipelines import send
 
 LIMIT: Final = 500 * 2**20
 #: The most that a node may grow by while it does not save.
@@ -40,9 +41,9 @@ def _disk(node: Node) -> int:
     return total
 
 
-def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: None) -> dict[str, float]:
+def figures(plan: Plan) -> Iterator[Figure]:
     """The growth of memory and the size of the files in each situation."""
-    rng, found = Random(1), dict[str, float]()
+    limit, rng, found = plan.size(LIMIT, 5), Random(1), dict[str, float]()
 
     def note(name: str, size: int) -> None:
         found[name] = max(found.get(name, 0), size / limit)
@@ -52,27 +53,24 @@ def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: N
 
     options = {"save": "", "maxmemory": limit, "maxmemory_policy": "allkeys-lru", "repl_diskless_sync_delay": 0}
     with Node(**options) as node, node.client(timeout=120) as client:
-        empty, shared = resident(node.pid), memory_with_children(node.pid)
+        empty, shared = resident(node), memory_with_children(node.pid)
         for name, size in (("full", 300), ("values change in size", 3000), ("values change in size", 1000)):
-            progress(f"sizing: {name}")
             for _ in range(2 * PORTIONS):
                 write(size)
-                note(f"memory: {name}", resident(node.pid) - empty)
+                note(f"memory: {name}", resident(node) - empty)
         client.must("BGSAVE")
         while replication(client, "persistence")["rdb_bgsave_in_progress"] == "1":
             write(1000)
             note("memory: with the child that saves", memory_with_children(node.pid) - shared)
         note("disk: a snapshot", _disk(node))
         for mode in ("disabled", "swapdb"):
-            progress(f"sizing: repl-diskless-load {mode}")
             with Node(**options, repl_diskless_load=mode) as replica, replica.client(timeout=120) as copy:
-                before = resident(replica.pid)
+                before = resident(replica)
                 link_to(node, copy, 120)
                 copy.must("REPLICAOF", "NO", "ONE")
                 link_to(node, copy, 120)
                 peak = int(re.findall(r"VmHWM:\s+(\d+)", Path(f"/proc/{replica.pid}/status").read_text())[0]) * 1024
                 note(f"memory: a replica's second full sync, repl-diskless-load {mode}", peak - before)
-        progress("sizing: the AOF")
         (node.folder / "dump.rdb").unlink()
         client.must("CONFIG", "SET", "appendonly", "yes")
         rewrites = 0
@@ -82,18 +80,6 @@ def measure(limit: int = LIMIT, progress: Callable[[str], None] = lambda line: N
                 rewrites = int(state["aof_rewrites"])
                 write(1000)
             note("disk: the AOF, without writes during its rewrite", _disk(node))
-    return found
-
-
-def missed(found: dict[str, float]) -> list[str]:
-    """One sentence for each situation without a copy in which the node grows too much."""
-    return [
-        f"sizing: {name}: {found[name]:.2f} times maxmemory, promised {MOST} at most"
-        for name in ("memory: full", "memory: values change in size")
-        if found[name] > MOST
-    ]
-
-
-def as_table(found: dict[str, float]) -> str:
-    """One line for each situation."""
-    return "\n".join(f"{name:<70}{share:>6.2f}" for name, share in found.items())
+    for name, share in found.items():
+        without_copy = name in ("memory: full", "memory: values change in size")
+        yield Figure(name, "times maxmemory", share, most=MOST if without_copy else None)

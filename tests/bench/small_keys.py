@@ -6,7 +6,7 @@ Both servers are filled with a million elements, and then get reads and writes o
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from random import Random
 from typing import Final
@@ -14,8 +14,8 @@ from typing import Final
 from tests.support.oracle import Redis88
 from tests.support.processes import Node, Server
 
-from .measure import SETTINGS, cpu_seconds
-from .memory import resident
+from .figures import Figure
+from .measure import SETTINGS, Plan, cpu_seconds, resident
 from .pipelines import Pipelines, encoded
 
 #: CPU time and memory, as a multiple of Redis's.
@@ -38,15 +38,6 @@ class Shape:
     making: Sequence[str]
     read: str
     write: str
-
-
-@dataclass(frozen=True, slots=True)
-class Row:
-    """Microseconds of CPU for a read and for a write, and bytes a key afterwards."""
-
-    shape: str
-    ours: Sequence[float]
-    theirs: Sequence[float]
 
 
 def _each(pattern: str, count: int) -> str:
@@ -95,26 +86,15 @@ SHAPES: Final = (
 )
 
 
-def compare(scale: float, progress: Callable[[str], None], cases: str = "") -> list[Row]:
-    """Measure the shapes whose names contain ``cases``, each on new servers."""
-    rows = []
-    for shape in SHAPES:
-        if cases in shape.name:
-            progress(shape.name)
-            with Node(**SETTINGS) as node, Redis88(**SETTINGS) as redis:
-                rows.append(Row(shape.name, *_measure((node, redis), shape, scale)))
-    return rows
-
-
 def _for_key(line: str, number: int) -> bytes:
     return encoded(line.replace("@", f"user:{number}"))
 
 
-def _measure(servers: Sequence[Server], shape: Shape, scale: float) -> list[list[float]]:
-    keys, rng = int(ELEMENTS * scale) // shape.elements, Random(1)
-    figures: list[list[float]] = [[] for _ in servers]
+def _measure(servers: Sequence[Server], shape: Shape, elements: int) -> list[list[float]]:
+    keys, rng = elements // shape.elements, Random(1)
+    taken: list[list[float]] = [[] for _ in servers]
     with Pipelines(servers[0]) as ours, Pipelines(servers[1]) as theirs:
-        empty, step = [resident(server.pid) for server in servers], 2000 // shape.elements
+        empty, step = [resident(server) for server in servers], 2000 // shape.elements
         for first in range(0, keys, step):
             requests = [_for_key(line, key) for key in range(first, min(first + step, keys)) for line in shape.making]
             for client in (ours, theirs):
@@ -130,29 +110,17 @@ def _measure(servers: Sequence[Server], shape: Shape, scale: float) -> list[list
                     for data in pipelines[first : first + _TURN]:
                         client.run(data, DEPTH)
             time.sleep(_AFTERMATH)
-            for found, server, began in zip(figures, servers, before, strict=True):
+            for found, server, began in zip(taken, servers, before, strict=True):
                 found.append((cpu_seconds(server) - began) / REQUESTS * 1e6)
-        for found, server, size in zip(figures, servers, empty, strict=True):
-            found.append((resident(server.pid) - size) / keys)
-    return figures
+        for found, server, size in zip(taken, servers, empty, strict=True):
+            found.append((resident(server) - size) / keys)
+    return taken
 
 
-def missed(rows: Sequence[Row]) -> list[str]:
-    """One sentence for each missed target."""
-    return [
-        f"{row.shape}: {what} {ours / theirs:.2f} times Redis 8.8's, promised {MOST}"
-        for row in rows
-        for what, ours, theirs in zip(
-            ("a read's CPU is", "a write's CPU is", "memory is"), row.ours, row.theirs, strict=True
-        )
-        if ours > MOST * theirs
-    ]
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """The table of docs/performance.md."""
-    lines = ["| times Redis's | a read | a write | memory | bytes a key |", "|---|---:|---:|---:|---:|"]
-    for row in rows:
-        ratios = " | ".join(f"{ours / theirs:.2f}" for ours, theirs in zip(row.ours, row.theirs, strict=True))
-        lines.append(f"| {row.shape} | {ratios} | {row.ours[-1]:,.0f} |")
-    return "\n".join(lines)
+def figures(plan: Plan) -> Iterator[Figure]:
+    """Each shape is measured on new servers."""
+    for shape in (shape for shape in SHAPES if plan.cases in shape.name):
+        with Node(**SETTINGS) as node, Redis88(**SETTINGS) as redis:
+            sides = _measure((node, redis), shape, plan.size(ELEMENTS, 5))
+        for what, unit, *pair in zip(("a read", "a write", "a key"), ("µs", "µs", "bytes"), *sides, strict=True):
+            yield Figure(f"{shape.name}: {what}", unit, *pair, MOST)

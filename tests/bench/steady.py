@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from base64 import b64encode
-from collections.abc import Callable
+from collections.abc import Iterator
 from itertools import count
 from random import Random
 from statistics import median
@@ -20,10 +20,13 @@ from tests.support.replication import replication
 from tests.support.sized_values import TYPES
 from tests.support.wire_replies import Refusal
 
+from .figures import Figure
+from .measure import Plan
+
 SECONDS: Final = 1800
-#: What a node may hold beyond 1.05 times ``used_memory``, and by how much it may grow in the last third.
-BESIDE_MOST: Final = 100 * 2**20
-GROWTH_MOST: Final = 4 * 2**20
+#: The megabytes that a node may hold beyond 1.05 times ``used_memory``, and by which it may grow in the last third.
+BESIDE_MOST: Final = 100
+GROWTH_MOST: Final = 4
 _KEYS_PER_TYPE: Final = 300
 _SAMPLES: Final = 60
 
@@ -63,7 +66,7 @@ def _write(cluster: Production, rng: Random, size: int) -> None:
             size -= sum(len(word) for words in requests for word in words)
 
 
-def measure(seconds: int, progress: Callable[[str], None]) -> list[list[Sample]]:
+def measure(seconds: int) -> list[list[Sample]]:
     """The samples of each node."""
     rng, samples = Random(1), list[list[Sample]]()
     with Production(cluster_node_timeout=15_000) as cluster:
@@ -79,7 +82,6 @@ def measure(seconds: int, progress: Callable[[str], None]) -> list[list[Sample]]
             _scrape(cluster.hosts[second % 3])
             if time.monotonic() - began >= (len(samples) + 1) * seconds / _SAMPLES:
                 samples.append(list(map(_sample, cluster.hosts)))
-                progress(f"steady: {time.monotonic() - began:.0f} s: {_shown(samples[-1])}")
             if len(samples) == _SAMPLES:
                 break
             time.sleep(max(0.0, began + second - time.monotonic()))
@@ -87,23 +89,11 @@ def measure(seconds: int, progress: Callable[[str], None]) -> list[list[Sample]]
     return [list(of_node) for of_node in zip(*samples, strict=True)]
 
 
-def _shown(samples: list[Sample]) -> str:
-    return ", ".join(f"{each.resident / 2**20:.0f} MB (used {each.used / 2**20:.0f})" for each in samples)
-
-
-def missed(nodes: list[list[Sample]]) -> list[str]:
-    """One sentence for each node that grows, or holds too much."""
-    found = []
-    for number, samples in enumerate(nodes):
+def figures(plan: Plan) -> Iterator[Figure]:
+    for number, samples in enumerate(measure(plan.size(SECONDS)), 1):
         last_third = samples[2 * len(samples) // 3 :]
-        earlier, later = (median(each.resident for each in part) for part in (last_third[:5], last_third[-5:]))
-        if later - earlier > GROWTH_MOST:
-            found.append(f"steady: node {number} has grown by {(later - earlier) / 2**20:.0f} MB in the last third")
-        if any(each.resident > 1.05 * each.used + BESIDE_MOST for each in last_third):
-            found.append(f"steady: node {number} holds more than used_memory explains: {_shown(last_third)}")
-    return found
-
-
-def as_table(nodes: list[list[Sample]]) -> str:
-    """The resident memory of each node after each sixth of the time."""
-    return "\n".join(_shown([samples[at] for samples in nodes]) for at in range(9, _SAMPLES, 10))
+        earlier, later = (median(each.resident for each in part) / 2**20 for part in (last_third[:5], last_third[-5:]))
+        beside = max(each.resident - 1.05 * each.used for each in last_third) / 2**20
+        yield Figure(f"node {number}: resident memory at the end", "MB", later)
+        yield Figure(f"node {number}: growth in the last third", "MB", later - earlier, most=GROWTH_MOST)
+        yield Figure(f"node {number}: what used_memory does not explain", "MB", beside, most=BESIDE_MOST)

@@ -4,8 +4,7 @@ behind, which a benchmark of a few never shows."""
 from __future__ import annotations
 
 import statistics
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -13,9 +12,10 @@ from tests.support.oracle import Redis, Redis88
 from tests.support.processes import Node, Server
 from tests.support.wire import Client, Word, request
 
-from .measure import DOUBT, SETTINGS, cpu_seconds
+from .figures import Figure
+from .measure import SETTINGS, Plan, cpu_seconds
 
-#: Limits, as multiples of redis-server's CPU: everyday and recent commands, the median of all, and any command.
+#: Goals, as multiples of redis-server's CPU: everyday and recent commands, the median of all, and any command.
 EVERYDAY_MOST: Final = 1.5
 MEDIAN_MOST: Final = 0.8
 MOST: Final = 2.0
@@ -40,58 +40,18 @@ REQUESTS: Final = tuple(
 RECENT: Final = tuple(Path(__file__).with_name("sweep-8.8.txt").read_text().splitlines())
 
 
-@dataclass(frozen=True, slots=True)
-class Cost:
-    """Microseconds of server CPU for one request."""
-
-    request: str
-    ours: float
-    theirs: float
-
-    @property
-    def ratio(self) -> float:
-        """Ours over theirs; less is better."""
-        return self.ours / self.theirs
-
-    @property
-    def most(self) -> float:
-        """The highest ratio that is allowed."""
-        return EVERYDAY_MOST if self.request.split()[0] in EVERYDAY or self.request in RECENT else MOST
-
-
-def measure(rounds: int, progress: Callable[[str], None], commands: str = "") -> list[Cost]:
-    """Every kind of request on both servers in turns, or only those with one of the comma-separated ``commands``."""
-    wanted = set(commands.upper().split(","))
-    costs = []
-    for other, kinds in ((Redis, REQUESTS), (Redis88, RECENT)):
-        if chosen := [kind for kind in kinds if not commands or wanted.intersection(kind.split())]:
-            costs += _measure(other, chosen, rounds, progress)
-    return sorted(costs, key=lambda cost: -cost.ratio)
-
-
-def _measure(other: type[Redis], kinds: Sequence[str], rounds: int, progress: Callable[[str], None]) -> list[Cost]:
-    costs = []
+def _measure(other: type[Redis], kinds: Sequence[str], rounds: int) -> Iterator[Figure]:
     with Node(**SETTINGS) as node, other(**SETTINGS) as redis, node.client() as ours, redis.client() as theirs:
         for client in (ours, theirs):
             prepare(client)
             if other is Redis88:
                 prepare_recent(client)
-        progress(f"{len(kinds)} kinds of requests")
         for kind in kinds:
             count = _SLOW_COUNT if kind.split()[0] in _SLOW else _COUNT
-            taken: list[tuple[float, float]] = []
-            for turn in range(DOUBT * rounds):
-                if turn == rounds and (cost := _median(kind, taken)).ratio <= cost.most:
-                    break
-                numbers = range(turn * count, (turn + 1) * count)
-                taken.append((_cost(node, ours, kind, numbers), _cost(redis, theirs, kind, numbers)))
-            costs.append(_median(kind, taken))
-    return costs
-
-
-def _median(kind: str, taken: Sequence[tuple[float, float]]) -> Cost:
-    mine, other = (statistics.median(figures) for figures in zip(*taken, strict=True))
-    return Cost(kind, mine, other)
+            turns = (range(turn * count, (turn + 1) * count) for turn in range(rounds))
+            taken = [(_cost(node, ours, kind, numbers), _cost(redis, theirs, kind, numbers)) for numbers in turns]
+            most = EVERYDAY_MOST if kind.split()[0] in EVERYDAY or kind in RECENT else MOST
+            yield Figure(kind[:57], "µs", *map(statistics.median, zip(*taken, strict=True)), most)
 
 
 def _cost(server: Server, client: Client, kind: str, numbers: range) -> float:
@@ -163,22 +123,12 @@ def prepare_recent(client: Client) -> None:
     client.must("XREADGROUP", "GROUP", "grp", "c", "STREAMS", "jobs", ">")
 
 
-def missed(costs: Sequence[Cost]) -> list[str]:
-    """One sentence for each missed target."""
-    complaints = [
-        f"{cost.request}: {cost.ratio:.1f} times redis-server's CPU, promised {cost.most} at most"
-        for cost in costs
-        if cost.ratio > cost.most
-    ]
-    if (median := statistics.median(cost.ratio for cost in costs)) > MEDIAN_MOST:
-        complaints.append(f"the median is {median:.2f}, promised {MEDIAN_MOST} at most")
-    return complaints
-
-
-def as_table(costs: Sequence[Cost]) -> str:
-    """All figures, the slowest beside redis-server first."""
-    lines = [f"{'request':<48}{'shardkv us':>11}{'redis us':>10}{'times':>7}"]
-    lines.append("-" * len(lines[0]))
-    lines += [f"{cost.request[:47]:<48}{cost.ours:>11.2f}{cost.theirs:>10.2f}{cost.ratio:>7.1f}" for cost in costs]
-    median = statistics.median(cost.ratio for cost in costs)
-    return "\n".join([*lines, f"median of all {len(costs)}: {median:.1f} times redis-server's CPU"])
+def figures(plan: Plan) -> Iterator[Figure]:
+    """Every kind of request, or only those with one of the commands in ``plan.cases``. The slowest come first."""
+    wanted, costs = set(plan.cases.upper().split(",")), []
+    for other, kinds in ((Redis, REQUESTS), (Redis88, RECENT)):
+        if chosen := [kind for kind in kinds if not plan.cases or wanted.intersection(kind.split())]:
+            costs += _measure(other, chosen, plan.rounds)
+    yield from sorted(costs, key=lambda cost: -cost.value)
+    if not plan.cases:
+        yield Figure("median of all", "times", statistics.median(cost.value for cost in costs), most=MEDIAN_MOST)

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
 from random import Random
 from typing import Final
 
@@ -11,31 +10,15 @@ from shardkv.types.vectors.codes import singles
 from tests.support.oracle import RedisOfWheel
 from tests.support.processes import Node, Server
 
+from .figures import Figure
+from .measure import Plan
+
 ELEMENTS: Final = 5_000
 SEARCHES: Final = 2_000
 #: Dimensions, and options of VADD.
 FORMS: Final = ((100, ()), (768, ()), (100, ("NOQUANT",)), (768, ("BIN",)))
-#: Limits: CPU time as a multiple of redis-server's, and the allowed loss of recall.
-MOST: Final = {"VADD": 2.5, "VSIM": 1.5}
-LESS: Final = 0.02
-
-
-@dataclass(frozen=True, slots=True)
-class Figures:
-    """Of one server: microseconds of CPU time, and the share of the ten nearest that VSIM finds."""
-
-    add: float
-    search: float
-    recall: float
-
-
-@dataclass(frozen=True, slots=True)
-class Row:
-    """One form of vectors."""
-
-    form: str
-    ours: Figures
-    theirs: Figures
+#: The unit and the goal of each figure, as a multiple of redis-server's.
+GOALS: Final = {"VADD": ("µs", 2.5, None), "VSIM": ("µs", 1.5, None), "recall": ("", None, 0.98)}
 
 
 def _vectors(random: Random, dimension: int) -> Iterator[bytes]:
@@ -45,7 +28,8 @@ def _vectors(random: Random, dimension: int) -> Iterator[bytes]:
         yield singles(random.gauss(middle, 1.0) for middle in random.choice(centres)).tobytes()
 
 
-def _measure(server: Server, dimension: int, options: Sequence[str], elements: int) -> Figures:
+def _measure(server: Server, dimension: int, options: Sequence[str], elements: int) -> tuple[float, ...]:
+    """The CPU time of VADD and of VSIM, and the share of the ten nearest that VSIM finds."""
     vectors = _vectors(Random(dimension), dimension)
     with server.client(timeout=120) as client:
         client.must("FLUSHALL")
@@ -58,40 +42,12 @@ def _measure(server: Server, dimension: int, options: Sequence[str], elements: i
         searched = server.cpu_seconds()
         truth = [client.must("VSIM", "v", "FP32", vector, "TRUTH") for vector in wanted]
     hits = sum(len({*some} & {*best}) for some, best in zip(found, truth, strict=True))
-    return Figures((added - began) / elements * 1e6, (searched - added) / SEARCHES * 1e6, hits / SEARCHES / 10)
+    return (added - began) / elements * 1e6, (searched - added) / SEARCHES * 1e6, hits / SEARCHES / 10
 
 
-def compare(elements: int, progress: Callable[[str], None]) -> list[Row]:
-    """All forms, on both servers one after the other."""
-    rows = []
+def figures(plan: Plan) -> Iterator[Figure]:
     with Node(save="") as ours, RedisOfWheel(save="") as theirs:
         for dimension, options in FORMS:
-            form = f"{dimension} dimensions {' '.join(options)}".rstrip()
-            progress(form)
-            rows.append(Row(form, *(_measure(server, dimension, options, elements) for server in (ours, theirs))))
-    return rows
-
-
-def as_table(rows: Sequence[Row]) -> str:
-    """A text table: ours / redis-server's."""
-    lines = [f"{'vector sets, microseconds of CPU':34} {'VADD':>13} {'VSIM':>13} {'recall':>15}"]
-    for row in rows:
-        add, search = (f"{getattr(row.ours, what):.0f} / {getattr(row.theirs, what):.0f}" for what in ("add", "search"))
-        lines.append(f"{row.form:34} {add:>13} {search:>13} {row.ours.recall:7.3f} / {row.theirs.recall:.3f}")
-    return "\n".join(lines)
-
-
-def missed(rows: Sequence[Row]) -> list[str]:
-    """The missed targets."""
-    complaints = []
-    for row in rows:
-        for name, ours, theirs in (
-            ("VADD", row.ours.add, row.theirs.add),
-            ("VSIM", row.ours.search, row.theirs.search),
-        ):
-            if ours > MOST[name] * theirs:
-                times = f"{ours / theirs:.1f} times redis-server's CPU, promised {MOST[name]}"
-                complaints.append(f"{name}, {row.form}: {times}")
-        if row.ours.recall < row.theirs.recall - LESS:
-            complaints.append(f"VSIM, {row.form}: finds {row.ours.recall:.3f}, redis-server {row.theirs.recall:.3f}")
-    return complaints
+            sides = (_measure(server, dimension, options, plan.size(ELEMENTS)) for server in (ours, theirs))
+            for (what, (unit, most, least)), *pair in zip(GOALS.items(), *sides, strict=True):
+                yield Figure(" ".join([f"{what}, {dimension} dimensions", *options]), unit, *pair, most, least)

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
+import statistics
 import time
-from collections.abc import Callable, Iterator, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Final
 
@@ -16,25 +16,19 @@ from shardkv.commands import TABLE
 from tests.support.engine_client import EngineClient
 from tests.support.painted_cluster import paint, thirty_shards
 
+from .figures import Figure
+from .measure import Plan
+
 ROUNDS: Final = 200
 #: The number of distinct commands on a typical node.
 COMMANDS: Final = 40
 #: After a long time each has taken every time from a microsecond to a second, which fills all buckets.
 DURATIONS: Final = tuple(1.003**step for step in range(4700))
-#: Limit for one step, in microseconds.
+#: The goal for one step, in microseconds.
 STEP_MOST: Final = 2000.0
 
 
-@dataclass(frozen=True, slots=True)
-class Work:
-    """Microseconds of CPU: the whole, and its longest step (the median of each)."""
-
-    name: str
-    whole: float
-    step: float
-
-
-def measure(progress: Callable[[str], None]) -> list[Work]:
+def figures(plan: Plan) -> Iterator[Figure]:
     """Run each task ``ROUNDS`` times, on an engine whose latency histograms are full."""
     engine = EngineClient().engine
     paint(engine, thirty_shards())
@@ -58,14 +52,11 @@ def measure(progress: Callable[[str], None]) -> list[Work]:
         "the slow log, when it has grown": lambda: slow_commands(engine, history, 0),
         "a scrape of /metrics": lambda: steps(engine),
     }
-    found = []
     for name, work in works.items():
-        progress(name)
-        found.append(_timed(name, work))
-    return found
+        yield from _timed(name, work)
 
 
-def _timed(name: str, work: Callable[[], Iterator[object]]) -> Work:
+def _timed(name: str, work: Callable[[], Iterator[object]]) -> Iterator[Figure]:
     wholes, longest = [], []
     for _ in range(ROUNDS):
         times = [time.process_time_ns()]
@@ -73,19 +64,5 @@ def _timed(name: str, work: Callable[[], Iterator[object]]) -> Work:
             times.append(time.process_time_ns())
         wholes.append(times[-1] - times[0])
         longest.append(max(after - before for before, after in pairwise(times)))
-    return Work(name, sorted(wholes)[ROUNDS // 2] / 1000, sorted(longest)[ROUNDS // 2] / 1000)
-
-
-def as_table(works: Sequence[Work]) -> str:
-    """The results as a text table."""
-    rows = [f"{work.name:<54} {work.whole:>9.0f} {work.step:>13.0f}" for work in works]
-    return "\n".join([f"{'microseconds of CPU':<54} {'whole':>9} {'longest step':>13}", *rows])
-
-
-def missed(works: Sequence[Work]) -> list[str]:
-    """The steps that exceed the limit."""
-    return [
-        f"{work.name}: a step of {work.step:.0f} us, promised {STEP_MOST:.0f} at most"
-        for work in works
-        if work.step > STEP_MOST
-    ]
+    yield Figure(name, "µs", statistics.median(wholes) / 1000)
+    yield Figure(f"{name}: the longest step", "µs", statistics.median(longest) / 1000, most=STEP_MOST)

@@ -1,7 +1,6 @@
-"""What is measured: the default tests of redis-benchmark, spelt out.
+"""The default tests of redis-benchmark, as commands.
 
-Spelling a test out (instead of ``-t lrange_100``) lets us ask first whether a server knows the command, and keeps the
-pushes that redis-benchmark would make before its LRANGE tests out of their CPU time.
+With ``-t lrange_100`` instead, the pushes that redis-benchmark makes before that test would count in its CPU time.
 """
 
 from __future__ import annotations
@@ -23,11 +22,6 @@ class Workload:
     words: tuple[str, ...]
     weight: int = 1
     size: int = len(DATA)  #: bytes of the value, in a test without ``words``
-
-    @property
-    def probe(self) -> tuple[str, ...]:
-        """A command that shows whether a server knows this test, on keys of its own."""
-        return tuple(word.replace(RANDOM, "probe").replace("my", "probe:my") for word in self.words) or ("PING",)
 
 
 def _lrange(count: int) -> Workload:

@@ -197,6 +197,6 @@ def test_an_application_moves_in_from_sentinel(tmp_path):
 
 
 def test_a_rolling_restart_needs_no_full_sync():
-    outcome = restarts.measure(2, lambda _: None)
-    assert outcome.rate > 0
-    assert (outcome.snapshots, outcome.lost, outcome.digests) == (0, 0, 1)
+    found = {figure.name: figure.ours for figure in restarts.restart_all(2)}
+    assert found["acknowledged writes"] > 0
+    assert (found["full syncs"], found["lost writes"]) == (0, 0)
