@@ -1,5 +1,6 @@
-"""The cluster protocol as a state machine; ``machine`` has the theory of operation.
+"""The cluster protocol, as a state machine that does no I/O. Begin with ``machine.py``, which explains how it works.
 
-An engine's slots are in ``state.sharding``, the commands in ``commands.cluster``, forwarding in ``engine.cluster``, and
-the bus's sockets, nodes.conf and atomic slot migration in ``shardkv_node.cluster``.
+Other parts of the cluster are elsewhere. ``state.sharding`` knows which slots an engine serves, ``commands.cluster``
+has the CLUSTER commands, and ``engine.cluster`` forwards requests. ``shardkv_node.cluster`` has the sockets of the bus,
+the file nodes.conf, and atomic slot migration.
 """

@@ -139,8 +139,8 @@ def _reset(core: Core, order: ResetNode) -> Reply:
 
 
 def _collect(core: Core, ranges: tuple[tuple[int, int], ...], adding: bool) -> int:
-    """The set of the slots in these ranges. Raises ``ReplyError`` for the first that can't be added or deleted, in
-    order."""
+    """Return the slots of these ranges as a set. Raises ``ReplyError`` for the first slot that cannot be added or
+    deleted."""
     taken, asked = core.view.assigned, 0
     for start, end in ranges:
         run = bitmap_of_range(start, end)

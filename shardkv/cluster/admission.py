@@ -1,15 +1,16 @@
-"""Who may join a cluster.
+"""Decides which nodes may join a cluster.
 
-A cluster with a voter list admits no release that lacks them, since that would count another majority.
+A cluster that has a voter list does not admit a node of a release without voter lists, because that node would count
+majorities differently.
 
-With a password but no ``cluster-auth-secret``, the handshake tells whether a peer shares a password with this node
-(``Credential``). An unknown node is heard only if it does. Otherwise it gets no answer, and so learns no node id. An
-earlier release cannot prove a password; it can join if CLUSTER MEET names its address on this side, which takes an
-authenticated client.
+If a cluster has a password but no ``cluster-auth-secret``, the handshake shows whether a peer shares a password with
+this node (``Credential``). This node ignores an unknown peer that does not, so that peer learns no node ID. A node of
+an earlier release cannot prove a password. It can join only if an authenticated client sends CLUSTER MEET with its
+address to a member.
 
-Members need no proof, because passwords differ while they are changed node by node, and earlier releases have none to
-give. A member is known by its id, which only the cluster and its clients can read. While it answers with a proof at
-its own address, a link without one cannot speak in its name.
+A node that is already a member needs no proof. Passwords differ for a while when they are changed node by node, and
+earlier releases cannot give a proof at all. A member is recognized by its ID, which only the cluster and its clients
+can read. As long as a member gives a proof at its own address, no link without a proof may use its ID.
 """
 
 from __future__ import annotations

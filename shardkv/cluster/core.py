@@ -53,7 +53,7 @@ if TYPE_CHECKING:
 
 _LONGEST_REDIAL = 1.0
 _OPEN_SLOTS_TOLD = 256
-"""Keeps headers small; manual resharding does not open more slots at once."""
+"""The most migrating or importing slots that a header lists. Manual resharding does not open more at once."""
 
 
 class Core:
@@ -109,7 +109,7 @@ class Core:
         self.news_due = float("inf")
         """When this node next broadcasts its configuration."""
         self.refused_at = float("-inf")
-        """When it was last logged that a node cannot join."""
+        """When this node last logged that another node cannot join."""
         self.address_confirmed = False
         self.search = Search(now)
         self.sent: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)

@@ -1,12 +1,13 @@
-"""Definitions: what every shard of a cluster holds beside its keys, and how differing copies are reconciled.
+"""Reconciles the definitions that every shard must hold: search indexes with their synonyms, aliases, dictionaries and
+function libraries.
 
-They are search indexes with their synonyms, aliases, dictionaries and function libraries. A change goes to all
-primaries, and each counts the changes of each name, its *revision*. So a shard that has missed or lost a change has a
-lower revision, and no clock is involved. The revision of a dropped name is kept, which keeps it from coming back.
+A change is sent to all primaries. Each primary counts how often each name has changed, and that count is the name's
+*revision*. A shard that has missed or lost a change therefore has a lower revision than the others, and no clock is
+needed to see that. The revision of a dropped name is kept, so that an older copy cannot bring it back.
 
-FLUSHALL removes the search definitions of one shard without a new revision: they still belong to the cluster while
-another shard has them. That copy does not count if it comes from a snapshot older than the flush, since its shard may
-have been flushed too.
+FLUSHALL removes the search definitions of one shard, but does not raise their revisions. They still belong to the
+cluster as long as another shard has them. The exception is a shard that was loaded from a snapshot older than the
+flush: its definitions do not count, because that shard may have been flushed too.
 """
 
 from __future__ import annotations
@@ -36,7 +37,7 @@ Request: TypeAlias = tuple[bytes, ...]
 
 
 class Entry(NamedTuple):
-    """What a node knows of one name."""
+    """The revision of one name on one node, and the requests that create it there."""
 
     revision: int = 0
     requests: tuple[Request, ...] = ()  #: they create it; none if it does not exist
@@ -49,7 +50,7 @@ UNKNOWN: Final = Entry()
 
 @dataclass(frozen=True, slots=True)
 class Definitions:
-    """Those of one shard."""
+    """The definitions of one shard."""
 
     entries: Entries
     #: when its snapshot was written, if it has started from one and not compared with the other shards yet
@@ -108,7 +109,8 @@ def reconciled(shards: Sequence[Definitions]) -> Entries:
 
 
 def _newest(name: Name, shards: Sequence[Definitions]) -> Entry:
-    """The highest revision. Among equal ones a drop wins, then a copy that no flush has removed, then the commonest."""
+    """Choose the entry with the highest revision. If several have it, a dropped entry wins, then one that no flush has
+    removed, and then the one that most shards have."""
     copies = [(shard.entries[name], shard.saved_at) for shard in shards if name in shard.entries]
     revision = max(entry.revision for entry, _ in copies)
     copies = [(entry, saved_at) for entry, saved_at in copies if entry.revision == revision]
@@ -123,5 +125,5 @@ def _newest(name: Name, shards: Sequence[Definitions]) -> Entry:
 
 
 def changes(own: Mapping[Name, Entry], wanted: Mapping[Name, Entry]) -> Entries:
-    """The wanted entries whose revision or content a shard lacks."""
+    """Return the wanted entries that a shard lacks, or has with another revision or content."""
     return {name: entry for name, entry in wanted.items() if entry[:2] != own.get(name, UNKNOWN)[:2]}

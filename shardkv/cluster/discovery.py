@@ -31,7 +31,8 @@ if TYPE_CHECKING:
 _FIRST_PAUSE = 0.1
 """Seconds from startup or a lost link to the first search; a live node answers sooner. The interval then doubles."""
 _LONGEST_PAUSE = 30.0
-"""While the cluster is up: a missing node has then probably failed, or will search by itself."""
+"""The longest interval between two searches while the cluster is up. A missing node has then probably failed, or will
+search by itself."""
 _LOOK_EVERY = 1.0
 _PATIENCE = 5.0
 """The PING timeout for a probed address, in seconds."""

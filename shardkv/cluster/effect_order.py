@@ -1,7 +1,8 @@
-"""Keeps the machine's effects behind the disk, without blocking.
+"""Delays the machine's effects until nodes.conf is on disk, without blocking the node.
 
-While a view with a commitment is being written, effects that would reveal it are held in order, and events are still
-processed. Safe effects go on at once: routes that add no slots, pauses, deletions, answers and log lines.
+Some changes of the view are commitments, such as a vote. While such a view is being written, the effects that would
+reveal it to other nodes wait in a queue, and the machine goes on processing events. Effects that reveal nothing are
+performed at once: routes that add no slots, pauses, deletions, answers and log lines.
 """
 
 from __future__ import annotations

@@ -89,12 +89,12 @@ class Progress:
     """The id of this node's copy (``in_sync.Copy``)."""
     copies: tuple[CopyState, ...] = ()
     awaited: int = 0
-    """The serial of the last ``AwaitCopies``."""
+    """The serial number of the last ``AwaitCopies`` that the engine has received."""
     transferring: bool = False
-    """``offset`` is not final in spite of ``PauseWrites``: a MIGRATE or the handover of slots is under way, which ends
-    with writes, or writes that have begun still await their replies."""
+    """``offset`` may still grow although writes are paused. Either a MIGRATE or a handover of slots is under way, which
+    ends with writes, or some writes have begun and still wait for their replies."""
     position: Position | None = None
-    """None: ``offset`` stands for it."""
+    """How many of the shard's writes this node has. If it is None, ``offset`` is used instead."""
     replicated: SlotState | None = None
     """On a primary, the last ``machine.slot_state`` that the awaited copies have acknowledged."""
     disk_fault: bool = False
@@ -103,7 +103,8 @@ class Progress:
 
 @dataclass(frozen=True, slots=True)
 class Inherited:
-    """A replica's data now has this state of its primary, from the stream, a snapshot or the AOF."""
+    """The node's data now include this slot state of its primary. It came with the replication stream, a snapshot or
+    the AOF."""
 
     state: SlotState | None
 
@@ -125,7 +126,7 @@ class Strayed:
 
 @dataclass(frozen=True, slots=True)
 class Emptied:
-    """These inherited stray slots (a bitmap) hold no keys any more."""
+    """This node no longer holds keys of these slots (a bitmap), which were marked as stray."""
 
     slots: int
 

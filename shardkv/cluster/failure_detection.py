@@ -35,7 +35,7 @@ _REPORT_LIFE = 2
 
 @dataclass(slots=True)
 class Health:
-    """What ``assess`` remembers."""
+    """What this node remembers between two decisions on whether it may serve."""
 
     due: float
     newborn: bool = False

@@ -1,8 +1,11 @@
-"""The front: the node at which all connections to the endpoint ports end, and how another node hands it one.
+"""Chooses the node that serves all connections to the endpoint ports, and defines how other nodes relay them to it.
 
-A relaying node connects to the front's bus port and sends a greeting with the client's addresses. The front answers
-with one byte, and after ``ACCEPTED`` the connection is the client's own, TLS included. The greeting is signed with a
-key that the front has made at its start and tells only on the bus, so that only a member can name a client's address.
+That node is called the *front*. A node that is not the front connects to the front's bus port, and sends a greeting
+with the client's addresses. The front answers with one byte. After ``ACCEPTED`` the connection carries the client's own
+bytes, including its TLS.
+
+The greeting is signed with a key that the front creates at its start and sends only over the bus. So only a member of
+the cluster can tell the front from which address a client comes.
 """
 
 from __future__ import annotations
@@ -18,19 +21,20 @@ from .nodes import ALL_SLOTS, Node
 from .view import ClusterView
 
 FRONT_SLOT: Final = 8652
-"""The slot of ``mymaster``, so the front is the node that Sentinel clients get for that name."""
+"""The owner of this slot is the front. It is the slot of ``mymaster``, so Sentinel clients are sent to the same
+node."""
 KEY_SIZE: Final = 16
 MAGIC: Final = b"R"
 """A greeting's first byte. Bus frames begin with 0, and TLS with 22."""
 HEAD_SIZE: Final = 3
-"""The magic and the length of the rest."""
+"""The size of a greeting's head, which has the first byte and the length of the rest."""
 _SIGNATURE_SIZE: Final = 16
 
 ACCEPTED: Final = b"+"
 LATER: Final = b"-"
-"""This node is not the front now, or does not know the relay or its key."""
+"""The answer of a node that is not the front now, or does not know the relaying node or its key."""
 MISMATCH: Final = b"!"
-"""Only one of the two nodes has TLS on its endpoint port."""
+"""The answer if only one of the two nodes has TLS on its endpoint port."""
 
 
 def is_cut_off(view: ClusterView) -> bool:
@@ -39,8 +43,8 @@ def is_cut_off(view: ClusterView) -> bool:
 
 
 def serving(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
-    """The owner of a slot, or while that has failed, of the next one. None if there is no such primary, or if this node
-    is cut off."""
+    """Return the owner of a slot. While that node has failed, return the owner of the next slot instead. Returns None
+    if there is no such primary, or if this node is cut off."""
     if is_cut_off(view):
         return None
 
@@ -58,7 +62,8 @@ def has_all_keys(view: ClusterView, node: Node) -> bool:
 
 
 class Greeting(NamedTuple):
-    """Who relays, from which address the client has connected, and to which. ``secure``: it is to speak TLS."""
+    """Names the relaying node, the client's address, and the address to which the client has connected. ``secure`` says
+    that the client is going to speak TLS."""
 
     relay: str
     client: tuple[str, int]
@@ -77,7 +82,7 @@ def pack_greeting(greeting: Greeting, key: bytes) -> bytes:
 
 
 def missing_from(received: bytes) -> int:
-    """How many more bytes a greeting that begins with these has at least."""
+    """Return the least number of bytes that must still follow these first bytes of a greeting."""
     rest = int.from_bytes(received[len(MAGIC) : HEAD_SIZE], "big") if len(received) >= HEAD_SIZE else 0
     return HEAD_SIZE + rest - len(received)
 

@@ -106,7 +106,8 @@ _RELAXED_TIMEOUT = 2.0
 
 
 class ClusterMachine:
-    """``handle(event, now) -> effects``, and a ``deadline``."""
+    """One node's part in the cluster. ``handle`` turns an event into effects, and ``deadline`` says when the next
+    ``Tick`` is due."""
 
     def __init__(self, view: ClusterView, settings: Settings, rng: Random, now: float) -> None:
         """``view`` comes from nodes.conf or ``ClusterView.alone``, with this node's own ports already set in it."""
@@ -154,7 +155,7 @@ class ClusterMachine:
 
     @property
     def has_sentinel_clients(self) -> bool:
-        """Whether one has asked any node."""
+        """Whether a Sentinel client has asked any node of the cluster for an address."""
         return self._core.discovered or any(peer.discovered for peer in self._core.peers.values())
 
     @property
@@ -166,7 +167,8 @@ class ClusterMachine:
 
     @property
     def slot_state(self) -> SlotState | None:
-        """On a primary, what its replication stream and AOF must have before any further reply or write."""
+        """The slot state that this primary must write to its replication stream and its AOF before any further reply or
+        write."""
         return self._core.succession.state if self._core.view.me.is_primary else None
 
     @property
@@ -205,8 +207,8 @@ class ClusterMachine:
         return core.view.state == "ok" and not (strict or changing or core.view.my_shard_primary.flags & FAILING)
 
     def is_behind(self, header: Header) -> bool:
-        """Whether this is from this replica's primary, with an offset beyond the last ``Progress``. A new one should
-        come first then, or the copy would count as stale."""
+        """Whether a header comes from this replica's primary, and has an offset beyond the last ``Progress``. The
+        caller should then report a new ``Progress`` first, or the replica would count as stale."""
         return header.offset > self._core.data.offset and header.sender == self._core.view.me.primary
 
     @property
@@ -226,7 +228,7 @@ class ClusterMachine:
 
     @property
     def leased_until(self) -> float:
-        """Until when this node may serve: a primary its slots, a replica reads of its copy."""
+        """The time until which this node may serve. For a primary that concerns its slots, and for a replica reads."""
         core = self._core
         return leased_until(core) if core.view.me.owns_slots else readable_until(core)
 
@@ -237,7 +239,8 @@ class ClusterMachine:
 
     @property
     def leftover_strays(self) -> int:
-        """Those of them that the primary no longer names. Report the empty ones with ``Emptied``."""
+        """The inherited stray slots that the primary no longer lists. The caller reports those that are empty with
+        ``Emptied``."""
         return self._core.strays.inherited & ~self._core.strays.named
 
     def handle(self, event: Event, now: float) -> list[Effect]:

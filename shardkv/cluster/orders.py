@@ -87,8 +87,8 @@ class TakeSlots:
 
 @dataclass(frozen=True, slots=True)
 class OfferSlots:
-    """Recorded on the source before ``target`` is asked to take the slots: if it ever claims them, it has their keys.
-    ``withdrawn``: cancel the offer, because the target was not asked."""
+    """The source records this before it asks ``target`` to take the slots. If the target ever claims them, the source
+    knows that it has their keys. ``withdrawn`` cancels the offer, because the target was not asked after all."""
 
     slots: int
     target: NodeId
@@ -97,8 +97,8 @@ class OfferSlots:
 
 @dataclass(frozen=True, slots=True)
 class DoubtSlots:
-    """``target`` is asked to take the offered slots, or has not said whether it did. For ``patience`` seconds the
-    caller waits for its reply (``handover.py``)."""
+    """The source stops serving the offered slots, because ``target`` may have taken them. The caller waits ``patience``
+    seconds for the target's reply (``handover.py``)."""
 
     slots: int
     target: NodeId
@@ -147,7 +147,8 @@ class Failover:
 
 @dataclass(frozen=True, slots=True)
 class SetVoters:
-    """CLUSTER SETVOTERS: begin to make these nodes the voters. ``force``: at once, without the present ones."""
+    """CLUSTER SETVOTERS, which begins to make these nodes the voters. With ``force`` it does so at once, without asking
+    the present voters."""
 
     ids: tuple[NodeId, ...]
     force: bool = False

@@ -29,7 +29,7 @@ class Peer:
     answered_on: int | None = None
     """The last outbound link on which it answered."""
     proven_until: float = 0.0
-    """Until when links in its name need a proof of the password (``admission.py``)."""
+    """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     inbound: int | None = None
     """Its latest inbound link."""
     redial_at: float = 0.0
@@ -48,7 +48,8 @@ class Peer:
     acked: float = 0.0
     """When the last answered ping was sent. This node could reach it at that time."""
     clock_offset: float | None = None
-    """What turns a time on its clock into one on this node's that is no later; None until it has told its time."""
+    """Adding this to a time on the peer's clock gives a time on this node's clock that is not later than the true one.
+    It is None until the peer has reported its time."""
     seen_alive: float = 0.0
     """When it last answered any node according to gossip, including nodes that now consider it failed."""
     offset: int = 0
@@ -56,7 +57,7 @@ class Peer:
     position: Position | None = None
     shares_config: bool = True
     takes_secret: bool = True
-    """What its headers say. Until one is heard, it counts as a node like this one."""
+    """Whether the peer accepts logins with the cluster's secret. That is assumed until its first header arrives."""
     orphaned_at: float = 0.0
     """Since when this primary has had no working replica; 0: it has one."""
     voted_at: float = 0.0
@@ -65,9 +66,9 @@ class Peer:
     opposed_until: float = 0.0
     """Until when a replica may win the election in which we voted against this primary."""
     relay_key: bytes | None = None
-    """That of its last header; None: it has not been heard."""
+    """The relay key in the peer's last header, or None if none has arrived."""
     knows_voters: bool = False
-    """Its release can go by a voter list."""
+    """The peer's release supports voter lists."""
     knows_standby: bool = False
     """Its release counts itself as healthy when it is outside the in-sync set only for its speed."""
     discovered: bool = False
@@ -78,7 +79,8 @@ class Peer:
     reports: dict[NodeId, float] = field(default_factory=dict)
     """Failure reports: each reporter and the time of its last report, oldest first."""
     unclaimed: int = 0
-    """Slots that the view gives it but its own last header does not: the next claimant may have them."""
+    """The slots that the view assigns to the peer although its own last header does not claim them. Any node that
+    claims them may have them."""
     due: float = 0.0
     """When its next check is due (``links.py``)."""
     entry: GossipEntry | None = None
@@ -89,7 +91,8 @@ class Peer:
     """The fragments received of a large published message, and their total size."""
     heard: Header | None = None
     heard_in: object = None
-    """A header that changed nothing in the view with this token. It is skipped while both stay the same."""
+    """The token of a view in which the header ``heard`` changed nothing. That header is skipped until it or the view
+    changes."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Phase(Enum):
-    """The values are those of INFO's ``shardkv_phase``."""
+    """What a node is doing or waiting for. The values are those of ``shardkv_phase`` in INFO."""
 
     LOADING = "loading"
     FOLLOWING = "following"  #: a replica
@@ -22,7 +22,8 @@ class Phase(Enum):
 
 
 class Standing(NamedTuple):
-    """A node's phase, and why it does not answer clients as its role requires; empty if it does."""
+    """A node's phase, and the reason why it does not answer clients as its role requires. The reason is empty if it
+    does answer."""
 
     phase: Phase
     reason: str = ""

@@ -1,7 +1,9 @@
-"""Whom this node backs in each shard: one node at a time, until the promise has run out or is given back.
+"""Records which node of each shard this node has promised to back. It backs one at a time, until the promise runs out
+or is given back.
 
-A voter's write lease (``voters/leases.py``) and a leader's lease (``quorum/durability.py``) are both such a promise.
-While it runs, no other node of the shard gets a lease, leadership or an unforced vote from this one.
+Two things are such a promise: the write lease that a voter grants (``voters/leases.py``), and the lease of a shard's
+leader (``quorum/durability.py``). While a promise runs, this node gives no other node of that shard a lease,
+leadership, or a vote in an automatic failover.
 """
 
 from __future__ import annotations
@@ -12,11 +14,11 @@ from .nodes import NodeId
 from .view import ClusterView
 
 LEASE_MAX = 3600.0
-"""In seconds; an upper bound for any sensible node timeout."""
+"""The longest lease that a node grants, in seconds. It is above any sensible node timeout."""
 
 
 class Promise(NamedTuple):
-    """``epoch``: the config epoch of the node when it asked."""
+    """A promise to one node. ``epoch`` is that node's config epoch at the time when it asked."""
 
     node: NodeId
     epoch: int
@@ -24,10 +26,11 @@ class Promise(NamedTuple):
 
 
 class Promises:
-    """The table. Times are on the machine's clock."""
+    """This node's promises, by shard. Times are on the machine's clock."""
 
     def __init__(self, view: ClusterView, until: float) -> None:
-        """Promises are not stored, but their holders are. So after a restart each is taken to run to ``until``."""
+        """nodes.conf says to whom this node has made promises, but not when they end. So after a restart, each is
+        assumed to run until ``until``."""
         self._by_shard = {shard: Promise(*holder, until) for shard, holder in view.holders.items()}
         for shard, noted in view.in_sync.items():
             known = self._by_shard.get(shard)
@@ -43,17 +46,17 @@ class Promises:
         return f"{promise.node or 'another node'} has my lease for another {promise.until - now:.1f} s"
 
     def give(self, shard: str, node: NodeId, epoch: int, now: float, seconds: float) -> None:
-        """Back a node, against which there is no objection."""
+        """Promise to back a node. The caller must have checked that no other promise stands in the way."""
         assert not self.objection(shard, node, now)
         earlier = self._by_shard.get(shard)
         self._by_shard[shard] = Promise(node, epoch, max(now + seconds, earlier.until if earlier else now))
 
     def take_back(self, shard: str, node: NodeId, epoch: int) -> None:
-        """A node has become the replica of a primary with this config epoch, and needs no earlier promise."""
+        """Forget the promise to a node that has become the replica of a primary with this config epoch."""
         promise = self._by_shard.get(shard)
         if promise is not None and promise.node == node and epoch > promise.epoch:
             del self._by_shard[shard]
 
     def take_back_all(self, node: NodeId) -> None:
-        """This node itself has no slots any more."""
+        """Forget the promises that this node has made to itself, because it has no slots any more."""
         self._by_shard = {shard: promise for shard, promise in self._by_shard.items() if promise.node != node}

@@ -54,7 +54,7 @@ def advance(core: Core) -> None:
 
 
 def _standing(core: Core) -> Standing:
-    """Whether this node may answer, or why not."""
+    """Return the node's phase, and the reason if it may not answer clients."""
     view = core.view
     down = "" if view.state == "ok" else "the cluster is down, as this node sees it"
     if core.data.loading:
@@ -77,7 +77,8 @@ def _standing(core: Core) -> Standing:
 
 
 def _cut_from_primary(core: Core) -> str:
-    """Why this node is of no use to clients, if it alone has lost its primary or the one that it relays to."""
+    """Return why this node cannot serve its clients, if it cannot reach its primary or the front although other nodes
+    can."""
     view = core.view
     for node in (view.my_shard_primary, serving(view) if core.settings.endpoint_port else None):
         if node is not None and is_lost_alone(core, node):
@@ -86,7 +87,7 @@ def _cut_from_primary(core: Core) -> str:
 
 
 def _enter(core: Core, standing: Standing) -> None:
-    """The only change of ``core.standing``."""
+    """Change ``core.standing``. No other function does."""
     before, core.standing = core.standing, standing
     if standing.phase is before.phase:
         return

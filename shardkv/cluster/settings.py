@@ -45,9 +45,9 @@ class Settings:
     endpoint_port: int = 0
     replica_port: int = 0
     relay_key: bytes = b""
-    """What other nodes sign their greetings to this one with (``front.py``)."""
+    """The key with which other nodes sign the connections that they relay to this one (``front.py``)."""
     shared_digest: bytes = b""
-    """Of the stored options and users of the cluster (``shared_config.py``)."""
+    """The digest of the cluster-wide options and users that this node has stored (``shared_config.py``)."""
     has_secret: bool = False
     seeds: tuple[tuple[str, int], ...] = ()
     """Hosts and bus ports for rediscovery; empty if addresses never change all at once."""

@@ -1,12 +1,12 @@
-"""The options and users that belong to the cluster, and not to one node's files.
+"""Holds the options and users that belong to the whole cluster, and not to one node's files.
 
-Each has the value of its latest change. A change is stamped with the time, or with more than all stamps that its node
-knows, so it supersedes whatever that node has seen even if clocks differ. Merging is then commutative and idempotent:
-nodes that send each other their entries in any order end up equal. Every bus message carries a digest of the stamps,
-and a node that hears another digest than its own sends its entries.
+Each option or user has the value of its latest change. A node stamps a change with the current time. If it already
+knows a later stamp, it uses a number above that, so a change supersedes everything that the node has seen even if
+clocks differ. Nodes can therefore send each other their entries in any order, and repeatedly, and still end up equal.
+Every bus message carries a digest of the stamps. A node that receives a digest other than its own sends its entries.
 
-Passwords appear only as the hashes of a user's rules. Other secrets are never shared. A user's passwords are those of
-the latest change *of them*, so a node that has missed one cannot undo it by changing something else.
+Passwords appear only as the hashes in a user's rules, and other secrets are never shared. A user's passwords have a
+stamp of their own. So a node that has missed a change of password cannot undo it by changing another rule of that user.
 """
 
 from __future__ import annotations
@@ -19,21 +19,24 @@ from typing import Final, NamedTuple, TypeAlias
 
 FORMAT: Final = 1
 DELETED: Final = ""
-"""The value of a user that no node may have, whatever its files say."""
+"""The value of a user that has been deleted. No node may have that user, even if its files define it."""
 _DIGEST_SIZE: Final = 8
 
 
 class Kind(StrEnum):
-    """What an entry is about."""
+    """Whether an entry is an option or a user."""
 
     OPTION = "option"
     USER = "user"
 
 
 class Entry(NamedTuple):
-    """The latest change of an option or user. ``value``: as CONFIG GET or ACL LIST shows it; None if it was given back
-    to the nodes' files. ``author`` breaks ties. ``passwords_stamp``: when a user's passwords were last changed, if not
-    by this change; 0 for those of a node's files."""
+    """The latest change of an option or a user.
+
+    ``value`` is what CONFIG GET or ACL LIST shows, or None if the nodes' own files decide again. ``author`` breaks ties
+    between equal stamps. If this change has left a user's passwords alone, ``passwords_stamp`` says when they were last
+    changed, and is 0 if they come from a node's files.
+    """
 
     stamp: int
     author: str
@@ -59,7 +62,7 @@ class SharedConfig:
 
     @property
     def digest(self) -> bytes:
-        """Equal on nodes that have the same entries. It reveals nothing about their values."""
+        """A digest that is equal on nodes with the same entries. It reveals nothing about their values."""
         stamps = sorted((*name, entry.stamp, entry.author) for name, entry in self.entries.items())
         return hashlib.sha256(json.dumps(stamps).encode()).digest()[:_DIGEST_SIZE] if stamps else b""
 
@@ -77,13 +80,13 @@ class SharedConfig:
             self.entries[name] = Entry(stamp, author, value, last.passwords_since if same else None)
 
     def news(self, theirs: Entries) -> Entries:
-        """What supersedes this node's entries, given another node's."""
+        """Return those of another node's entries that supersede this node's."""
         own = self.entries
         later = {name: entry for name, entry in theirs.items() if name not in own or entry[:2] > own[name][:2]}
         return {name: _with_latest_passwords(entry, own.get(name)) for name, entry in later.items()}
 
     def leave(self) -> None:
-        """The node has left its cluster."""
+        """Forget the entries, because this node has left its cluster."""
         self.left_over |= {name for name, entry in self.entries.items() if entry.value}
         self.entries.clear()
 
@@ -94,7 +97,8 @@ def passwords_in(rules: str) -> set[str]:
 
 
 def _with_latest_passwords(later: Entry, earlier: Entry | None) -> Entry:
-    """The later entry; or one that supersedes it, if its author had missed a change of passwords or a deletion."""
+    """Return the later of two entries. If its author had missed a change of passwords or a deletion, return a new entry
+    that includes that change."""
     if earlier is None or earlier.value is None or not later.value or later.passwords_since >= earlier.passwords_since:
         return later
     stale = passwords_in(later.value)

@@ -19,10 +19,11 @@ _BY_NODE: Final = ("left", "offered", "taking", "taken")
 
 @dataclass(frozen=True, slots=True)
 class SlotState:
-    """A primary's config epoch, slots and migrations, with the meaning that they have in its view.
+    """A primary's config epoch, slots and migrations. The fields mean the same as in its view.
 
-    ``left``: slots that it has lost, by new owner. ``taking``: slots that it is about to take, by previous owner.
-    ``term``: since when it leads its shard, with quorum durability."""
+    ``left`` has the slots that the primary has lost, by new owner. ``taking`` has the slots that it is about to take,
+    by previous owner. With quorum durability, ``term`` is the epoch since which it leads its shard.
+    """
 
     primary: NodeId
     shard: str
@@ -53,7 +54,7 @@ class SlotState:
 
     @classmethod
     def unpack(cls, packed: bytes) -> SlotState:
-        """Raises Malformed."""
+        """The reverse of ``packed``. Raises Malformed."""
         try:
             fields = msgpack.unpackb(packed, strict_map_key=False)
             moves: dict[str, Any] = {}

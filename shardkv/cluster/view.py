@@ -34,7 +34,7 @@ from .voters.records import NO_LIST, Holder, VoterList
 State: TypeAlias = Literal["ok", "fail"]
 
 _FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size")
-"""The cached properties that follow from the nodes."""
+"""The cached properties that are computed from the nodes."""
 
 _MANY = 100
 """The cluster size at which searching for one slot's owner costs more than building the owner table."""
@@ -243,7 +243,7 @@ class ClusterView:
         return {shard: noted for shard, noted in self.in_sync.items() if shard in shards}
 
     def noting(self, shard: str, noted: InSync) -> ClusterView:
-        """With this in-sync set of a shard; the same view if it was known."""
+        """Return a view with this in-sync set for a shard, or the same view if it has that set already."""
         return self if self.in_sync.get(shard) == noted else self.but(in_sync={**self.in_sync, shard: noted})
 
     def rename(self, old: NodeId, new: Node) -> ClusterView:

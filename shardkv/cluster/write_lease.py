@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from .core import Core
 
 _SPARE = 4
-"""A quarter more partners than needed, so that one that fails does not end the lease."""
+"""A primary has a quarter more partners than it needs, so that the failure of one does not end its lease."""
 
 
 @dataclass(slots=True)

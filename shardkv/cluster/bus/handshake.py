@@ -188,7 +188,7 @@ class Handshake:
 
     @property
     def credential(self) -> Credential:
-        """What the peer has shown, once ``agreed`` is set."""
+        """Whether the peer has proven a password. It is valid once ``agreed`` is set."""
         assert self._theirs is not None
         if not self._passwords:
             return Credential.NOT_NEEDED
@@ -281,7 +281,8 @@ class Handshake:
         return frame(SETUP.pack(Proof(b""))) if self._role is Role.ACCEPTOR else b""
 
     def _seal(self, key: bytes) -> bytes:
-        """Agree on a link that is sealed with a key which the peer has proven. Returns the acceptor's proof."""
+        """Complete the handshake with a key that the peer has proven, and seal the link with it. Returns the acceptor's
+        proof."""
         self.sealer = Sealer(self._derive(key, "key", self._role))
         self.unsealer = Unsealer(self._derive(key, "key", self._role.other))
         self._agree()

@@ -21,7 +21,8 @@ PAUSED: Final = 1
 FORCEACK: Final = 2
 """Header.mflags: vote for the sender even though its primary is not failing (a manual failover)."""
 UNSETTLED: Final = 4
-"""Header.mflags: a replica that could replace the sender may know other slots than it claims (``succession.py``)."""
+"""A bit of ``Header.mflags``: a replica that could replace the sender might claim other slots than the sender does,
+because it lacks the sender's latest migration state (``succession.py``)."""
 RESIGNING: Final = 16
 """Header.mflags: the sender stops or cannot write, and asks the receiver to take over. From a replica: it
 stops, and asks its primary to admit a standby in its place (``resignation.py``)."""
@@ -55,25 +56,28 @@ class Header:
     hostname: str
     human_nodename: str
     keys: int = 0
-    """How many keys it holds."""
+    """The number of keys that the sender holds."""
     migrating: tuple[tuple[int, str], ...] = ()
     """A primary's open slots, each with its source or target. Replicas keep them for a failover."""
     importing: tuple[tuple[int, str], ...] = ()
     zone: str = ""
-    """Its ``availability-zone``."""
+    """The sender's ``availability-zone``."""
     strays: bytes = b""
-    """A primary's stray and offered slots, as in ``slots``; empty if it has none (``strays.py``)."""
+    """The slots of which a primary holds keys without owning them, and those that it has offered to another node. The
+    format is that of ``slots``, and the field is empty if there are none (``strays.py``)."""
     voters: VoterList | None = None
-    """The list that it goes by. None: its release has no voter lists."""
+    """The voter list that the sender uses. It is None if the sender's release has no voter lists."""
     endpoint_port: int = 0
     relay_key: bytes = b""
-    """What greetings to it are signed with; empty without an endpoint port (``front.py``)."""
+    """The key with which other nodes sign the connections that they relay to the sender. It is empty if the sender has
+    no endpoint port (``front.py``)."""
     position: Position | None = None
-    """How far its data has come. Earlier releases send none."""
+    """How many of its shard's writes the sender has. Earlier releases do not send it."""
     shared: bytes | None = None
-    """The digest of the cluster's options and users that it has stored. None: its release has no such."""
+    """The digest of the cluster-wide options and users that the sender has stored. It is None if the sender's release
+    has none."""
     takes_secret: bool = False
-    """Whether nodes can log in to it by the cluster's secret."""
+    """Whether other nodes can log in to the sender with the cluster's secret."""
     replica_port: int = 0
 
 
@@ -107,8 +111,11 @@ class Ping:
 
 @dataclass(frozen=True, slots=True)
 class Pong:
-    """The reply to ``Ping`` or ``Meet``, or a broadcast of changes. ``recognised``: the receiver is in the sender's
-    node table. ``clock``: in a reply, the sender's time, by which the times in its gossip are read."""
+    """The reply to ``Ping`` or ``Meet``, or a broadcast of changes.
+
+    ``recognised`` says that the receiver is in the sender's node table. In a reply, ``clock`` is the sender's time,
+    which the receiver needs to interpret the times in the gossip.
+    """
 
     header: Header
     gossip: tuple[GossipEntry, ...] = ()
@@ -285,8 +292,8 @@ class LeaseGrant:
 
 @dataclass(frozen=True, slots=True)
 class VotersRequest:
-    """A step of a change of voters: asks for a vote in ``epoch``, or if ``header.voters`` is of that epoch, to confirm
-    that list."""
+    """One step of a change of the voters. It asks for a vote in ``epoch``. If ``header.voters`` is already of that
+    epoch, it asks the receiver to confirm that it has stored this list."""
 
     header: Header
     epoch: int
@@ -294,7 +301,8 @@ class VotersRequest:
 
 @dataclass(frozen=True, slots=True)
 class VotersAck:
-    """Grants a ``VotersRequest``: with a vote, or with the list ``recorded``."""
+    """A positive reply to a ``VotersRequest``. It is a vote, or with ``recorded`` the confirmation that the list is
+    stored."""
 
     header: Header
     epoch: int

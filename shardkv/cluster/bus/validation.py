@@ -38,7 +38,8 @@ def valid_name(name: str) -> bool:
 
 
 def valid_voters(voters: VoterList, current_epoch: int) -> bool:
-    """Whether it is no list, or one of an epoch that has begun, with distinct ids in order."""
+    """Whether a voter list is valid. It must be absent, or have an epoch that has begun and distinct IDs in sorted
+    order."""
     return voters == NO_LIST or (
         0 < voters.epoch <= current_epoch
         and voters.step in (0, 1)

@@ -1,12 +1,14 @@
-"""A primary whose data may be older than another copy's lets that copy take over.
+"""Makes a primary that may lack writes compare its data with its replicas' before it serves.
 
-A restarted primary has only what its disk had, and an elected one may turn out not to have been in sync. A full sync
-would overwrite the better copy, so such a node serves neither clients nor replicas until it has compared itself with
-the others. It asks the best one to take over (``StepAside``), which works like CLUSTER FAILOVER FORCE.
+A restarted primary has only what was on its disk, and a newly elected primary may turn out not to have been in sync. If
+such a node gave its replicas a full sync, it would overwrite their newer data. So it serves neither clients nor
+replicas until it knows which node has the most data. If that is another node, it asks that node to take over
+(``StepAside``), which works like CLUSTER FAILOVER FORCE.
 
-With an in-sync set (``quorum/durability.py``) no timeout decides. A member that has kept running is the best. If there
-is none, every member must have told the ``Position`` of its disk, however long that takes. Other replicas, and all of
-them without a set, are compared if they answer within a node timeout.
+If the shard has an in-sync set (``quorum/durability.py``), the decision never rests on a timeout. A member of the set
+that has not restarted has all acknowledged writes, so it wins. If all members have restarted, the primary waits until
+each of them has reported the ``Position`` of its data, however long that takes. Replicas outside the set are included
+only if they answer within a node timeout, and so are all replicas of a shard without a set.
 """
 
 from __future__ import annotations
@@ -26,29 +28,30 @@ if TYPE_CHECKING:
     from ..core import Core
 
 _PATIENCE = 5
-"""Without an in-sync set: node timeouts for which it waits for a better replica, while an election is possible."""
+"""How many node timeouts a primary without an in-sync set waits for a better replica to take over. Only the time in
+which an election is possible counts."""
 _ASK_EVERY = 0.2
 _INSIST_EVERY = 0.5
 
 
 @dataclass(slots=True)
 class Comparison:
-    """The search for the shard's best copy, by a node whose own may lack writes."""
+    """The state of a node that may lack writes, and looks for the node of its shard that has the most."""
 
     asked_since: float
     pending: bool = False
-    """This primary may not serve before it has ended."""
+    """This node is a primary, and may not serve until the comparison has ended."""
     reason: str = ""
-    """What it waits for."""
+    """What this node waits for, in words for the operator."""
     best: NodeId | None = None
     """The node that should take over, once that is known."""
     electable_since: float = 0.0
     version: tuple[int, str, int] | None = None
-    """That of the in-sync set whose members are asked."""
+    """The version of the in-sync set whose members this node asks."""
     copy_ids: dict[NodeId, str] = field(default_factory=dict)
-    """The ids of other nodes' copies, in answers to questions since ``asked_since``."""
+    """The copy ID that each other node has reported in answer to a question sent since ``asked_since``."""
     won: tuple[int, str, int] | None = None
-    """The version of the set among whose copies this one has proved the best."""
+    """The version of the in-sync set among whose members this node has turned out to have the most data."""
     ask_at: float = 0.0
     insist_at: float = 0.0
     due: float = inf
@@ -75,8 +78,8 @@ def compare(core: Core) -> None:
 
 
 def _binding_set(core: Core) -> InSync | None:
-    """A primary that keeps some slots beside its successor forms a new shard (``migration/losses.py``), and the set of
-    the old one says nothing about that."""
+    """Return the in-sync set that applies to this node, if any. None applies to a primary that keeps some slots beside
+    its successor, because it is about to form a new shard (``migration/losses.py``)."""
     return None if core.losses.split else guarding_set(core)
 
 
@@ -124,15 +127,16 @@ def _may_elect(core: Core) -> bool:
 
 
 def _compare_without_primary(core: Core) -> None:
-    """A replica outside the set asks around: it may have missed its admission, or have the best disk of a set that its
-    failed primary was not in."""
+    """Let a replica outside the in-sync set find out whether it may replace its failed primary. It may have joined the
+    set without hearing so, or it may have the most data of a set that the primary was not in."""
     _ask_for_copies(core)
     if _survey(core) == ([], None) and not core.data.loading:
         core.election.call(core.now + _ASK_EVERY)
 
 
 def _ask_for_copies(core: Core) -> None:
-    """Ask all nodes for their copies' ids, and for a newer set. Answers from before this set say nothing about it."""
+    """Ask all nodes for their copy IDs, and whether they know a newer in-sync set. When the set changes, the earlier
+    answers are discarded."""
     comparison, noted, question = core.comparison, _binding_set(core), evidence(core)
     if noted is None or question is None:
         return
@@ -149,7 +153,7 @@ def _ask_for_copies(core: Core) -> None:
 
 
 def _survey(core: Core) -> tuple[list[NodeId], Peer | None]:
-    """The nodes that have yet to be heard, and the one that should take over, if that is known."""
+    """Return the nodes whose answers are still needed, and the node that should take over, if that is known."""
     view, heard, members = core.view, core.comparison.copy_ids, _other_members(core)
     able = [core.peers[node.id] for node in view.shard_mates if not node.flags & (FAILING | NOFAILOVER)]
     if intact := [peer for peer in able if peer.id in members and heard.get(peer.id) == members[peer.id]]:
@@ -165,19 +169,20 @@ def _survey(core: Core) -> tuple[list[NodeId], Peer | None]:
 
 
 def _other_members(core: Core) -> dict[NodeId, str]:
-    """The copies that may have acknowledged writes which this one lacks."""
+    """Return the other members of the in-sync set with their copy IDs, if they may have acknowledged writes that this
+    node lacks."""
     noted = _binding_set(core)
     copies = () if noted is None or is_member(core) else noted.copies
     return {copy.node: copy.copy_id for copy in copies if copy.node in core.peers}
 
 
 def _has_reloaded(core: Core, peer: Peer, copy_id: str) -> bool:
-    """Whether a member has said that its copy is gone, and has loaded what is left of it."""
+    """Whether a member of the in-sync set has restarted, and has finished loading its data from disk."""
     return core.comparison.copy_ids.get(peer.id, "") not in ("", copy_id) and not _is_loading(peer)
 
 
 def _has_nothing(core: Core) -> bool:
-    """Whether this node has come back without any of the data that an in-sync set vouches for."""
+    """Whether this node has restarted with no data at all, although its shard has an in-sync set."""
     return _binding_set(core) is not None and not core.data.keys and not core.position.offset
 
 
@@ -186,7 +191,7 @@ def _expected(core: Core, able: list[Peer]) -> list[Peer]:
 
 
 def _is_awaited(core: Core, peer: Peer) -> bool:
-    """Whether a replica has yet to tell its position. It may be starting, too."""
+    """Whether this node must still wait for a replica to report its position. The replica may be starting too."""
     if not peer.data_received:
         return _has_nothing(core) or core.now < core.started + core.settings.node_timeout
     return _is_loading(peer) or bool(peer.keys and core.view.nodes[peer.id].flags & FAILING)

@@ -1,24 +1,27 @@
-"""Failover elections: how a replica replaces a primary that a majority has marked as failed.
+"""Elects a replica in place of a primary that a majority has marked as failed.
 
-The rules are Redis Cluster's: one vote per epoch, persisted before it is sent; a majority of all voters, failed ones
-included; the election's epoch becomes the winner's config epoch. These are the differences:
+The basic rules are those of Redis Cluster. A voter has one vote in each epoch, and writes it to disk before it sends
+it. A candidate needs a majority of all voters, including the failed ones. The epoch of the election becomes the
+winner's config epoch. These rules differ from Redis's:
 
-- With a voter list (``voters``), replicas vote too. A candidate votes for itself by the same rules as for another, and
-  a sibling that stands with more data refuses it. The winner serves once the voters have granted it a lease.
-- There is no fixed delay. Redis's candidates wait half a second or more for the FAIL message to spread and for the
-  other replicas' offsets. Here FAIL precedes the vote request on the same links, and replicas exchange offsets as soon
-  as their primary is silent (``primary_watch``). A replica only waits ``RANK_STEP`` for each sibling with more data;
-  ties go to the smaller id.
-- A replica tracks its staleness (``replica_staleness``) and starts no election beyond a limit, which is small by
-  default. Where the shard has an in-sync set, that alone decides who may stand.
-- A vote counts for ``_VOTE_LIFE`` from when it was requested, and a candidate keeps asking. The voter repeats its vote
-  without another write to its disk, so slow disks delay an election but do not defeat it.
-- A candidate moves to a new epoch only when it has been refused. A refusal has no message: it shows when a later ping
-  is answered, because a link keeps the order. A voter may vote for the same candidate in a later epoch, and for another
-  once its vote no longer counts. (With a longer commitment, siblings that split the votes would retry forever, each
-  keeping its voters.)
-- If several primaries fail, their elections run in the order of the primaries' ids, so that they do not split the votes
-  of one epoch.
+- If the cluster has a voter list (``voters``), replicas can be voters too. A candidate votes for itself under the same
+  rules as for another node. A replica that is itself a candidate refuses a sibling with less data. The winner serves
+  only after the voters have granted it a lease.
+- A candidate does not wait for a fixed time. In Redis it waits half a second or more, so that the FAIL message can
+  spread and the other replicas can report their offsets. Here the candidate sends FAIL ahead of its vote request on the
+  same links, and replicas exchange their offsets as soon as their primary is silent (``primary_watch``). A candidate
+  waits only ``RANK_STEP`` for each sibling that has more data, or equal data and a smaller ID.
+- A replica estimates how stale its data are (``replica_staleness``), and does not stand for election beyond a limit,
+  which is small by default. If the shard has an in-sync set, membership in that set decides instead.
+- A vote counts for ``_VOTE_LIFE`` from the time when it was requested, and the candidate keeps asking. A voter repeats
+  its vote without writing to its disk again. So a slow disk delays an election, but does not make it fail.
+- A candidate moves to a new epoch only after it has been refused. There is no message for a refusal. A link keeps
+  messages in order, so the candidate concludes it from an answer to a later ping.
+- A voter may vote for the same candidate in a later epoch, and for another candidate as soon as its earlier vote no
+  longer counts. If it were bound for longer, two siblings that have split the votes could each keep their voters and
+  retry forever.
+- If several primaries fail at once, their elections run in the order of the primaries' IDs, so that they do not split
+  the votes of one epoch.
 """
 
 from __future__ import annotations
@@ -42,7 +45,8 @@ if TYPE_CHECKING:
 RANK_STEP = 0.5
 """Seconds that a candidate waits for every sibling with more data than itself."""
 QUEUE_STEP = 0.02
-"""Seconds that it waits for each failed primary ahead in the order. An election takes a few milliseconds."""
+"""Seconds that a candidate waits for each other failed primary with a smaller ID. An election takes a few
+milliseconds."""
 _SHORTEST_ROUND = 0.5
 _VOTE_LIFE = 1.0
 _ASK_AGAIN = 0.2
@@ -57,11 +61,11 @@ class Candidacy:
     election_at: float
     rank: int
     epoch: int = 0
-    """The epoch in which votes were requested; 0: not yet."""
+    """The epoch in which this replica has requested votes, or 0 if it has not yet."""
     asked_at: float = 0.0
     ask_again_at: float = 0.0
     votes: dict[NodeId, float] = field(default_factory=dict)
-    """By voter: when the last request that it has granted was sent."""
+    """For each voter, the time at which this replica sent the last request that the voter has granted."""
 
 
 @dataclass(slots=True)
@@ -73,7 +77,8 @@ class Election:
     last_vote: tuple[int, NodeId] = (0, "")
     complained_at: float = -inf
     called_until: float = 0.0
-    """Until when it may stand although it has restarted: no copy of the in-sync set survives, and its disk is best."""
+    """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
+    the in-sync set have restarted, and this one has the most data."""
 
     def withdraw(self) -> None:
         """Give up the candidacy, if there is one. A vote that arrives later does not count."""
@@ -167,8 +172,8 @@ def _queue_before(core: Core, primary: NodeId) -> int:
 
 
 def rank_of(core: Core, primary: NodeId) -> int:
-    """How many siblings go first: those with more data, or with equal data and a smaller id. A sibling outside
-    the in-sync set cannot stand."""
+    """Return how many siblings stand for election before this replica. Those are the ones with more data, or with equal
+    data and a smaller ID. A sibling outside the in-sync set cannot stand."""
     mine, noted = (-core.data.offset, core.view.myself), guarding_set(core)
     rank = 0
     for node in core.view.replicas_of(primary):
@@ -180,7 +185,8 @@ def rank_of(core: Core, primary: NodeId) -> int:
 
 
 def _reconsider(core: Core, candidacy: Candidacy) -> None:
-    """Delay the election further if the siblings' offsets have worsened this replica's rank, or it backs one."""
+    """Delay the election further if more siblings have turned out to be ahead of this replica, or if it has voted for
+    one of them."""
     if core.manual.ordered:
         candidacy.election_at = core.now
         return

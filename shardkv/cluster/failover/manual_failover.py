@@ -28,7 +28,8 @@ if TYPE_CHECKING:
     from ..core import Core
 
 _PAUSE_LIFE = 2
-"""The write pause outlasts the failover timeout, so no write slips in at the last moment."""
+"""How many failover timeouts the primary pauses its writes. The pause must outlast the timeout, so that no write is
+accepted at the last moment."""
 _LAST_MOMENT = 0.5
 """Seconds by which the primary's timeout exceeds the replica's, so that it is still waiting after a late win."""
 _INSIST_EVERY = 0.5
@@ -41,23 +42,23 @@ class ManualFailover:
     """Either side of a failover that does not wait for a failure."""
 
     until: float | None = None
-    """When it times out; None: there is none."""
+    """When the failover times out, or None if there is no manual failover."""
     # ---- the replica
     insist_at: float = 0.0
     target: int | None = None
-    """The final offset of its paused primary."""
+    """On the replica, the final offset that its paused primary has reported."""
     paused_until: float = -inf
-    """Until when that primary is sure to accept no writes."""
+    """On the replica, the time until which that primary is sure to accept no writes."""
     ordered: bool = False
-    """It stands for election although its primary has not failed."""
+    """The replica stands for election although its primary has not failed."""
     # ---- the primary
     pausing_for: NodeId | None = None
     paused: bool = False
-    """Its offset is final."""
+    """The primary has paused its writes, and its offset is final."""
 
     @property
     def flags(self) -> int:
-        """For ``Header.mflags``."""
+        """The bits that this state sets in ``Header.mflags``."""
         return FORCEACK * self.ordered | PAUSED * self.paused
 
     def forget(self, election: Election) -> None:
@@ -167,7 +168,7 @@ def receive_mfstart(core: Core, replica: Peer) -> None:
 
 
 def _has_successor(core: Core) -> bool:
-    """Whether this primary has asked its replicas in turn to take over, and an earlier one has begun."""
+    """Whether a replica has already begun to take over because this primary has asked it to."""
     first = core.peers.get(core.manual.pausing_for or "")
     asking = core.now < core.resignation.asked_at + core.settings.manual_failover_timeout
     return asking and first is not None and first.link_up

@@ -1,4 +1,4 @@
-"""How far a copy of a shard's data has come, in a form that survives a restart (``comparison.py``)."""
+"""Describes how many of a shard's writes a node has, in a form that survives a restart (``comparison.py``)."""
 
 from __future__ import annotations
 
@@ -6,9 +6,14 @@ from typing import NamedTuple
 
 
 class Position(NamedTuple):
-    """``offset``: the replication offset of the copy's last write; 0: unknown. ``epoch``: the config epoch of the
-    primary that made it. ``loading``: the copy is not in memory yet. ``live``: it is a replica's, and has followed its
-    primary since the node's start. ``term``: that primary's as the shard's leader, with quorum durability."""
+    """The last write in a node's data.
+
+    ``offset`` is the replication offset of that write, or 0 if it is unknown. ``epoch`` is the config epoch of the
+    primary that made it. With quorum durability, ``term`` is the term in which that primary led the shard.
+
+    ``loading`` says that the node has not finished loading its data. ``live`` says that the node is a replica, and has
+    been connected to its primary since it started.
+    """
 
     epoch: int = 0
     offset: int = 0
@@ -17,8 +22,11 @@ class Position(NamedTuple):
     term: int = 0
 
     def is_ahead_of(self, other: Position) -> bool:
-        """Whether this copy has more of the shard's history. What a deposed primary went on to write counts less than
-        the writes of its successor, and what a leader lost in a restart less than what it wrote afterwards."""
+        """Whether this node has more of the shard's history than the other.
+
+        Offsets alone cannot decide that. A replaced primary may have gone on writing, and those writes count less than
+        its successor's. Likewise, writes that a leader lost in a restart count less than those that it made afterwards.
+        """
         if self.term and other.term and self.term != other.term:
             return self.term > other.term
         return (self.epoch, self.offset) > (other.epoch, other.offset)

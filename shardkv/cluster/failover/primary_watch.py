@@ -1,8 +1,8 @@
-"""How a replica monitors its primary.
+"""Lets a replica notice quickly that its primary has stopped answering.
 
-A replica pings its primary so often that it notices silence within ``Settings.watch_interval``. It then sends its
-offset to its siblings, for ranking, and an ``Alert`` to the other voters, which ping the silent one at once. All of
-them then detect a hung primary together, one node timeout later.
+A replica pings its primary often enough to notice silence within ``Settings.watch_interval``. It then sends its offset
+to the other replicas, so that they can rank each other. It also sends an ``Alert`` to the voters, which ping the
+primary at once. All of them therefore suspect a hung primary at the same time, one node timeout later.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ def _pong_timeout(core: Core) -> float:
 
 
 def primary_answered(core: Core, primary: Peer) -> None:
-    """Nothing needs checking until the next ping."""
+    """Record that the primary has answered, so nothing needs to be checked until the next ping."""
     core.watch.due = primary.last_ping + core.settings.watch_interval - _pong_timeout(core)
 
 

@@ -1,9 +1,11 @@
-"""Estimates how much of its primary's writes a replica lacks, in seconds.
+"""Estimates how many seconds of its primary's writes a replica lacks.
 
-Two things show that the copy is current: data on the replication stream, unless the primary has announced a higher
-offset on the bus; and a bus header with an offset that the copy has reached, which also works without writes.
-``staleness`` is the time from the last such evidence until the primary was last heard by any node. Writes in that
-period may be missing.
+Two things show that a replica is current. One is data arriving on the replication stream, provided that the primary has
+not announced a higher offset on the bus. The other is a bus message from the primary with an offset that the replica
+has reached, which also works when nobody writes.
+
+``staleness`` is the time between the last such sign and the moment when any node last heard from the primary. The
+replica may lack the writes of that period.
 """
 
 from __future__ import annotations
@@ -15,7 +17,7 @@ _NEVER = float("-inf")
 
 
 class ReplicaStaleness:
-    """One replica's copy of one primary. Times are on the machine's clock."""
+    """What one replica knows about its distance from its primary. Times are on the machine's clock."""
 
     __slots__ = ("_marks", "covered", "linked", "whole")
 

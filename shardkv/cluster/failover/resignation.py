@@ -76,8 +76,8 @@ def resign_if_unable(core: Core) -> None:
 
 
 def _candidates(core: Core) -> list[Peer]:
-    """The replicas that can be asked, the one with the most data first, and members of the in-sync set before
-    others."""
+    """Return the replicas that can be asked. Members of the in-sync set come first, and then those with the most
+    data."""
     replicas = (node for node in core.view.replicas_of(core.view.myself) if not node.flags & (FAILING | NOFAILOVER))
     peers = (core.peers[node.id] for node in replicas)
     noted = guarding_set(core)
@@ -113,7 +113,7 @@ def _is_still_needed(core: Core) -> bool:
 
 
 def receive_leave(core: Core, replica: Peer) -> None:
-    """A replica is about to stop: prefer an in-sync set without it."""
+    """A replica has announced that it stops, so prefer an in-sync set without it."""
     if core.view.nodes[replica.id].primary == core.view.myself:
         core.selection.note_leaving(replica.id, core.now + 2 * _PATIENCE)
 

@@ -1,5 +1,5 @@
-"""The stages of a slot's move that depend on the cluster's state.
+"""The steps of a slot migration that depend on the cluster's state.
 
-``handover`` is the moment at which the slot changes its owner, ``losses`` what becomes of the keys that the source has
-left. ``succession`` and ``strays`` carry a move across a failover of either side.
+``handover`` changes the slot's owner. ``losses`` decides what happens to the keys that remain on the source.
+``succession`` and ``strays`` keep a migration correct when the source or the target fails over.
 """

@@ -1,12 +1,16 @@
-"""The moment at which a slot changes its owner, for which no failure of either side may leave two nodes serving it.
+"""Changes the owner of a slot, in such a way that no failure of the source or the target leaves two nodes serving it.
 
-The target takes slots only once every copy that could replace it knows that it is about to (``succession.py``), and
-such a copy takes them when it is promoted. Without ``durability quorum`` it does not wait.
+With ``durability quorum``, the target takes slots only after every replica that could replace it knows that it is about
+to (``succession.py``). If such a replica is promoted, it takes the slots itself. Without quorum the target does not
+wait.
 
-The source of an atomic migration still has the keys, and cannot tell a lost request from a lost reply. So the slots
-are *in doubt*, and not served, from when it asks the target to take them; after a restart or a failover, all offered
-slots are. The doubt ends when the target's shard claims them, or when its settled primary answers a ping and no longer
-holds their keys. Without ``durability quorum`` it also ends after a node timeout, as a lease does.
+The source of an atomic migration still has the keys when it asks the target to take the slots. If it gets no answer, it
+cannot know whether the request or the reply was lost. So from that request on, the slots are *in doubt*, and the source
+does not serve them. After a restart or a failover of the source, all slots that it has offered are in doubt.
+
+The doubt ends when the target's shard claims the slots. It also ends when the target's primary answers a ping, no
+longer holds the slots' keys, and says that its replicas know its latest state. Without ``durability quorum`` the doubt
+also ends after a node timeout.
 """
 
 from __future__ import annotations
@@ -29,10 +33,10 @@ _ASK_EVERY = 0.05
 
 @dataclass(slots=True)
 class Doubts:
-    """The offered slots that their targets may have taken."""
+    """The offered slots of which this node does not know whether their targets have taken them."""
 
     since: dict[NodeId, float]
-    """By target: since when its answer counts."""
+    """For each target, the time from which an answer to a ping can end the doubt."""
     due: float
 
 
@@ -63,7 +67,8 @@ def complete_taking(core: Core) -> None:
 
 
 def doubt(core: Core, target: NodeId, slots: int, patience: float = 0.0) -> None:
-    """Stop serving slots that ``target`` may have taken. It is asked after ``patience`` seconds."""
+    """Stop serving slots that ``target`` may have taken. This node asks the target about them after ``patience``
+    seconds."""
     core.view = core.view.but(doubted=core.view.doubted | slots)
     core.doubts.since[target] = core.doubts.due = core.now + patience
 
@@ -89,7 +94,7 @@ def tend_doubts(core: Core) -> None:
 
 
 def hear_target(core: Core, peer: Peer, header: Header) -> None:
-    """A node has answered a ping, and its claims have been applied."""
+    """End the doubts about a target that has answered a ping. Its claims must have been applied already."""
     view, claimed = core.view, unpack_bitmap(header.slots)
     sender = view.nodes[peer.id]
     if header.mflags & UNSETTLED or not sender.is_primary or (sender.slots and not claimed):

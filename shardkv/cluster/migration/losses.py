@@ -34,7 +34,7 @@ class Losses:
     """The slots that other nodes have taken from this node's shard."""
 
     unclaimed: dict[NodeId, int] = field(default_factory=dict)
-    """By new owner, until it has claimed them directly."""
+    """For each new owner, the slots that it has taken but has not yet claimed in a message of its own."""
     successor: NodeId | None = None
     """The node that took the last slot. This node replicates it once it has no keys left."""
     split: bool = False
@@ -150,7 +150,7 @@ def follow_failed_heir(core: Core) -> None:
 
 
 def _led(core: Core) -> bool:
-    """Whether this is a replica with a live primary, which must switch first."""
+    """Whether this node is a replica whose primary is up. That primary must follow the new owner first."""
     primary = core.view.nodes.get(core.view.me.primary or "")
     return primary is not None and not primary.failing
 

@@ -1,11 +1,12 @@
-"""Stray slots across a failover or a restart.
+"""Keeps track of *stray* slots, of which a node holds keys without owning them, across failovers and restarts.
 
-A primary holds keys of slots that it does not own while it imports them, and until it has deleted those of slots that
-have left. Its replicas hold these keys too, so it names the slots in its header. A replica *inherits* the mark, and
-keeps it until the slot is empty or belongs to its shard. A restarted node inherits the marks of its nodes.conf.
+A primary has stray slots while it imports them, and after it has given slots away until their keys are deleted. Its
+replicas hold these keys too, so the primary lists the slots in its header. A replica marks them as stray, and keeps the
+mark until the slot is empty or belongs to its shard. A restarted node takes the marks from its nodes.conf.
 
-A node deletes such keys only while it serves as a primary, and only when a primary of another shard claims their slot
-in a message. Until then they may be the only copy: the shard may have taken the slot without this node's knowledge.
+A node deletes the keys of such a slot only while it serves as a primary, and only when a primary of another shard
+claims the slot in a message. Until then these keys may be the only ones, because the node's own shard may have taken
+the slot without its knowledge.
 """
 
 from __future__ import annotations
@@ -29,9 +30,9 @@ class Strays:
     """Bitmaps of the stray slots whose keys this node may not delete yet."""
 
     inherited: int
-    """Those that it has from its primary, or from before its restart."""
+    """The slots that this node has marked because of its primary, or before its restart."""
     named: int = 0
-    """Those that this replica's primary has in ``Header.strays``."""
+    """The slots that this replica's primary currently lists in ``Header.strays``."""
     owners_asked: bool = False
     """This primary has asked the owners of these slots since it began to serve."""
 
@@ -49,7 +50,8 @@ class Strays:
 
 
 def tend_strays(core: Core, before: ClusterView) -> None:
-    """Pass on and inherit the marks. Called after every event, with the view before it."""
+    """Tell the replicas of new stray slots, or take over the marks of the primary. It is called after every event, with
+    the view from before the event."""
     view = core.view
     if view is not before:
         if view.me.is_replica and before.me.is_primary:

@@ -1,14 +1,16 @@
-"""What a replica knows of its primary's slots when it replaces it.
+"""Makes sure that a replica knows its primary's slots and migrations when it replaces that primary.
 
-The bus may be late, and a replica that serves a slot whose keys have left creates them a second time. So a primary
-writes its ``SlotState`` into the replication stream and the AOF before it acts on it, and snapshots contain it. A copy
-that has the deletion of a migrated key therefore knows where the key went. Under ``durability quorum`` an ASK or MOVED
-waits for the copies like any reply, so every copy that can be elected knows of it.
+Messages on the bus can be late. If a promoted replica served a slot whose keys have already left, clients would create
+those keys a second time. So a primary writes its ``SlotState`` into the replication stream and the AOF before it acts
+on it, and snapshots contain it too. A replica that has received the deletion of a migrated key has therefore also
+received the state that says where the key went. With ``durability quorum``, ASK and MOVED wait for the in-sync replicas
+like any other reply, so every replica that can be elected knows of a redirection.
 
-A primary is *unsettled* while such a copy may lack its latest state. Its header says so, and other nodes conclude
-nothing from the slots that it does not claim: its successor might claim them.
+Until every electable replica has the latest state, the primary sets the flag UNSETTLED in its header. Other nodes must
+then not treat the slots that it does not claim as released, because its successor might claim them.
 
-Primaries of earlier releases write no state. Their replicas copy the open slots from the header.
+Primaries of earlier releases write no such state. Their replicas copy the migrating and importing slots from the
+header.
 """
 
 from __future__ import annotations
@@ -31,10 +33,10 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class Succession:
-    """What a primary tells the copies that could replace it."""
+    """What a primary tells the replicas that could replace it."""
 
     state: SlotState | None = None
-    """On a primary its own, on a replica the one in its data."""
+    """On a primary this is its own slot state. On a replica it is the last one that came with its data."""
     stated_view: ClusterView | None = None
     unsettled: bool = False
     left: Mapping[NodeId, int] = field(default_factory=dict)
@@ -88,7 +90,8 @@ def _note_left(core: Core, before: ClusterView) -> None:
 
 
 def _renew(core: Core) -> None:
-    """A primary that may have less data than a replica, or is being replaced, must not add to its history."""
+    """Bring this primary's slot state up to date. A primary that may have less data than a replica, or is being
+    replaced, leaves it as it is, because it must not add to its replication stream."""
     view, awaited = core.view, core.leadership.last_order.copies
     may_lead = leads(core) or not (view.me.slots or view.successor_of(view.me).slots)
     silent = core.comparison.pending or core.manual.pausing_for is not None or not may_lead
@@ -111,7 +114,7 @@ def _renew(core: Core) -> None:
 
 
 def receive_slot_state(core: Core, state: SlotState | None) -> None:
-    """The replicated data now has this state."""
+    """Apply a slot state that has come with replicated or loaded data."""
     me = core.view.me
     if me.is_replica:
         core.succession.state = state
@@ -130,7 +133,8 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
 
 
 def _applies(core: Core, state: SlotState) -> bool:
-    """The state of a former primary holds until the data has the next one: this copy may be promoted before that."""
+    """Whether a slot state is of this node's shard. The state of a former primary applies until the next one arrives,
+    because this replica may be promoted before that."""
     return state.shard == core.view.me.shard_id and core.view.my_shard_primary.is_primary
 
 
@@ -150,7 +154,7 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
 
 
 def _succeed(core: Core, state: SlotState) -> None:
-    """Continue the former primary's handovers."""
+    """Continue the handovers of slots that the former primary had begun."""
     view = core.view
     for node, slots in state.taking.items():
         if node in core.peers:

@@ -24,7 +24,8 @@ class Piped(NamedTuple):
 
 
 def reads(groups: Mapping[int, Sequence[Piped]], replies: list[bytes], owners: Sequence[NodeId | None]) -> Plan:
-    """``pipeline`` for reads only, which can simply be repeated: each node gets all of its at once."""
+    """Like ``pipeline``, for requests that only read. Those can safely be repeated, so each node gets all of its
+    requests at once."""
     by_node: dict[NodeId | None, list[Piped]] = {}
     for slot, group in groups.items():
         by_node.setdefault(owners[slot], []).extend(group)

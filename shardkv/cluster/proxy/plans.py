@@ -37,7 +37,8 @@ def one_slot(words: Words, slot: int, *, repeatable: bool = False, private: bool
 
 
 def script(words: Words, slot: int) -> Plan:
-    """``one_slot`` for a script, which chooses its own errors."""
+    """Forward a script to the slot's owner. Unlike other commands, a script can return any error, so its errors are not
+    taken for refusals."""
     (result,) = yield (enclose((words,), slot),)
     return result if result[0] == _ERROR else result[result.index(b"\n") + 1 :]
 
@@ -66,7 +67,8 @@ def shard_slots(view: ClusterView) -> list[int]:
 
 
 def to_spares(requests: Sequence[Words], view: ClusterView) -> list[RemoteRequest]:
-    """A change for the primaries without slots, which may be importing their first. Their replies do not count."""
+    """Also send a change to the primaries without slots, which may be importing their first slots. Their replies are
+    ignored."""
     spares = (node for node in view.nodes.values() if node.is_primary and not (node.slots or node.flags & UNKNOWN_YET))
     return [RemoteRequest(requests, node=node.id, repeatable=True, owed=True) for node in spares]
 
@@ -79,7 +81,8 @@ def everywhere(words: Words, views: Views, *, repeatable: bool, spares: bool = F
 
 
 def to_all_nodes(words: Words, views: Views) -> Plan:
-    """``everywhere`` for the script cache and options, which replicas need too. Their replies do not count."""
+    """Like ``everywhere``, but also send the request to replicas, which need scripts and options too. Their replies are
+    ignored."""
     view = views()
     owners = [RemoteRequest((words,), slot, repeatable=True) for slot in shard_slots(view)]
     others = (node for node in view.nodes.values() if not (node.slots or node.flags & (UNKNOWN_YET | FAILING)))

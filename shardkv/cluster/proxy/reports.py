@@ -1,4 +1,5 @@
-"""Commands that concern one node, on the endpoint port of several shards: each primary runs them."""
+"""Runs commands that report on one node, such as INFO, on every primary and merges the replies. That is how the
+endpoint port of several shards answers them."""
 
 from __future__ import annotations
 
@@ -32,7 +33,7 @@ def _least(values: Sequence[bytes]) -> bytes:
 
 
 def _limit(values: Sequence[bytes]) -> bytes:
-    """0 is no limit."""
+    """Combine the limits of the shards, of which 0 means no limit."""
     return b"0" if b"0" in values else _sum(values)
 
 
@@ -88,7 +89,7 @@ def _integer(reply: bytes) -> int:
 
 
 def lacking(shards: int) -> str:
-    """The section of INFO that says for how many shards it lacks the numbers."""
+    """Return the section of INFO that says how many shards have not contributed their numbers."""
     return f"# Shards\r\nshards_missing:{shards}\r\n"
 
 

@@ -88,8 +88,8 @@ class Timeout:
 
 
 def pin_last_ids(words: Words, streams: int, slot: int) -> Generator[Sequence[RemoteRequest], list[bytes], Words]:
-    """An XREAD of one slot with the ID that each ``$`` stands for now. The shared connection is open already, and keeps
-    its order with the later requests of other clients."""
+    """Replace each ``$`` in an XREAD of one slot with the stream's current last ID. The IDs are read over the shared
+    connection, so the read is ordered before later requests of other clients."""
     pinned = list(words)
     places = [at for at in range(len(words) - streams, len(words)) if words[at] == b"$"]
     if places:
@@ -101,7 +101,8 @@ def pin_last_ids(words: Words, streams: int, slot: int) -> Generator[Sequence[Re
 
 
 def last_id(reply: bytes) -> bytes:
-    """The ID in the reply to an XREVRANGE of one entry; without one, the ID before all others."""
+    """Return the ID in the reply to an XREVRANGE of one entry. If there is no entry, return the ID that precedes all
+    others."""
     entries = [] if reply[0] == _ERROR else elements(reply)
     return (text_of(elements(entries[0])[0]) or b"") if entries else b"0-0"
 

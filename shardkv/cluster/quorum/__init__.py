@@ -1,1 +1,1 @@
-"""``durability quorum``: the in-sync set of each shard, and its leader."""
+"""Quorum durability keeps an in-sync set and a leader for each shard. ``durability.py`` explains the rules."""

@@ -1,4 +1,4 @@
-"""One node's record of a shard's in-sync set: the copies that have every acknowledged write (``durability.py``)."""
+"""What one node knows of a shard's in-sync set, which lists the copies that have every acknowledged write."""
 
 from __future__ import annotations
 
@@ -9,8 +9,7 @@ from ..nodes import NodeId
 
 
 class Copy(NamedTuple):
-    """A node's dataset, from when it is complete until the node restarts or the data is replaced. After that it is a
-    new copy with a new ``copy_id``."""
+    """The data of one node. When the node restarts or replaces its data, it has a new copy with a new ``copy_id``."""
 
     node: NodeId
     copy_id: str
@@ -18,9 +17,12 @@ class Copy(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class InSync:
-    """A node's record for a shard. ``leader`` may lead it by the votes of epoch ``term``. ``copies`` is the newest set,
-    and ``since`` its version: (term, leader, change number). Without copies the shard guarantees no durability and any
-    node may lead it."""
+    """What a node has recorded about a shard.
+
+    ``leader`` may lead the shard, because it was accepted in the epoch ``term``. ``copies`` is the newest set.
+    ``since`` is the version of that set, and consists of a term, a leader and the number of the change. If there are no
+    copies, the shard guarantees no durability, and any node may lead it.
+    """
 
     term: int
     leader: NodeId
@@ -29,7 +31,7 @@ class InSync:
 
     @property
     def ballot(self) -> tuple[int, NodeId]:
-        """The term and its leader. The greater ballot wins; no two leaders share one."""
+        """The term together with its leader. The greater ballot wins, and no two leaders have the same one."""
         return self.term, self.leader
 
     @property
@@ -39,15 +41,15 @@ class InSync:
 
     @property
     def as_noted(self) -> InSync | None:
-        """The record as of the set's last change, without later requests to lead. None without a set."""
+        """This record as it was when the set last changed, without later requests to lead. None if there is no set."""
         return self.led_by(self.since[0], self.since[1]) if self.since[0] else None
 
     def led_by(self, term: int, leader: NodeId) -> InSync:
-        """With another leader, and the same set."""
+        """Return a record with another leader and the same set."""
         return replace(self, term=term, leader=leader)
 
     def joined(self, other: InSync) -> InSync:
-        """Merge two records: the greater ballot and the newer set."""
+        """Merge two records. The result has the greater ballot and the newer set."""
         newer = other if other.since > self.since else self
         term, leader = max(self.ballot, other.ballot)
         return self if newer is self and self.ballot == (term, leader) else newer.led_by(term, leader)
@@ -59,11 +61,17 @@ class InSync:
 
 @dataclass(frozen=True, slots=True)
 class AwaitCopies:
-    """Release a reply once these copies have the writes that it could reveal, provided it was produced before
-    ``until``. ``copies`` None: release nothing for now. ``refusal``: if set, the reason to refuse key commands until
-    further notice. ``serial`` counts the changes of ``copies``. ``abandon``: the replies so far will never be safe,
-    because another node may lead the shard now or too few copies are left. ``gathering``: postpone writes that lack
-    ``min-replicas-to-write``, because the replicas of a new primary are still connecting."""
+    """Tells the engine when it may send a reply.
+
+    A reply may be sent once all ``copies`` have the writes that it could reveal, and only if it was produced before
+    ``until``. If ``copies`` is None, no reply may be sent for now. ``serial`` counts the changes of ``copies``.
+
+    - If ``refusal`` is set, the engine refuses commands with keys, and gives this reason.
+    - If ``abandon`` is set, the replies that wait can never be sent, because another node may lead the shard or too few
+      copies are left.
+    - If ``gathering`` is set, the replicas of a new primary are still connecting. The engine then postpones the writes
+      that ``min-replicas-to-write`` would refuse.
+    """
 
     copies: tuple[Copy, ...] | None
     serial: int
@@ -75,10 +83,15 @@ class AwaitCopies:
 
 @dataclass(frozen=True, slots=True)
 class CopyState:
-    """The progress of a connected replica that has identified its copy. ``caught_up``: it lacks only the latest writes.
-    ``whole``: the last ``AwaitCopies`` includes it, and it has every write that may have been acknowledged. ``late``:
-    seconds for which its acknowledgement has been outstanding. ``behind``: it does not keep pace with another replica
-    at this moment. ``steady``: seconds since that was last so."""
+    """The progress of a connected replica that has identified its copy.
+
+    - ``caught_up`` is set if the replica lacks only the latest writes.
+    - ``whole`` is set if the last ``AwaitCopies`` includes the replica, and it has every write that may have been
+      acknowledged.
+    - ``late`` is the number of seconds for which the primary has been waiting for its acknowledgement.
+    - ``behind`` is set while it is slower than another replica, and ``steady`` is the number of seconds since that was
+      last the case.
+    """
 
     copy: Copy
     caught_up: bool

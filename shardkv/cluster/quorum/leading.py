@@ -1,7 +1,8 @@
-"""The primary's part of quorum durability (``durability.py``). It requests leadership, has a majority of all nodes
-record the in-sync set, and decides which acknowledgements a reply must wait for.
+"""The primary's part of quorum durability, whose rules are in ``durability.py``.
 
-A primary whose copy is not in the set asks only once it has proved the best that is left (``failover/comparison.py``).
+The primary asks to become its shard's leader, has a majority of all nodes record the in-sync set, and decides which
+acknowledgements a reply must wait for. If its own copy is not in the set, it first has to show that no surviving copy
+has more data (``failover/comparison.py``).
 """
 
 from __future__ import annotations
@@ -24,12 +25,12 @@ if TYPE_CHECKING:
     from ..peers import Peer
 
 _GRACE = 1.0
-"""Seconds for which a new primary takes key commands before its first agreement, and holds their replies. It refuses
-later ones."""
+"""Before a majority has agreed, a new primary accepts commands for this many seconds and holds their replies. It
+refuses later commands."""
 _PATIENCE = 2
-"""Node timeouts for which those replies go on waiting. The lease of the former leader has ended by then."""
+"""Those replies wait for this many more node timeouts. By then the former leader's lease has ended."""
 _GATHERING = 2.0
-"""Seconds after that agreement for which writes wait for ``min-replicas-to-write``, rather than fail."""
+"""After the agreement, writes wait this many seconds for ``min-replicas-to-write`` before they are refused."""
 _ASK_SOON = 0.05
 _ASK_AGAIN = 0.2
 _NEVER = float("inf")
@@ -37,32 +38,33 @@ _NEVER = float("inf")
 
 @dataclass(slots=True)
 class Leadership:
-    """Times are on the machine's clock."""
+    """What a primary knows of its own leadership. Times are on the machine's clock."""
 
     last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
     """The last ``AwaitCopies`` sent to the engine."""
     since: float = 0.0
-    """When it became a primary with slots, or lost the right to lead; 0: not such a primary."""
+    """When this node became a primary with slots, or lost the right to lead. It is 0 on any other node."""
     trouble_at: float = 0.0
-    """When to start refusing clients if no majority has agreed."""
+    """When this node starts to refuse clients, unless a majority has agreed by then."""
     patient_until: float = 0.0
-    """Until when the replies that it holds may wait for its first agreement; 0 once it has had one."""
+    """Until when held replies may wait for the first agreement of a majority. It is 0 after that agreement."""
     gathering_until: float = 0.0
-    """Until when writes wait for the replicas of ``min-replicas-to-write``; 0 once those have come."""
+    """Until when writes wait for the replicas that ``min-replicas-to-write`` needs. It is 0 once they have
+    connected."""
     term: int = 0
-    """The epoch since which it leads; 0: it does not."""
+    """The epoch in which this node became the leader, or 0 if it does not lead."""
     claim: int = 0
-    """The epoch in which it is requesting leadership."""
+    """The epoch in which this node is asking to become the leader."""
     forced: bool = False
-    """The operator has promoted it regardless of its data."""
+    """Whether the operator has promoted this node regardless of its data."""
     settled: tuple[Copy, ...] | None = None
     """The last set of this term that a majority has recorded."""
     asked: dict[Copy, None] = field(default_factory=dict)
     """The copies of all sets proposed since then."""
     acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """By node: the last change number it acknowledged in this term, and when that request was sent."""
+    """For each node, the last change that it has acknowledged in this term, and when that request was sent."""
     joining: tuple[Copy, ...] = ()
-    """The replicas that it waits for in order to admit them."""
+    """The replicas that are about to join the set. Replies already wait for them."""
     ask_at: float = 0.0
     due: float = float("inf")
 
@@ -79,8 +81,11 @@ def _resign(core: Core, since: float) -> None:
 
 
 def leads(core: Core) -> bool:
-    """Whether replicas may sync from this node: it leads its shard, or the shard needs no leader. A primary that has
-    lost its slots must not overwrite better copies before they learn of their new primary."""
+    """Whether replicas may sync from this node. That is the case if it leads its shard, or if the shard needs no
+    leader.
+
+    A primary that has lost its slots must not overwrite better copies before they learn of their new primary.
+    """
     me = core.view.me
     if not core.settings.quorum or core.leadership.term or me.is_replica:
         return True
@@ -114,8 +119,8 @@ def lead_shard(core: Core) -> None:
 
 
 def _sponsored(core: Core) -> Copy | None:
-    """The replica outside the set, if any, that has more data than every surviving member. This node leads only to
-    admit it, so that it can be elected."""
+    """The out-of-sync replica, if any, that has more data than every surviving member of the in-sync set. This node
+    then leads only to add that replica to the set, so that it can be elected."""
     comparison, noted = core.comparison, guarding_set(core)
     if comparison.best is None or noted is None:
         return None
@@ -126,8 +131,8 @@ def _sponsored(core: Core) -> Copy | None:
 
 
 def _retire(core: Core) -> None:
-    """Stop leading, because another node owns the slots or quorum durability is off. In the first case held replies are
-    discarded, so the next leader need not wait for the lease to expire."""
+    """Stop leading, because another node owns the slots or because quorum durability is off. In the first case this
+    node discards its held replies, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
     if lead.term and lead.settled and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
@@ -151,8 +156,8 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
 
 
 def _backed(core: Core, number: int) -> float | None:
-    """The send time of the oldest request in the majority that has recorded this change number or a later one; None
-    without a majority."""
+    """Return None unless a majority has recorded this change of the set, or a later one. Otherwise return when the
+    oldest request of that majority was sent, which is when the lease began."""
     nodes, acks = core.view.nodes, core.leadership.acks
     needed = sum(not node.flags & HANDSHAKE for node in nodes.values()) // 2  # besides this one
     if not needed:
@@ -165,7 +170,8 @@ def _backed(core: Core, number: int) -> float | None:
 
 
 def _request_leadership(core: Core) -> None:
-    """Request leadership. A claim stands until a greater ballot is known, however long the others take to record it."""
+    """Ask all nodes to accept this one as the leader. It keeps asking in the same epoch until it learns of a greater
+    ballot, however long the others take to answer."""
     lead, view = core.leadership, core.view
     noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
     stands = lead.claim and noted.ballot == (lead.claim, view.myself)
@@ -226,8 +232,11 @@ def _maintain_set(core: Core) -> None:
 
 
 def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
-    """The next set. A chosen replica is first awaited, and the set stays as it is until all of those have every
-    acknowledged write. So a standby joins no later than the member that it replaces leaves."""
+    """Return the next in-sync set.
+
+    Replies first wait for each chosen replica, and the set does not change until all of these have every acknowledged
+    write. So a standby has joined by the time the member that it replaces leaves.
+    """
     lead = core.leadership
     members = noted.copies if noted.number else ()
     certain = core.data.awaited == lead.last_order.serial
@@ -250,7 +259,7 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
 
 
 def admits(core: Core, node: NodeId) -> bool:
-    """Whether this leader is about to have a replica in its set, and a majority has yet to record that."""
+    """Whether this leader is adding a replica to its set, and a majority has not recorded that yet."""
     lead = core.leadership
     coming = (*lead.joining, *lead.asked, *core.selection.outside)
     return any(copy.node == node and copy not in (lead.settled or ()) for copy in coming)

@@ -1,10 +1,12 @@
-"""Which replicas a leader wants in its in-sync set. Any choice is safe, because ``leading.py`` changes the set by the
-rules of ``durability.py``. This one keeps writes fast.
+"""Chooses which replicas a leader wants in its in-sync set, so that writes stay fast. Any choice is safe, because
+``leading.py`` changes the set by the rules of ``durability.py``.
 
 Say that A is the primary, and B and C are its replicas. If C falls behind B (``state/replication/pace.py``), A drops C
-from the set. C goes on following as a *standby*, and returns once it has kept pace for a while. If B then falls behind,
-fails or announces that it stops, A takes C in its place. Speed never takes from the set what the shard needs: a
-replica, as many as ``min-replicas-to-write`` asks for, one that may be elected, and one on another host.
+from the set. C keeps following A as a *standby*, and returns once it has kept pace for a while. If B then falls behind,
+fails or announces that it stops, A takes C in its place.
+
+However slow they are, the set keeps the replicas that the shard needs. It needs at least one, and as many as
+``min-replicas-to-write`` asks for. It also needs one that may be elected, and one on another host.
 """
 
 from __future__ import annotations
@@ -55,13 +57,14 @@ class Selection:
 
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
-    """The replicas that could be in the set: the members that answer, and those that have caught up."""
+    """Return the replicas that could be in the set. These are the members that answer, and others that have caught
+    up."""
     patience = core.settings.node_timeout / 2
     return [state for state in core.data.copies if state.late < patience and (state.copy in members or state.caught_up)]
 
 
 def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> list[CopyState]:
-    """Those of the usable replicas that should be in the set."""
+    """Return those of the usable replicas that should be in the set."""
     chosen = [state for state in replicas if _is_welcome(core, state, is_member=state.copy in members)]
     if len(chosen) == len(replicas):
         return chosen
@@ -97,7 +100,7 @@ def _trial(core: Core, copy: Copy) -> float:
 
 
 def _needs(core: Core) -> list[tuple[Callable[[Copy], bool], int]]:
-    """Kinds of replicas, each with how many of them the set keeps if it can."""
+    """Return the kinds of replicas that the shard needs, and how many of each kind the set keeps if it can."""
     nodes, me = core.view.nodes, core.view.me
 
     def is_electable(copy: Copy) -> bool:

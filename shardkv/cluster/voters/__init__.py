@@ -1,12 +1,14 @@
-"""Voters: the nodes that count for a majority.
+"""The voters are the nodes that count for a majority.
 
-Without a voter list these are the primaries with slots, as in Redis Cluster, so a cluster of one or two shards cannot
-fail over. A list names the voters instead: primaries, replicas or witnesses (primaries without slots). Failure reports,
-elections and write leases then count only those. ``durability quorum`` keeps its own majority of all nodes.
+Without a voter list, the voters are the primaries with slots, as in Redis Cluster. A cluster of one or two shards then
+cannot fail over. With a list, any primary, replica or witness (a primary without slots) can be a voter. Failure
+reports, elections and write leases count only the voters. ``durability quorum`` is separate, and always needs a
+majority of all nodes.
 
-Two majorities of one list share a voter, and everything rests on that voter:
+Any two majorities of one list have at least one voter in common. The guarantees follow from that:
 
-- It votes once in an epoch, so an epoch has one winner (``failover/election.py``).
-- It backs one primary of a shard at a time, so two nodes never accept writes for a slot (``leases.py``).
-- The list changes by one voter at a time, so the same holds for two successive lists (``changes.py``).
+- A voter votes once in an epoch, so an epoch has at most one winner (``failover/election.py``).
+- A voter backs one primary of a shard at a time, so two nodes never accept writes for the same slot (``leases.py``).
+- The list changes by one voter at a time, so majorities of two successive lists also have a voter in common
+  (``changes.py``).
 """

@@ -12,7 +12,8 @@ if TYPE_CHECKING:
 
 
 def ballot_refusal(core: Core, candidate: NodeId, epoch: int, theirs: VoterList | None) -> str:
-    """Why a node that goes by the list ``theirs`` gets no vote in ``epoch``; empty if it may get one."""
+    """Return why a node whose voter list is ``theirs`` gets no vote in ``epoch``, or an empty string if it may get
+    one."""
     view = core.view
     if not view.votes(view.me):
         return "I'm not a voter" if view.voter_list.ids else "I'm not a primary with slots"

@@ -36,10 +36,10 @@ if TYPE_CHECKING:
     from ..peers import Peer
 
 _ROUND = 0.5
-"""Seconds, up to twice as many, after which an election is tried again in a new epoch."""
+"""An election is tried again in a new epoch after a random time between this many seconds and twice as many."""
 _ASK_AGAIN = 0.05
 _PATIENCE = 5.0
-"""Seconds, besides the node timeout, that a step may take."""
+"""A step may take this many seconds more than a node timeout."""
 
 
 @dataclass(slots=True)
@@ -49,11 +49,11 @@ class Change:
     goal: tuple[NodeId, ...]
     gives_up_at: float
     known: VoterList = NO_LIST
-    """The list that this node last saw or made. Any other is another node's change."""
+    """The list that this node last saw or made. If it finds another one, another node is changing the voters."""
     epoch: int = 0
-    """The epoch of the present step; 0: it has not begun."""
+    """The epoch of the present step, or 0 if the step has not begun."""
     acks: dict[NodeId, None] = field(default_factory=dict)
-    """Who has voted, or after the election, who has recorded the list."""
+    """The nodes that have voted. After the election, it has those that have stored the list instead."""
     election_ends_at: float = 0.0
     recorded_at: float = float("inf")
     """When a majority had recorded the list."""
@@ -66,7 +66,8 @@ class Change:
 
 
 def adopt_list(core: Core, voters: VoterList) -> None:
-    """Go by this list from now on. A lease under the former one runs out, unless it is given up sooner."""
+    """Use this voter list from now on. A lease that was granted under the former list lasts until it runs out or is
+    given up."""
     if core.view.me.owns_slots:
         core.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
@@ -88,7 +89,7 @@ def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
 
 
 def drop_lost_voters(core: Core) -> None:
-    """After TAKEOVER, if most voters are lost: the others and this node are the voters."""
+    """After CLUSTER FAILOVER TAKEOVER, if most voters are lost, make the remaining ones and this node the voters."""
     view = core.view
     left = view.reachable_voters()
     if view.voter_list.ids and len(left) < view.quorum:
@@ -206,7 +207,8 @@ def _publish(core: Core, change: Change, voters: VoterList) -> None:
 
 
 def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) -> tuple[NodeId, ...]:
-    """One voter nearer to the goal. New voters come first and failed ones leave first, which keeps a majority up."""
+    """Return a list that is one voter nearer to the goal. New voters are added first and failed ones are removed first,
+    so that a majority stays reachable."""
     reachable = core.view.reachable_voters()
     changed = min(set(ids) ^ set(goal), key=lambda node: (node in ids, node in reachable, node))
     return tuple(sorted(set(ids) ^ {changed}))

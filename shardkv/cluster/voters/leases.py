@@ -1,15 +1,17 @@
-"""Write leases in a cluster with a voter list: a primary serves only while a majority of voters backs it.
+"""Grants and renews write leases in a cluster with a voter list. A primary serves only while most voters back it.
 
-A primary asks every quarter of a node timeout. A grant lasts a node timeout: for the primary from when it asked, and
-for the voter, which therefore counts longer, from when it answered. A primary that is a voter asks itself too. A voter
-keeps these rules:
+A primary asks for a lease every quarter of a node timeout, and asks itself too if it is a voter. A grant lasts one node
+timeout. The primary counts that from when it asked, and the voter from when it answered, so the voter's promise never
+ends before the primary's lease. A voter keeps these rules:
 
-1. It backs one node of a shard at a time (``promises.py``). Another gets a grant when the last one has ended, or when
-   the holder has stepped down. So two nodes never accept writes for a slot, whichever way they were promoted.
-2. It persists the holder before it answers. After a restart it assumes that the holder's lease has just been renewed.
-3. It refuses an epoch below the holder's, so a primary that was replaced never serves again.
-4. It casts no unforced vote against a primary that it backs (``election.py``), and does not back one while its vote
-   against it still counts. So a primary stops before its replica stops copying it.
+1. It backs one node of a shard at a time (``promises.py``). It backs another only when the last grant has ended, or
+   when the node that held it has stepped down. So two nodes never accept writes for a slot, however they were promoted.
+2. Before it answers, it writes to disk which node it backs. After a restart it assumes that this node's lease has just
+   been renewed.
+3. It refuses a node whose epoch is below that of the node it last backed, so a replaced primary never serves again.
+4. It does not vote in an automatic failover against a primary that it backs (``election.py``). Nor does it back a
+   primary while its vote against that primary still counts. So a primary stops accepting writes before its replica
+   stops receiving them.
 """
 
 from __future__ import annotations
@@ -41,11 +43,13 @@ class Leases:
 
     owned_slots: bool = False
     granted_until: float = float("-inf")
-    """The end of a lease that needs no answers: after a promotion, or under an earlier voter list."""
+    """The end of a lease that does not rest on answers from the present voters. A node has such a lease after its
+    promotion, or from an earlier voter list."""
     held: dict[NodeId, float] = field(default_factory=dict)
-    """By voter: until when it backs this primary."""
+    """For each voter, the time until which it backs this primary."""
     since: float = float("inf")
-    """When this node began to ask. Grants for earlier requests belong to an earlier term of office."""
+    """When this node began to ask for leases. A grant for an earlier request is from an earlier time as primary, and
+    does not count."""
     asked_at: float = float("-inf")
     due: float = float("inf")
 

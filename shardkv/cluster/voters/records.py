@@ -7,12 +7,15 @@ from typing import Final, NamedTuple
 from ..nodes import NodeId
 
 VOTERS_MAX: Final = 99
-"""Every bus message carries the list."""
+"""The most voters that a cluster can have. The limit is low because every bus message carries the list."""
 
 
 class VoterList(NamedTuple):
-    """A version of the list. The greater one wins. ``epoch`` is that of the election which allowed it; ``step`` is 0
-    for the unchanged list and 1 after the change. ``ids`` are sorted; none: the primaries with slots vote."""
+    """One version of the voter list. Of two versions, the greater one wins.
+
+    ``epoch`` is the epoch of the election that allowed this version. ``step`` is 0 for the unchanged list, and 1 after
+    the change. ``ids`` are sorted. If there are none, the primaries with slots vote.
+    """
 
     epoch: int = 0
     step: int = 0
