@@ -128,7 +128,6 @@ class Command:
     denies_oom: bool = False
     asks: bool = False
     no_auth: bool = False
-    loads_stale: bool = False
     runs_script: bool = False
     roams: bool = False  #: keys it expires are propagated one by one, not in a transaction
     routed: bool = False  #: in a cluster, it may belong to another node

@@ -172,11 +172,6 @@ def is_disputed(element: bytes) -> bool:
     return entry_size(element) in _DISPUTED
 
 
-def any_disputed(parts: list[bytes], total: int) -> bool:
-    """Whether one of these encoded elements is; ``total``: the bytes of all."""
-    return total >= DISPUTED_MIN and any(len(part) in _DISPUTED for part in parts)
-
-
 def wrap(parts: list[bytes], count: int) -> bytes:
     """A listpack of already encoded elements."""
     body = b"".join(parts)
