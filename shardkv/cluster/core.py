@@ -1,8 +1,8 @@
 """The cluster machine's mutable state, shared by its modules, and basic operations on it.
 
-The rules are in other modules, which ``machine.py`` lists. A module keeps its state in a record here, whose class it
-defines, and only that module writes the record. Other modules read it, and call its methods.
-``tests/house/test_cluster_state.py`` checks that.
+The rules are in other modules, which ``machine.py`` lists. Such a module keeps its state in a record here, whose class
+is in a file ``state.py``. Only that module assigns the record's fields. Other modules read the record, and call its
+methods to ask for a change. ``tests/house/test_cluster_state.py`` checks that.
 
 All modules share three things: the current view, which is immutable and replaced as a whole, the ``Peer`` of each other
 node, and the effects that the current event has had so far.
@@ -17,34 +17,21 @@ from operator import or_
 from typing import TYPE_CHECKING
 
 from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, Header, Message, Pong
-from .discovery import Search
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
-from .failover.comparison import Comparison
-from .failover.election import Election
-from .failover.manual_failover import ManualFailover
 from .failover.position import Position
-from .failover.primary_watch import Watch
 from .failover.replica_staleness import ReplicaStaleness
-from .failover.resignation import Resignation
-from .failure_detection import Health
-from .gossip import GossipRate
-from .migration.handover import Doubts
-from .migration.losses import Losses
-from .migration.strays import Strays
-from .migration.succession import Succession
+from .failover.state import Comparison, Election, ManualFailover, Resignation, Watch
+from .migration.state import Doubts, Losses, Strays, Succession
 from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Peer
 from .phases import Phase, Standing
 from .promises import Promises
-from .quorum.durability import Standbys
-from .quorum.leading import Leadership
-from .quorum.selection import Selection
+from .quorum.state import Leadership, Selection, Standbys
 from .replica_lag import ReplicaLag
+from .state import GossipRate, Health, Partners, Search
 from .view import ClusterView
-from .voters.changes import Change
-from .voters.leases import Leases
-from .write_lease import Partners
+from .voters.state import Change, Leases
 
 if TYPE_CHECKING:
     from random import Random

@@ -12,7 +12,6 @@ server that now has its primary's address: it waits until the primary has replie
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from ipaddress import ip_address
 from typing import TYPE_CHECKING
 
@@ -26,7 +25,6 @@ from .nodes import HANDSHAKE, Node
 
 if TYPE_CHECKING:
     from .core import Core
-    from .nodes import NodeId
 
 _FIRST_PAUSE = 0.1
 """Seconds from startup or a lost link to the first search; a live node answers sooner. The interval then doubles."""
@@ -40,28 +38,6 @@ _HOSTS_MAX = 16
 _PLACES_MAX = 16
 """The most hosts resolved, and addresses dialled per result, in one search. A few suffice, since gossip does the
 rest."""
-
-
-@dataclass(slots=True)
-class Search:
-    """The state of the search for nodes whose addresses have changed."""
-
-    due: float
-    missing: int = 0
-    """How many nodes were missing at the last check."""
-    ask_at: float = 0.0
-    pause: float = 0.0
-    """When the next attempt is due, and the current interval."""
-    links: dict[int, tuple[str, int]] = field(default_factory=dict)
-    """Links to addresses of no known node, with the address of each."""
-    dialled: dict[int, float] = field(default_factory=dict)
-    """When those links were opened."""
-    places: dict[tuple[str, int], NodeId] = field(default_factory=dict)
-    """The node that answered at each address in this search."""
-
-    def check_at(self, time: float) -> None:
-        """Look for missing nodes again at that time."""
-        self.due = time
 
 
 def search(core: Core) -> None:

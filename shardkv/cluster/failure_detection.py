@@ -7,7 +7,6 @@ accept it unchecked. Failed voters count towards the total, so two sides of a pa
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from .bus.messages import Fail
@@ -15,7 +14,6 @@ from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
-from .view import ClusterView
 from .write_lease import leased_until
 
 if TYPE_CHECKING:
@@ -31,24 +29,6 @@ _SCAN_PAUSE = 100e-6
 after each change would starve all other work."""
 _REPORT_LIFE = 2
 """How long a failure report is valid, in node timeouts."""
-
-
-@dataclass(slots=True)
-class Health:
-    """What this node remembers between two decisions on whether it may serve."""
-
-    due: float
-    newborn: bool = False
-    """The cluster has never served a client, so this node cannot have missed any change."""
-    backed: bool = False
-    """Most voters are reachable, and no other node can have replaced this one."""
-    minority_until: float = -1e18
-    assessed: ClusterView | None = None
-    scan_paused_until: float = 0.0
-
-    def assess_at(self, time: float) -> None:
-        """Decide again at that time whether this node may serve."""
-        self.due = time
 
 
 def reports(core: Core, peer: Peer) -> int:

@@ -7,7 +7,6 @@ pong of the sender renews.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from .addresses import relocate
@@ -25,14 +24,6 @@ _TIME_TO_ANSWER = 0.25
 _GOSSIP_PINGS_MAX = 32
 """Pings per second that may carry gossip. Bounds its cost at any cluster size."""
 _SILENT = PFAIL | UNKNOWN_YET
-
-
-@dataclass(slots=True)
-class GossipRate:
-    """How many pings with gossip were asked for since a time."""
-
-    since: float
-    pings: int = 0
 
 
 def ping(core: Core, peer: Peer) -> None:

@@ -13,11 +13,9 @@ With a voter list, the voters grant leases explicitly instead (``voters/leases.p
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from .nodes import FAILING, MYSELF, Node, NodeId
-from .view import ClusterView
 from .voters.leases import backed_until
 
 if TYPE_CHECKING:
@@ -25,14 +23,6 @@ if TYPE_CHECKING:
 
 _SPARE = 4
 """A primary has a quarter more partners than it needs, so that the failure of one does not end its lease."""
-
-
-@dataclass(slots=True)
-class Partners:
-    """The nodes whose answers renew this primary's lease, and the view from which they were chosen."""
-
-    ids: dict[NodeId, None] = field(default_factory=dict)
-    chosen_from: ClusterView | None = None
 
 
 def partners(core: Core) -> dict[NodeId, None]:

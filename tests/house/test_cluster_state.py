@@ -9,8 +9,6 @@ from tests.house.sources import modules
 
 #: What all modules share.
 SHARED = {"view", "peers", "out"}
-#: Classes whose instances never change.
-IMMUTABLE = {"Header", "Position", "Progress", "Standing"}
 CHANGING_METHODS = {"add", "append", "clear", "discard", "extend", "pop", "popitem", "remove", "setdefault", "update"}
 
 
@@ -49,20 +47,12 @@ def written_records(function, is_core=False):
 
 
 def test_each_record_has_one_module_that_writes_it():
-    writers, homes = defaultdict(set), {}
+    writers = defaultdict(set)
     for path, tree in modules("shardkv/cluster"):
         for node in ast.walk(tree):
-            if isinstance(node, ast.ClassDef):
-                homes[node.name] = path
             if isinstance(node, ast.FunctionDef) and node.name != "__init__":
                 for record in written_records(node, path.name == "core.py"):
                     writers[record].add(path)
-    ((_, core),) = modules("shardkv/cluster/core.py")
-    for node in ast.walk(core):  # the module of a record's class writes it in its methods
-        if isinstance(node, ast.Assign) and isinstance(node.value, ast.Call) and isinstance(node.value.func, ast.Name):
-            record, kind = getattr(node.targets[0], "attr", ""), node.value.func.id
-            if record and kind in homes and kind not in IMMUTABLE:
-                writers[record].add(homes[kind])
     assert {"election", "leases", "health"} <= writers.keys()
     assert {record: paths for record, paths in writers.items() if len(paths) > 1 and record not in SHARED} == {}
 

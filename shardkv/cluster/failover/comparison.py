@@ -13,7 +13,6 @@ only if they answer within a node timeout, and so are all replicas of a shard wi
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -23,6 +22,7 @@ from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.in_sync import InSync
 from .position import Position
+from .state import Comparison
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -32,34 +32,6 @@ _PATIENCE = 5
 which an election is possible counts."""
 _ASK_EVERY = 0.2
 _INSIST_EVERY = 0.5
-
-
-@dataclass(slots=True)
-class Comparison:
-    """The state of a node that may lack writes, and looks for the node of its shard that has the most."""
-
-    asked_since: float
-    pending: bool = False
-    """This node is a primary, and may not serve until the comparison has ended."""
-    reason: str = ""
-    """What this node waits for, in words for the operator."""
-    best: NodeId | None = None
-    """The node that should take over, once that is known."""
-    electable_since: float = 0.0
-    version: tuple[int, str, int] | None = None
-    """The version of the in-sync set whose members this node asks."""
-    copy_ids: dict[NodeId, str] = field(default_factory=dict)
-    """The copy ID that each other node has reported in answer to a question sent since ``asked_since``."""
-    won: tuple[int, str, int] | None = None
-    """The version of the in-sync set among whose members this node has turned out to have the most data."""
-    ask_at: float = 0.0
-    insist_at: float = 0.0
-    due: float = inf
-
-    def record_copy(self, node: NodeId, copy_id: str, asked_at: float) -> None:
-        """A node has told the ID of its copy, in answer to a question that was sent at that time."""
-        if asked_at >= self.asked_since:
-            self.copy_ids[node] = copy_id
 
 
 def compare(core: Core) -> None:

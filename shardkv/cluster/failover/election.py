@@ -26,8 +26,6 @@ winner's config epoch. These rules differ from Redis's:
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
-from math import inf
 from typing import TYPE_CHECKING
 
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
@@ -38,6 +36,7 @@ from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, objection
 from ..slot_claims import announce
 from ..voters.ballots import ballot_refusal, cast_vote
+from .state import Candidacy
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -51,46 +50,6 @@ _SHORTEST_ROUND = 0.5
 _VOTE_LIFE = 1.0
 _ASK_AGAIN = 0.2
 _COMPLAIN_EVERY = 10.0
-
-
-@dataclass(slots=True)
-class Candidacy:
-    """A replica's attempt to replace its primary."""
-
-    primary: NodeId
-    election_at: float
-    rank: int
-    epoch: int = 0
-    """The epoch in which this replica has requested votes, or 0 if it has not yet."""
-    asked_at: float = 0.0
-    ask_again_at: float = 0.0
-    votes: dict[NodeId, float] = field(default_factory=dict)
-    """For each voter, the time at which this replica sent the last request that the voter has granted."""
-
-
-@dataclass(slots=True)
-class Election:
-    """This node as a candidate and as a voter."""
-
-    candidacy: Candidacy | None = None
-    due: float = inf
-    last_vote: tuple[int, NodeId] = (0, "")
-    complained_at: float = -inf
-    called_until: float = 0.0
-    """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
-    the in-sync set have restarted, and this one has the most data."""
-
-    def withdraw(self) -> None:
-        """Give up the candidacy, if there is one. A vote that arrives later does not count."""
-        self.candidacy = None
-
-    def call(self, until: float) -> None:
-        """Let this replica stand until that time, although its copy is not in the in-sync set."""
-        self.called_until = until
-
-    def record_vote(self, epoch: int, candidate: NodeId) -> None:
-        """This node has voted."""
-        self.last_vote = (epoch, candidate)
 
 
 # The candidate ------------------------------------------------------------------------------------------------------

@@ -7,14 +7,12 @@ although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER als
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-from math import inf
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import FORCEACK, PAUSED, Header, MfStart, Ping
+from ..bus.messages import PAUSED, Header, MfStart, Ping
 from ..effects import PauseWrites
 from ..nodes import FAIL, NOFAILOVER, NodeId
 from ..orders import Failover
@@ -22,7 +20,7 @@ from ..peers import Peer
 from ..quorum.leading import take_over
 from ..slot_claims import bump_without_consensus
 from ..voters.changes import drop_lost_voters
-from .election import Election, become_primary
+from .election import become_primary
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -35,39 +33,6 @@ _LAST_MOMENT = 0.5
 _INSIST_EVERY = 0.5
 _STILL_PAUSED = 1.0
 """Seconds for which a paused primary accepts no writes even if it restarts (``Settings.writable_delay``)."""
-
-
-@dataclass(slots=True)
-class ManualFailover:
-    """Either side of a failover that does not wait for a failure."""
-
-    until: float | None = None
-    """When the failover times out, or None if there is no manual failover."""
-    # ---- the replica
-    insist_at: float = 0.0
-    target: int | None = None
-    """On the replica, the final offset that its paused primary has reported."""
-    paused_until: float = -inf
-    """On the replica, the time until which that primary is sure to accept no writes."""
-    ordered: bool = False
-    """The replica stands for election although its primary has not failed."""
-    # ---- the primary
-    pausing_for: NodeId | None = None
-    paused: bool = False
-    """The primary has paused its writes, and its offset is final."""
-
-    @property
-    def flags(self) -> int:
-        """The bits that this state sets in ``Header.mflags``."""
-        return FORCEACK * self.ordered | PAUSED * self.paused
-
-    def forget(self, election: Election) -> None:
-        """End the manual failover, on either side. Its election ends too, because the primary may be writing again."""
-        if self.ordered:
-            election.withdraw()
-        self.until = self.target = self.pausing_for = None
-        self.insist_at, self.paused_until = 0.0, -inf
-        self.ordered = self.paused = False
 
 
 def fail_over(core: Core, order: Failover) -> Reply:

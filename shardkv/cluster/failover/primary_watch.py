@@ -7,7 +7,6 @@ primary at once. All of them therefore suspect a hung primary at the same time, 
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Alert, Pong
@@ -19,14 +18,6 @@ if TYPE_CHECKING:
     from ..core import Core
 
 _PATIENCE_MAX = 0.15
-
-
-@dataclass(slots=True)
-class Watch:
-    """A replica's check of its primary."""
-
-    due: float
-    alerted: bool = False
 
 
 def _pong_timeout(core: Core) -> float:

@@ -10,8 +10,7 @@ standby (``quorum/selection.py``). It keeps acknowledging until the standby has 
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
-from math import inf
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from shardkv.resp.replies import Reply
@@ -32,16 +31,6 @@ _TURN = 0.25
 """Seconds that a replica has to answer before the next one is asked."""
 _PATIENCE = 1.0
 """Seconds after which the primary stops without a successor, unless one has answered."""
-
-
-@dataclass(slots=True)
-class Resignation:
-    """A primary's search for a successor."""
-
-    asked_at: float = -inf
-    turns: int = 0
-    """How often it has asked a replica because it cannot write."""
-    replaced_at: float | None = None
 
 
 def resign(core: Core, order: Resign) -> Reply:

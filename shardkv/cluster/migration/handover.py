@@ -16,7 +16,6 @@ also ends after a node timeout.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..bus.messages import UNSETTLED, Header
@@ -29,15 +28,6 @@ if TYPE_CHECKING:
     from ..core import Core
 
 _ASK_EVERY = 0.05
-
-
-@dataclass(slots=True)
-class Doubts:
-    """The offered slots of which this node does not know whether their targets have taken them."""
-
-    since: dict[NodeId, float]
-    """For each target, the time from which an answer to a ping can end the doubt."""
-    due: float
 
 
 # The target ---------------------------------------------------------------------------------------------------------

@@ -17,7 +17,6 @@ that identifies its shard reliably. An ``Update`` from a third node just reassig
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ..effects import CountKeys, DropSlots
@@ -27,35 +26,6 @@ from ..quorum.durability import guarding_set
 
 if TYPE_CHECKING:
     from ..core import Core
-
-
-@dataclass(slots=True)
-class Losses:
-    """The slots that other nodes have taken from this node's shard."""
-
-    unclaimed: dict[NodeId, int] = field(default_factory=dict)
-    """For each new owner, the slots that it has taken but has not yet claimed in a message of its own."""
-    successor: NodeId | None = None
-    """The node that took the last slot. This node replicates it once it has no keys left."""
-    split: bool = False
-    """Another node of this shard has also become a primary."""
-
-    def record(self, owner: NodeId, slots: int) -> None:
-        """Another node has taken these slots, but has not said so itself yet."""
-        self.unclaimed[owner] = self.unclaimed.get(owner, 0) | slots
-
-    def lose_last_slot(self, owner: NodeId) -> None:
-        """Another node has taken this node's last slot."""
-        self.successor = owner
-
-    def record_second_primary(self) -> None:
-        """Another node of this shard owns slots too."""
-        self.split = True
-
-    def forget(self) -> None:
-        """This node has left the cluster."""
-        self.successor = None
-        self.unclaimed.clear()
 
 
 def settle_losses(core: Core, owner: Node) -> None:

@@ -11,7 +11,6 @@ the slot without its knowledge.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header, Pong
@@ -23,30 +22,6 @@ from .losses import keep, may_delete_keys
 
 if TYPE_CHECKING:
     from ..core import Core
-
-
-@dataclass(slots=True)
-class Strays:
-    """Bitmaps of the stray slots whose keys this node may not delete yet."""
-
-    inherited: int
-    """The slots that this node has marked because of its primary, or before its restart."""
-    named: int = 0
-    """The slots that this replica's primary currently lists in ``Header.strays``."""
-    owners_asked: bool = False
-    """This primary has asked the owners of these slots since it began to serve."""
-
-    def inherit(self, slots: int) -> None:
-        """Keep the keys of these slots until this node serves, and their owner claims them."""
-        self.inherited |= slots
-
-    def emptied(self, slots: int) -> None:
-        """These slots hold no keys any more."""
-        self.inherited &= ~slots
-
-    def forget_primary(self) -> None:
-        """This node no longer follows the primary that has named the slots."""
-        self.named = 0
 
 
 def tend_strays(core: Core, before: ClusterView) -> None:

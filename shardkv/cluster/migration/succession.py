@@ -15,8 +15,7 @@ header.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
@@ -29,27 +28,6 @@ from .handover import complete_taking, doubt
 
 if TYPE_CHECKING:
     from ..core import Core
-
-
-@dataclass(slots=True)
-class Succession:
-    """What a primary tells the replicas that could replace it."""
-
-    state: SlotState | None = None
-    """On a primary this is its own slot state. On a replica it is the last one that came with its data."""
-    stated_view: ClusterView | None = None
-    unsettled: bool = False
-    left: Mapping[NodeId, int] = field(default_factory=dict)
-    taking: Mapping[NodeId, int] = field(default_factory=dict)
-
-    def begin_taking(self, slots: int, previous: Iterable[NodeId]) -> None:
-        """This primary is about to take slots from their previous owners."""
-        self.taking = {**self.taking, **{node: self.taking.get(node, 0) | slots for node in previous}}
-
-    def end_taking(self) -> Mapping[NodeId, int]:
-        """Return the slots that it was about to take, by previous owner, and forget them."""
-        taking, self.taking = self.taking, {}
-        return taking
 
 
 def tend_succession(core: Core, before: ClusterView) -> None:

@@ -38,30 +38,18 @@ An owner that may not lead serves neither clients nor replicas, and asks an elig
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
 from ..promises import LEASE_MAX
 from .in_sync import Copy, InSync
+from .state import Standbys
 
 if TYPE_CHECKING:
     from ..core import Core
     from ..nodes import Node, NodeId
     from ..peers import Peer
-
-
-@dataclass(slots=True)
-class Standbys:
-    """The standbys that a replica's leader has last named, and until when that counts."""
-
-    copies: tuple[Copy, ...] = ()
-    until: float = 0.0
-
-    def forget(self) -> None:
-        """Call this when the node gets another primary."""
-        self.copies, self.until = (), 0.0
 
 
 def guarding_set(core: Core) -> InSync | None:

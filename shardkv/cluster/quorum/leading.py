@@ -7,7 +7,6 @@ has more data (``failover/comparison.py``).
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
@@ -34,39 +33,6 @@ _GATHERING = 2.0
 _ASK_SOON = 0.05
 _ASK_AGAIN = 0.2
 _NEVER = float("inf")
-
-
-@dataclass(slots=True)
-class Leadership:
-    """What a primary knows of its own leadership. Times are on the machine's clock."""
-
-    last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
-    """The last ``AwaitCopies`` sent to the engine."""
-    since: float = 0.0
-    """When this node became a primary with slots, or lost the right to lead. It is 0 on any other node."""
-    trouble_at: float = 0.0
-    """When this node starts to refuse clients, unless a majority has agreed by then."""
-    patient_until: float = 0.0
-    """Until when held replies may wait for the first agreement of a majority. It is 0 after that agreement."""
-    gathering_until: float = 0.0
-    """Until when writes wait for the replicas that ``min-replicas-to-write`` needs. It is 0 once they have
-    connected."""
-    term: int = 0
-    """The epoch in which this node became the leader, or 0 if it does not lead."""
-    claim: int = 0
-    """The epoch in which this node is asking to become the leader."""
-    forced: bool = False
-    """Whether the operator has promoted this node regardless of its data."""
-    settled: tuple[Copy, ...] | None = None
-    """The last set of this term that a majority has recorded."""
-    asked: dict[Copy, None] = field(default_factory=dict)
-    """The copies of all sets proposed since then."""
-    acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """For each node, the last change that it has acknowledged in this term, and when that request was sent."""
-    joining: tuple[Copy, ...] = ()
-    """The replicas that are about to join the set. Replies already wait for them."""
-    ask_at: float = 0.0
-    due: float = float("inf")
 
 
 def _resign(core: Core, since: float) -> None:

@@ -12,7 +12,6 @@ However slow they are, the set keeps the replicas that the shard needs. It needs
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field
 from math import inf
 from typing import TYPE_CHECKING, Final
 
@@ -21,7 +20,6 @@ from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:
     from ..core import Core
-    from ..nodes import NodeId
 
 #: Seconds for which a replica must keep pace before it joins: at first, after its first departure, and at most. Each
 #: further departure doubles the time.
@@ -32,28 +30,6 @@ _LONGEST_TRIAL: Final = 32.0
 _FORGIVEN: Final = 120.0
 #: Seconds after which a replica that has caught up, but is too slow to join, counts as a standby.
 _STANDBY_AFTER: Final = 1.0
-
-
-@dataclass(slots=True)
-class Selection:
-    """What a leader remembers of its replicas' speed. Times are on the machine's clock."""
-
-    outside: dict[Copy, float] = field(default_factory=dict)
-    """The replicas that have caught up but are not in the set, and since when."""
-    standby: tuple[Copy, ...] = ()
-    """Those of them that are left out only because of their speed."""
-    departures: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """How often each node was dropped because of its speed, and when that last happened."""
-    leaving: dict[NodeId, float] = field(default_factory=dict)
-    """The replicas that have announced that they stop, and until when each announcement counts."""
-
-    def note_leaving(self, node: NodeId, until: float) -> None:
-        """Prefer a set without this replica until the given time."""
-        self.leaving[node] = until
-
-    def forget_standbys(self) -> None:
-        """Call this when the node stops leading."""
-        self.outside, self.standby = {}, ()
 
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:

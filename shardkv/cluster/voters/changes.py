@@ -15,7 +15,6 @@ because an earlier release would count its own majority; afterwards none is admi
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -28,7 +27,8 @@ from ..slot_claims import announce
 from ..write_lease import leased_until
 from .ballots import ballot_refusal, cast_vote
 from .leases import backed_until
-from .records import NO_LIST, VOTERS_MAX, VoterList
+from .records import VOTERS_MAX, VoterList
+from .state import Change
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -40,29 +40,6 @@ _ROUND = 0.5
 _ASK_AGAIN = 0.05
 _PATIENCE = 5.0
 """A step may take this many seconds more than a node timeout."""
-
-
-@dataclass(slots=True)
-class Change:
-    """A change of voters that this node leads."""
-
-    goal: tuple[NodeId, ...]
-    gives_up_at: float
-    known: VoterList = NO_LIST
-    """The list that this node last saw or made. If it finds another one, another node is changing the voters."""
-    epoch: int = 0
-    """The epoch of the present step, or 0 if the step has not begun."""
-    acks: dict[NodeId, None] = field(default_factory=dict)
-    """The nodes that have voted. After the election, it has those that have stored the list instead."""
-    election_ends_at: float = 0.0
-    recorded_at: float = float("inf")
-    """When a majority had recorded the list."""
-    due: float = 0.0
-
-    @property
-    def elected(self) -> bool:
-        """Whether the step's election is won."""
-        return 0 < self.epoch == self.known.epoch
 
 
 def adopt_list(core: Core, voters: VoterList) -> None:

@@ -16,12 +16,11 @@ ends before the primary's lease. A voter keeps these rules:
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from ..bus.messages import LeaseGrant, LeaseRequest
 from ..migration.losses import prepare_to_serve
-from ..nodes import Node, NodeId
+from ..nodes import Node
 from ..promises import LEASE_MAX
 from .records import Holder
 
@@ -35,41 +34,6 @@ DRIFT = 0.05
 """The allowance for clock drift, as a fraction of a lease."""
 _ASK_AGAIN = 0.05
 _NEVER = float("inf")
-
-
-@dataclass(slots=True)
-class Leases:
-    """The write lease that this node holds as a primary."""
-
-    owned_slots: bool = False
-    granted_until: float = float("-inf")
-    """The end of a lease that does not rest on answers from the present voters. A node has such a lease after its
-    promotion, or from an earlier voter list."""
-    held: dict[NodeId, float] = field(default_factory=dict)
-    """For each voter, the time until which it backs this primary."""
-    since: float = float("inf")
-    """When this node began to ask for leases. A grant for an earlier request is from an earlier time as primary, and
-    does not count."""
-    asked_at: float = float("-inf")
-    due: float = float("inf")
-
-    def note_role(self, owns_slots: bool, until: float) -> None:
-        """A node that has just become the owner of slots has a lease until that time, without any answer."""
-        if owns_slots and not self.owned_slots:
-            self.granted_until = until
-        self.owned_slots = owns_slots
-
-    def grant(self, until: float) -> None:
-        """This primary has a lease until that time, without any answer."""
-        self.owned_slots, self.granted_until = True, until
-
-    def limit(self, until: float) -> None:
-        """Let the lease that needs no answers end at that time."""
-        self.granted_until = until
-
-    def renew_at(self, time: float) -> None:
-        """Ask the voters for a lease at that time."""
-        self.due = time
 
 
 # The primary --------------------------------------------------------------------------------------------------------

@@ -1,0 +1,131 @@
+"""The records in which the cluster machine keeps its state about failovers."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from math import inf
+
+from ..bus.messages import FORCEACK, PAUSED
+from ..nodes import NodeId
+
+
+@dataclass(slots=True)
+class Watch:
+    """A replica's check of its primary. Its rules are in ``primary_watch.py``."""
+
+    due: float
+    alerted: bool = False
+
+
+@dataclass(slots=True)
+class Candidacy:
+    """A replica's attempt to replace its primary."""
+
+    primary: NodeId
+    election_at: float
+    rank: int
+    epoch: int = 0
+    """The epoch in which this replica has requested votes, or 0 if it has not yet."""
+    asked_at: float = 0.0
+    ask_again_at: float = 0.0
+    votes: dict[NodeId, float] = field(default_factory=dict)
+    """For each voter, the time at which this replica sent the last request that the voter has granted."""
+
+
+@dataclass(slots=True)
+class Election:
+    """This node as a candidate and as a voter. Its rules are in ``election.py``."""
+
+    candidacy: Candidacy | None = None
+    due: float = inf
+    last_vote: tuple[int, NodeId] = (0, "")
+    complained_at: float = -inf
+    called_until: float = 0.0
+    """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
+    the in-sync set have restarted, and this one has the most data."""
+
+    def withdraw(self) -> None:
+        """Give up the candidacy, if there is one. A vote that arrives later does not count."""
+        self.candidacy = None
+
+    def call(self, until: float) -> None:
+        """Let this replica stand until that time, although its copy is not in the in-sync set."""
+        self.called_until = until
+
+    def record_vote(self, epoch: int, candidate: NodeId) -> None:
+        """This node has voted."""
+        self.last_vote = (epoch, candidate)
+
+
+@dataclass(slots=True)
+class ManualFailover:
+    """Either side of a failover that does not wait for a failure. Its rules are in ``manual_failover.py``."""
+
+    until: float | None = None
+    """When the failover times out, or None if there is no manual failover."""
+    # ---- the replica
+    insist_at: float = 0.0
+    target: int | None = None
+    """On the replica, the final offset that its paused primary has reported."""
+    paused_until: float = -inf
+    """On the replica, the time until which that primary is sure to accept no writes."""
+    ordered: bool = False
+    """The replica stands for election although its primary has not failed."""
+    # ---- the primary
+    pausing_for: NodeId | None = None
+    paused: bool = False
+    """The primary has paused its writes, and its offset is final."""
+
+    @property
+    def flags(self) -> int:
+        """The bits that this state sets in ``Header.mflags``."""
+        return FORCEACK * self.ordered | PAUSED * self.paused
+
+    def forget(self, election: Election) -> None:
+        """End the manual failover, on either side. Its election ends too, because the primary may be writing again."""
+        if self.ordered:
+            election.withdraw()
+        self.until = self.target = self.pausing_for = None
+        self.insist_at, self.paused_until = 0.0, -inf
+        self.ordered = self.paused = False
+
+
+@dataclass(slots=True)
+class Resignation:
+    """A primary's search for a successor. Its rules are in ``resignation.py``."""
+
+    asked_at: float = -inf
+    turns: int = 0
+    """How often it has asked a replica because it cannot write."""
+    replaced_at: float | None = None
+
+
+@dataclass(slots=True)
+class Comparison:
+    """The state of a node that may lack writes, and looks for the node of its shard that has the most.
+
+    Its rules are in ``comparison.py``.
+    """
+
+    asked_since: float
+    pending: bool = False
+    """This node is a primary, and may not serve until the comparison has ended."""
+    reason: str = ""
+    """What this node waits for, in words for the operator."""
+    best: NodeId | None = None
+    """The node that should take over, once that is known."""
+    electable_since: float = 0.0
+    version: tuple[int, str, int] | None = None
+    """The version of the in-sync set whose members this node asks."""
+    copy_ids: dict[NodeId, str] = field(default_factory=dict)
+    """The copy ID that each other node has reported in answer to a question sent since ``asked_since``."""
+    won: tuple[int, str, int] | None = None
+    """The version of the in-sync set among whose members this node has turned out to have the most data."""
+    ask_at: float = 0.0
+    insist_at: float = 0.0
+    due: float = inf
+
+    def record_copy(self, node: NodeId, copy_id: str, asked_at: float) -> None:
+        """A node has told the ID of its copy, in answer to a question that was sent at that time."""
+        if asked_at >= self.asked_since:
+            self.copy_ids[node] = copy_id

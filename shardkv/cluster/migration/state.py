@@ -1,0 +1,96 @@
+"""The records in which the cluster machine keeps its state about slots that move."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+
+from ..nodes import NodeId
+from ..slot_state import SlotState
+from ..view import ClusterView
+
+
+@dataclass(slots=True)
+class Succession:
+    """What a primary tells the replicas that could replace it. Its rules are in ``succession.py``."""
+
+    state: SlotState | None = None
+    """On a primary this is its own slot state. On a replica it is the last one that came with its data."""
+    stated_view: ClusterView | None = None
+    unsettled: bool = False
+    left: Mapping[NodeId, int] = field(default_factory=dict)
+    taking: Mapping[NodeId, int] = field(default_factory=dict)
+
+    def begin_taking(self, slots: int, previous: Iterable[NodeId]) -> None:
+        """This primary is about to take slots from their previous owners."""
+        self.taking = {**self.taking, **{node: self.taking.get(node, 0) | slots for node in previous}}
+
+    def end_taking(self) -> Mapping[NodeId, int]:
+        """Return the slots that it was about to take, by previous owner, and forget them."""
+        taking, self.taking = self.taking, {}
+        return taking
+
+
+@dataclass(slots=True)
+class Doubts:
+    """The offered slots of which this node does not know whether their targets have taken them.
+
+    Its rules are in ``handover.py``.
+    """
+
+    since: dict[NodeId, float]
+    """For each target, the time from which an answer to a ping can end the doubt."""
+    due: float
+
+
+@dataclass(slots=True)
+class Losses:
+    """The slots that other nodes have taken from this node's shard. Its rules are in ``losses.py``."""
+
+    unclaimed: dict[NodeId, int] = field(default_factory=dict)
+    """For each new owner, the slots that it has taken but has not yet claimed in a message of its own."""
+    successor: NodeId | None = None
+    """The node that took the last slot. This node replicates it once it has no keys left."""
+    split: bool = False
+    """Another node of this shard has also become a primary."""
+
+    def record(self, owner: NodeId, slots: int) -> None:
+        """Another node has taken these slots, but has not said so itself yet."""
+        self.unclaimed[owner] = self.unclaimed.get(owner, 0) | slots
+
+    def lose_last_slot(self, owner: NodeId) -> None:
+        """Another node has taken this node's last slot."""
+        self.successor = owner
+
+    def record_second_primary(self) -> None:
+        """Another node of this shard owns slots too."""
+        self.split = True
+
+    def forget(self) -> None:
+        """This node has left the cluster."""
+        self.successor = None
+        self.unclaimed.clear()
+
+
+@dataclass(slots=True)
+class Strays:
+    """Bitmaps of the stray slots whose keys this node may not delete yet. Its rules are in ``strays.py``."""
+
+    inherited: int
+    """The slots that this node has marked because of its primary, or before its restart."""
+    named: int = 0
+    """The slots that this replica's primary currently lists in ``Header.strays``."""
+    owners_asked: bool = False
+    """This primary has asked the owners of these slots since it began to serve."""
+
+    def inherit(self, slots: int) -> None:
+        """Keep the keys of these slots until this node serves, and their owner claims them."""
+        self.inherited |= slots
+
+    def emptied(self, slots: int) -> None:
+        """These slots hold no keys any more."""
+        self.inherited &= ~slots
+
+    def forget_primary(self) -> None:
+        """This node no longer follows the primary that has named the slots."""
+        self.named = 0

@@ -1,0 +1,85 @@
+"""The records in which the cluster machine keeps its state about quorum durability."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ..effects import AwaitCopies
+from ..nodes import NodeId
+from .in_sync import Copy
+
+
+@dataclass(slots=True)
+class Leadership:
+    """What a primary knows of its own leadership. Times are on the machine's clock.
+
+    Its rules are in ``leading.py``.
+    """
+
+    last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
+    """The last ``AwaitCopies`` sent to the engine."""
+    since: float = 0.0
+    """When this node became a primary with slots, or lost the right to lead. It is 0 on any other node."""
+    trouble_at: float = 0.0
+    """When this node starts to refuse clients, unless a majority has agreed by then."""
+    patient_until: float = 0.0
+    """Until when held replies may wait for the first agreement of a majority. It is 0 after that agreement."""
+    gathering_until: float = 0.0
+    """Until when writes wait for the replicas that ``min-replicas-to-write`` needs. It is 0 once they have
+    connected."""
+    term: int = 0
+    """The epoch in which this node became the leader, or 0 if it does not lead."""
+    claim: int = 0
+    """The epoch in which this node is asking to become the leader."""
+    forced: bool = False
+    """Whether the operator has promoted this node regardless of its data."""
+    settled: tuple[Copy, ...] | None = None
+    """The last set of this term that a majority has recorded."""
+    asked: dict[Copy, None] = field(default_factory=dict)
+    """The copies of all sets proposed since then."""
+    acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
+    """For each node, the last change that it has acknowledged in this term, and when that request was sent."""
+    joining: tuple[Copy, ...] = ()
+    """The replicas that are about to join the set. Replies already wait for them."""
+    ask_at: float = 0.0
+    due: float = float("inf")
+
+
+@dataclass(slots=True)
+class Selection:
+    """What a leader remembers of its replicas' speed. Times are on the machine's clock.
+
+    Its rules are in ``selection.py``.
+    """
+
+    outside: dict[Copy, float] = field(default_factory=dict)
+    """The replicas that have caught up but are not in the set, and since when."""
+    standby: tuple[Copy, ...] = ()
+    """Those of them that are left out only because of their speed."""
+    departures: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
+    """How often each node was dropped because of its speed, and when that last happened."""
+    leaving: dict[NodeId, float] = field(default_factory=dict)
+    """The replicas that have announced that they stop, and until when each announcement counts."""
+
+    def note_leaving(self, node: NodeId, until: float) -> None:
+        """Prefer a set without this replica until the given time."""
+        self.leaving[node] = until
+
+    def forget_standbys(self) -> None:
+        """Call this when the node stops leading."""
+        self.outside, self.standby = {}, ()
+
+
+@dataclass(slots=True)
+class Standbys:
+    """The standbys that a replica's leader has last named, and until when that counts.
+
+    Its rules are in ``durability.py``.
+    """
+
+    copies: tuple[Copy, ...] = ()
+    until: float = 0.0
+
+    def forget(self) -> None:
+        """Call this when the node gets another primary."""
+        self.copies, self.until = (), 0.0

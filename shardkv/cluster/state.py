@@ -1,0 +1,70 @@
+"""The records in which the cluster machine keeps its state about the nodes of a cluster."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from .nodes import NodeId
+from .view import ClusterView
+
+
+@dataclass(slots=True)
+class Search:
+    """The state of the search for nodes whose addresses have changed. Its rules are in ``discovery.py``."""
+
+    due: float
+    missing: int = 0
+    """How many nodes were missing at the last check."""
+    ask_at: float = 0.0
+    pause: float = 0.0
+    """When the next attempt is due, and the current interval."""
+    links: dict[int, tuple[str, int]] = field(default_factory=dict)
+    """Links to addresses of no known node, with the address of each."""
+    dialled: dict[int, float] = field(default_factory=dict)
+    """When those links were opened."""
+    places: dict[tuple[str, int], NodeId] = field(default_factory=dict)
+    """The node that answered at each address in this search."""
+
+    def check_at(self, time: float) -> None:
+        """Look for missing nodes again at that time."""
+        self.due = time
+
+
+@dataclass(slots=True)
+class Health:
+    """What this node remembers between two decisions on whether it may serve.
+
+    Its rules are in ``failure_detection.py``.
+    """
+
+    due: float
+    newborn: bool = False
+    """The cluster has never served a client, so this node cannot have missed any change."""
+    backed: bool = False
+    """Most voters are reachable, and no other node can have replaced this one."""
+    minority_until: float = -1e18
+    assessed: ClusterView | None = None
+    scan_paused_until: float = 0.0
+
+    def assess_at(self, time: float) -> None:
+        """Decide again at that time whether this node may serve."""
+        self.due = time
+
+
+@dataclass(slots=True)
+class GossipRate:
+    """How many pings with gossip were asked for since a time. Its rules are in ``gossip.py``."""
+
+    since: float
+    pings: int = 0
+
+
+@dataclass(slots=True)
+class Partners:
+    """The nodes whose answers renew this primary's lease, and the view from which they were chosen.
+
+    Its rules are in ``write_lease.py``.
+    """
+
+    ids: dict[NodeId, None] = field(default_factory=dict)
+    chosen_from: ClusterView | None = None

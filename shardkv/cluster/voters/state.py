@@ -1,0 +1,66 @@
+"""The records in which the cluster machine keeps its state about voters."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from ..nodes import NodeId
+from .records import NO_LIST, VoterList
+
+
+@dataclass(slots=True)
+class Leases:
+    """The write lease that this node holds as a primary. Its rules are in ``leases.py``."""
+
+    owned_slots: bool = False
+    granted_until: float = float("-inf")
+    """The end of a lease that does not rest on answers from the present voters. A node has such a lease after its
+    promotion, or from an earlier voter list."""
+    held: dict[NodeId, float] = field(default_factory=dict)
+    """For each voter, the time until which it backs this primary."""
+    since: float = float("inf")
+    """When this node began to ask for leases. A grant for an earlier request is from an earlier time as primary, and
+    does not count."""
+    asked_at: float = float("-inf")
+    due: float = float("inf")
+
+    def note_role(self, owns_slots: bool, until: float) -> None:
+        """A node that has just become the owner of slots has a lease until that time, without any answer."""
+        if owns_slots and not self.owned_slots:
+            self.granted_until = until
+        self.owned_slots = owns_slots
+
+    def grant(self, until: float) -> None:
+        """This primary has a lease until that time, without any answer."""
+        self.owned_slots, self.granted_until = True, until
+
+    def limit(self, until: float) -> None:
+        """Let the lease that needs no answers end at that time."""
+        self.granted_until = until
+
+    def renew_at(self, time: float) -> None:
+        """Ask the voters for a lease at that time."""
+        self.due = time
+
+
+@dataclass(slots=True)
+class Change:
+    """A change of voters that this node leads. Its rules are in ``changes.py``."""
+
+    goal: tuple[NodeId, ...]
+    gives_up_at: float
+    known: VoterList = NO_LIST
+    """The list that this node last saw or made. If it finds another one, another node is changing the voters."""
+    epoch: int = 0
+    """The epoch of the present step, or 0 if the step has not begun."""
+    acks: dict[NodeId, None] = field(default_factory=dict)
+    """The nodes that have voted. After the election, it has those that have stored the list instead."""
+    election_ends_at: float = 0.0
+    recorded_at: float = float("inf")
+    """When a majority had recorded the list."""
+    due: float = 0.0
+
+    @property
+    def elected(self) -> bool:
+        """Whether the step's election is won."""
+        return 0 < self.epoch == self.known.epoch
