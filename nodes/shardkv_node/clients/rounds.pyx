@@ -15,6 +15,7 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.errno cimport EAGAIN, EINTR, errno
+from libc.stdio cimport snprintf
 from libc.string cimport memcpy
 from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
 
@@ -34,6 +35,7 @@ from .system cimport (
 )
 
 from shardkv.engine.lane.replication import aof_marks
+from shardkv.persist.aof.checksums import FACTOR, RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, Flushing
 from shardkv.persist.aof.state import AofState
 from shardkv.replication.replica import ReplicaLink

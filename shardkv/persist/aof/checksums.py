@@ -17,7 +17,7 @@ _ANNOTATION: Final = b"#C:%d:%08x\r\n"
 ANNOTATION_MAX: Final = 40
 _MASK: Final = (1 << 32) - 1
 #: An odd number. Multiplying by it makes the order of the files count.
-_FACTOR: Final = 0x9E3779B1
+FACTOR: Final = 0x9E3779B1
 
 
 class Checksum(NamedTuple):
@@ -56,7 +56,7 @@ class RunningChecksum:
 
     def _total(self) -> tuple[int, int]:
         length, value = self.before
-        return length + self._length, (value * _FACTOR + self._hash.intdigest()) & _MASK
+        return length + self._length, (value * FACTOR + self._hash.intdigest()) & _MASK
 
     def annotated(self, data: bytes) -> bytes:
         """Add bytes that are about to be written, and return them with their annotation."""

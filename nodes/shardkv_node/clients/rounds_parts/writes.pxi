@@ -8,6 +8,9 @@ cdef Py_ssize_t UNWRITTEN = field_offset(AofWriter, b"unwritten"), DESCRIPTOR = 
 cdef Py_ssize_t FLUSHING = field_offset(AofWriter, b"flushing"), POSITION = field_offset(AofWriter, b"position")
 cdef Py_ssize_t AOF_STATE = field_offset(AofWriter, b"state"), AOF_SIZE = field_offset(AofState, b"size")
 cdef Py_ssize_t SYNCING = field_offset(Flushing, b"syncing"), FILE_SIZE = field_offset(Flushing, b"size")
+cdef Py_ssize_t CHECKSUM = field_offset(AofWriter, b"checksum"), HASH = field_offset(RunningChecksum, b"_hash")
+cdef Py_ssize_t HASHED = field_offset(RunningChecksum, b"_length"), BEFORE = field_offset(RunningChecksum, b"before")
+cdef unsigned long long ORDER_FACTOR = FACTOR
 cdef object OS = os, MARKS_OF = aof_marks
 cdef str SYNCS_ALWAYS = ALWAYS
 cdef double NOTABLE_SECONDS = 0.001  #: the least that ``latency-monitor-threshold`` can be
@@ -46,6 +49,21 @@ cdef bint send_stream(Rounds rounds) except -1:
     return True
 
 
+cdef bytes with_checksum(PyObject *checksum, bytes data):
+    """``RunningChecksum.annotated`` without its Python calls."""
+    cdef char[48] text
+    cdef unsigned long long length, value
+    running = <object>field_get(checksum, HASH)
+    before = <tuple>field_get(checksum, BEFORE)
+    running.update(data)
+    length = <unsigned long long>before[0] + field_int(checksum, HASHED) + len(data)
+    value = <unsigned long long>before[1] * ORDER_FACTOR + <unsigned long long>running.intdigest()
+    cdef bytes annotation = text[: snprintf(text, sizeof(text), "#C:%llu:%08x\r\n", length, <unsigned int>value)]
+    running.update(annotation)
+    field_add(checksum, HASHED, len(data) + len(annotation))
+    return data + annotation
+
+
 cdef bint write_aof(Rounds rounds) except -1:
     """``AofWriter.commit``, if that only has to append the records."""
     cdef Py_ssize_t written = 0
@@ -65,7 +83,7 @@ cdef bint write_aof(Rounds rounds) except -1:
     cdef bytes data = b"".join(rounds.records)
     del rounds.records[:]
     if is_annotated:
-        data = rounds.aof.checksum.annotated(data)
+        data = with_checksum(field_get(writer, CHECKSUM), data)
     cdef double began = clock_seconds(CLOCK_MONOTONIC)
     try:
         written = OS.write(descriptor, data)
