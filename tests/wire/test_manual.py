@@ -83,7 +83,8 @@ def test_the_files_that_pages_show_can_be_read() -> None:
         if "[Service]" in code:
             unit = configparser.ConfigParser(interpolation=None, strict=False)
             unit.read_string(code)
-            assert unit["Service"]["ExecStart"].split()[0].endswith("shardkv-node")
+            is_drop_in = not unit.has_section("Unit")
+            assert is_drop_in or unit["Service"]["ExecStart"].split()[0].endswith("shardkv-node")
         else:
             load_config(list(read(code, "node.conf", lambda pattern: [])))
 
