@@ -18,6 +18,7 @@ import subprocess
 import sys
 import tempfile
 from concurrent.futures import ProcessPoolExecutor, as_completed
+from importlib import import_module
 from importlib.machinery import EXTENSION_SUFFIXES
 from pathlib import Path
 from typing import Any, Final, NamedTuple
@@ -68,6 +69,8 @@ SANITIZER_FLAGS: Final = [
     "-fsanitize=address,undefined",
     "-fno-sanitize-recover=all",
     "-ftrivial-auto-var-init=pattern",
+    "-UNDEBUG",  # Python's macros then check the types of their arguments
+    "-includetests/sanitizers/checked_casts.h",
 ]
 
 #: Processes that compile side by side.
@@ -159,6 +162,8 @@ def compile_module(module: Module) -> None:
     from Cython.Compiler.Main import CompilationOptions, compile_single, default_options
 
     gc.disable()  # collections would take a third of Cython's time
+    if module.sanitized:
+        import_module("tests.sanitizers.checked_casts")
     module.stamp.unlink(missing_ok=True)
     module.generated.parent.mkdir(parents=True, exist_ok=True)
     options = CompilationOptions(
@@ -252,7 +257,7 @@ class CompiledDataPlane(BuildHookInterface[Any]):
 def main() -> None:
     """Compile what has changed below the current directory."""
     parser = argparse.ArgumentParser(description="Compile the data plane of the checkout in this directory.")
-    parser.add_argument("--sanitize", action="store_true", help="with ASan, UBSan and bounds checks")
+    parser.add_argument("--sanitize", action="store_true", help="with ASan, UBSan, bounds checks and checked casts")
     arguments = parser.parse_args()
     modules = find_modules(sanitized=arguments.sanitize)
     try:

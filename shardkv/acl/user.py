@@ -8,6 +8,7 @@ from hmac import compare_digest
 from typing import Final
 
 from ..config.quoting import to_text
+from ..extensions import SharedField
 from .selector import Reason, Selector, Use
 
 #: A dummy hash to compare with, so that an unknown user takes as long as a wrong password.
@@ -40,8 +41,8 @@ class User:
         self.sanitizes = True  #: the sanitize-payload flag; RESTORE always validates
         self.passwords: dict[str, None] = {}
         self.selectors = [Selector(all_channels=all_channels)]
-        self.unrestricted = False  #: has all permissions, so checks are skipped
-        self.grants: dict[object, object] = {}  #: the lane's cache of permissions by command
+        self.unrestricted: SharedField[bool] = False  #: has all permissions, so checks are skipped
+        self.grants: SharedField[dict[object, object]] = {}  #: the lane's cache of permissions by command
 
     @property
     def root(self) -> Selector:

@@ -12,6 +12,7 @@ from functools import cache
 from typing import Any, Final, TypeVar
 
 from ..errors import ReplyError
+from ..extensions import SharedField
 from ..observation.durations import Durations
 from .docstrings import docstring_of
 from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
@@ -76,10 +77,10 @@ NOT_QUEUED: Final = frozenset({"exec", "discard", "multi", "watch", "quit", "res
 class CommandStats:
     """INFO commandstats of one command. ``microseconds`` is a float; the rendering rounds."""
 
-    calls: int = 0
-    microseconds: float = 0.0
+    calls: SharedField[int] = 0
+    microseconds: SharedField[float] = 0.0
     rejected: int = 0
-    failed: int = 0
+    failed: SharedField[int] = 0
     durations: Durations = field(default_factory=Durations)
 
 
@@ -129,7 +130,7 @@ class Command:
     asks: bool = False
     no_auth: bool = False
     runs_script: bool = False
-    roams: bool = False  #: keys it expires are propagated one by one, not in a transaction
+    roams: SharedField[bool] = False  #: keys it expires are propagated one by one, not in a transaction
     routed: bool = False  #: in a cluster, it may belong to another node
     pinned: bool = False  #: its keys have to be served here: it is neither forwarded nor part of a transaction
     queueable: bool = False  #: in MULTI no gate can object to queueing it, for a plain client on a calm node

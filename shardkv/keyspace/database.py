@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
+from ..extensions import SharedField
 from ..values.deadlines import Deadlines
 from ..values.hashes import HashValue
 from ..values.streams import StreamValue
@@ -53,12 +54,13 @@ class Database(SlotTables):
     ) -> None:
         """``sparse``: see ``sparse_slots``."""
         super().__init__({} if hidden is None else hidden, sparse=sparse)
-        self.index = index
-        self.served = served  #: by slot: 1 if a plain request is answered here; shared by all databases
-        self.expiring = 0  #: the number of keys with an expiry
-        self.now = 0  #: keys expire before this: the batch's time, or 0 if another node decides
-        self.clock = 0  #: the batch's time in seconds
-        self.dirty = 0
+        self.index: SharedField[int] = index
+        #: by slot: 1 if a plain request is answered here; shared by all databases
+        self.served: SharedField[bytearray] = served
+        self.expiring: SharedField[int] = 0  #: the number of keys with an expiry
+        self.now: SharedField[int] = 0  #: keys expire before this: the batch's time, or 0 if another node decides
+        self.clock: SharedField[int] = 0  #: the batch's time in seconds
+        self.dirty: SharedField[int] = 0
         self.hash_times = Deadlines()  #: hashes with expiring fields, each with a time no later than the first
         self.extended = Deadlines()  #: see ``extended_values``; each key with the time of its next visit
         self.freeing = Freeing(self.accounting)

@@ -8,6 +8,7 @@ from itertools import islice, repeat
 from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
+from ..extensions import SharedField
 from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
 from .sparse_slots import sparse_tables
 from .table import KeyTable, Tally, Value
@@ -44,22 +45,24 @@ class SlotTables:
         "volatile",
     )
 
-    values: list[KeyTable]  #: by slot
-    access: list[int]  #: by slot: its last use, in Unix seconds
+    values: SharedField[list[KeyTable]]  #: by slot
+    access: SharedField[list[int]]  #: by slot: its last use, in Unix seconds
 
     def __init__(self, hidden: dict[int, bool], *, sparse: bool) -> None:
         #: Slots that walks skip: their keys are not this node's any more (True) or not yet. Shared by all databases.
-        self.hidden = hidden
-        self.tally = Tally()
+        self.hidden: SharedField[dict[int, bool]] = hidden
+        self.tally: SharedField[Tally] = Tally()
         self.checked_out = self.tally.checked_out
         self.values, self.access = sparse_tables(self.tally) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
-        self.size = 0
-        self.filled = 0  #: the most keys that a slot has had, for weighting random picks
-        self.live: list[int] = []  #: the slots that hold keys, in no order
-        self.place = _NO_PLACES  #: by slot: its index in ``live``
-        self.occupied = NO_SLOTS  #: by slot: 1 if it holds keys
-        self.volatile = NO_SLOTS  #: by slot: 1 if it may have keys with an expiry; the expire cycle resets it
-        self.usage: Usage | None = None  #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
+        self.size: SharedField[int] = 0
+        self.filled: SharedField[int] = 0  #: the most keys that a slot has had, for weighting random picks
+        self.live: SharedField[list[int]] = []  #: the slots that hold keys, in no order
+        self.place: SharedField[array[int]] = _NO_PLACES  #: by slot: its index in ``live``
+        self.occupied: SharedField[bytearray] = NO_SLOTS  #: by slot: 1 if it holds keys
+        #: by slot: 1 if it may have keys with an expiry; the expire cycle resets it
+        self.volatile: SharedField[bytearray] = NO_SLOTS
+        #: under the LRU, LRM and LFU policies; otherwise there is only ``access``
+        self.usage: SharedField[Usage | None] = None
 
     def _new_tables(self) -> list[KeyTable]:
         return list(map(KeyTable, repeat(self.tally, SLOT_COUNT)))

@@ -11,6 +11,7 @@ from enum import Enum
 from itertools import filterfalse
 from typing import Generic, Protocol, TypeVar
 
+from ..extensions import SharedField
 from ..values.globs import Matcher, glob
 
 
@@ -48,9 +49,10 @@ class Channels(Generic[S]):
 
     def __init__(self) -> None:
         self._subscribers: dict[ChannelKind, dict[bytes, dict[S, None]]] = {kind: {} for kind in ChannelKind}
-        self.exact = self._subscribers[ChannelKind.EXACT]  #: subscribers by channel name
-        self.by_pattern = self._subscribers[ChannelKind.PATTERN]
-        self._matchers: dict[bytes, Matcher] = {}
+        #: subscribers by channel name
+        self.exact: SharedField[dict[bytes, dict[S, None]]] = self._subscribers[ChannelKind.EXACT]
+        self.by_pattern: SharedField[dict[bytes, dict[S, None]]] = self._subscribers[ChannelKind.PATTERN]
+        self._matchers: SharedField[dict[bytes, Matcher]] = {}
         self.subscribed: set[S] = set()  #: those with any subscription
 
     # ---- changing

@@ -14,6 +14,7 @@ from sys import getsizeof
 from typing import Final
 
 from ..errors import ReplyError
+from ..extensions import SharedField
 
 #: The bytes of a key's object without its text.
 KEY_BYTES: Final = 40
@@ -26,8 +27,8 @@ class Tracking:
     """How one client is tracked. A session has one of these while tracking is on."""
 
     redirect: int = 0  #: the client that gets the messages instead, 0: none
-    broadcast: bool = False
-    optin: bool = False  #: track only after CLIENT CACHING YES
+    broadcast: SharedField[bool] = False
+    optin: SharedField[bool] = False  #: track only after CLIENT CACHING YES
     optout: bool = False  #: do not track after CLIENT CACHING NO
     noloop: bool = False  #: no invalidations for the client's own writes
     caching: bool = False  #: CLIENT CACHING was given for the next command
@@ -73,11 +74,11 @@ class InvalidationTable:
 
     def __init__(self) -> None:
         self.clients: dict[int, Tracking] = {}
-        self.items = 0  #: pairs of a key and a client that has read it
+        self.items: SharedField[int] = 0  #: pairs of a key and a client that has read it
         # A single reader is stored as a bare ID. Most keys have only one, and a dict would be larger than the key.
-        self._readers: OrderedDict[bytes, int | dict[int, None]] = OrderedDict()
-        self._bytes = 0  #: of its keys and values
-        self._prefixes: dict[bytes, _Prefix] = {}
+        self._readers: SharedField[OrderedDict[bytes, int | dict[int, None]]] = OrderedDict()
+        self._bytes: SharedField[int] = 0  #: of its keys and values
+        self._prefixes: SharedField[dict[bytes, _Prefix]] = {}
 
     def __bool__(self) -> bool:
         """Whether a key change could cause an invalidation."""

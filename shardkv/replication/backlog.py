@@ -11,6 +11,8 @@ from collections import deque
 from itertools import islice
 from typing import Final
 
+from ..extensions import SharedField
+
 #: The bytes of a block.
 BLOCK: Final = 32 * 1024
 
@@ -23,10 +25,10 @@ class Backlog:
     def __init__(self, size: int, end: int) -> None:
         """``end``: the offset just before the first appended byte."""
         self.size = size
-        self.end = end
+        self.end: SharedField[int] = end
         self._blocks: deque[bytes] = deque()
-        self._tail = bytearray()  #: what follows the blocks; it is shorter than a block
-        self._held = 0  #: the bytes of both
+        self._tail: SharedField[bytearray] = bytearray()  #: what follows the blocks; it is shorter than a block
+        self._held: SharedField[int] = 0  #: the bytes of both
 
     @property
     def length(self) -> int:

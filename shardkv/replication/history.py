@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from ..extensions import SharedField
 from .backlog import Backlog
 from .stream import GETACK, PING, Stream
 
@@ -26,14 +27,18 @@ class History:
 
     __slots__ = ("backlog", "id", "id2", "known", "offset", "second_offset", "stream", "written")
 
+    offset: SharedField[int]
+    written: SharedField[int]
+
     def __init__(self, replication_id: str) -> None:
-        self.id = replication_id
+        self.id: SharedField[str] = replication_id
         self.id2 = NO_ID
         self.second_offset = -1  #: the first offset that the second id does not cover
         self.offset = self.written = 0
-        self.known = False  #: the data matches ``id`` at ``offset``, so a partial resync may be requested
-        self.backlog: Backlog | None = None
-        self.stream = Stream()
+        #: the data matches ``id`` at ``offset``, so a partial resync may be requested
+        self.known: SharedField[bool] = False
+        self.backlog: SharedField[Backlog | None] = None
+        self.stream: SharedField[Stream] = Stream()
 
     # ---- the stream
 

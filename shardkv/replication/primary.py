@@ -17,6 +17,8 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import Final, TypeAlias
 
+from ..extensions import SharedField
+
 #: Milliseconds between keepalives to a replica that waits for its snapshot.
 WAITING_PING: Final = 1000
 #: The first major Valkey version with hash field expiry. Redis replicas do not report a version.
@@ -35,7 +37,7 @@ class Phase(Enum):
 class Replica:
     """One attached replica, or a client that has introduced itself as one. Times are Unix milliseconds."""
 
-    id: int  #: of its session
+    id: SharedField[int]  #: of its session
     address: str = ""  #: where it connects from, without the port
     announced_address: str = ""
     port: int = 0
@@ -48,17 +50,18 @@ class Replica:
     snapshot_only: bool = False  #: REPLCONF rdb-only: nothing follows the snapshot
     without_data: bool = False  #: REPLCONF rdb-filter-only leaves the data out
     without_functions: bool = False
-    phase: Phase | None = None  #: None: not attached
-    acked: int = 0
-    aof_acked: int = 0
-    copy: tuple[str, str] | None = None  #: node id and copy id, with quorum durability (``cluster.quorum.in_sync``)
-    heard: int = 0  #: when it last acknowledged
+    phase: SharedField[Phase | None] = None  #: None: not attached
+    acked: SharedField[int] = 0
+    aof_acked: SharedField[int] = 0
+    #: node id and copy id, with quorum durability (``cluster.quorum.in_sync``)
+    copy: SharedField[tuple[str, str] | None] = None
+    heard: SharedField[int] = 0  #: when it last acknowledged
     since: int = 0  #: when it began to wait
     keepalive_at: int = 0  #: when it was last sent a keepalive while waiting
     base: int = 0  #: the offset of the snapshot that it gets
     in_snapshot: bool = False  #: a snapshot that it will get has begun, so the stream is kept for it
     piped: bool = False  #: that snapshot is diskless
-    start_on_ack: bool = False
+    start_on_ack: SharedField[bool] = False
     speaks: bool = True  #: sends acknowledgements (SYNC's old clients don't)
     queue: list[bytes] = field(default_factory=list)
     queued: int = 0  #: bytes in the queue

@@ -26,6 +26,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from ..extensions import SharedField
 from ..resp.request_bytes import pack_request
 from .replica_effects import (
     Chunk,
@@ -128,8 +129,8 @@ class ReplicaLink:
         self.state = State.CONNECT
         self.transfer_size: int | None = None  #: bytes of the snapshot that is coming, None: not known
         self.transfer_read = 0
-        self.last_io = now  #: when the primary was last heard
-        self.streamed: float | None = None  #: when its stream was last heard
+        self.last_io: SharedField[float] = now  #: when the primary was last heard
+        self.streamed: SharedField[float | None] = None  #: when its stream was last heard
         self.online_once = False
         self.down_since: float | None = None  #: None if it is up or has never been up
         self.up_since: float | None = None  #: None if it is down

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from ..extensions import SharedField
 from ..resp.request_bytes import pack_request
 
 if TYPE_CHECKING:
@@ -31,8 +32,8 @@ class Stream:
     __slots__ = ("database", "pieces")
 
     def __init__(self) -> None:
-        self.database = -1
-        self.pieces: list[bytes] = []
+        self.database: SharedField[int] = -1
+        self.pieces: SharedField[list[bytes]] = []
 
     def feed(self, database: Database | None, words: list[bytes]) -> int:
         """Add a command and return its encoded size. The database is None for MULTI and EXEC."""

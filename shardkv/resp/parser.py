@@ -18,6 +18,7 @@ from typing import Final
 
 from hiredis import HiredisError, Reader, pack_command
 
+from ..extensions import SharedField
 from .reference_parser import CarefulParser
 
 _MANY: Final = re.compile(rb"\*[0-9]{6}").search
@@ -52,7 +53,7 @@ class RequestParser:
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)
         self._reader: Reader | None = None
-        self.settled = True  #: on a request boundary, with no error
+        self.settled: SharedField[bool] = True  #: on a request boundary, with no error
 
     @property
     def fault(self) -> str | None:

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from hashlib import sha1
 from typing import Any, Final
 
+from ..extensions import SharedField
 from .shebang import ScriptFlags
 
 #: Maximum number of cached EVAL scripts, as in Redis 7.4.
@@ -24,14 +25,14 @@ class Script:
 
     sha: bytes  #: 40 hexadecimal digits in lower case
     body: bytes
-    flags: ScriptFlags
+    flags: SharedField[ScriptFlags]
     function: Any
-    kept: bool  #: loaded with SCRIPT LOAD
-    handle: int = 0  #: see ``Sandbox.give_handle``
+    kept: SharedField[bool]  #: loaded with SCRIPT LOAD
+    handle: SharedField[int] = 0  #: see ``Sandbox.give_handle``
     #: in a cluster that stands for one server: it is expected to stay in the slot of its keys; None while that is open
-    settled: bool | None = None
+    settled: SharedField[bool | None] = None
 
-    name: str = field(init=False)  #: used in errors and the log
+    name: SharedField[str] = field(init=False)  #: used in errors and the log
     compatible: bool = field(init=False)  #: has no shebang
 
     def __post_init__(self) -> None:

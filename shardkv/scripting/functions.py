@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ..errors import ReplyError
+from ..extensions import SharedField
 from .shebang import ScriptFlags
 
 
@@ -17,11 +18,11 @@ from .shebang import ScriptFlags
 class Function:
     """One function. ``callback`` is Lua's."""
 
-    name: bytes
+    name: SharedField[bytes]
     callback: Any
     description: bytes | None
-    flags: ScriptFlags
-    handle: int = 0  #: see ``Sandbox.give_handle``
+    flags: SharedField[ScriptFlags]
+    handle: SharedField[int] = 0  #: see ``Sandbox.give_handle``
 
 
 @dataclass(slots=True, eq=False)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ..extensions import SharedField
 from ..keyspace.database import Database
 from .call import Call
 from .readiness import Readiness
@@ -32,10 +33,10 @@ class BatchTime:
         self._readiness = readiness
         self.stopwatch = stopwatch
         self.waited = 0.0  #: the seconds that the running command has spent between its slices
-        self.now = 0
-        self.horizon = 0  #: keys with an earlier expiry count as expired
-        self.databases: list[Database] = []  #: the open databases, which each cache the time
-        self.lease = 1 << 62  #: until when this node may serve without checking with the cluster
+        self.now: SharedField[int] = 0
+        self.horizon: SharedField[int] = 0  #: keys with an earlier expiry count as expired
+        self.databases: SharedField[list[Database]] = []  #: the open databases, which each cache the time
+        self.lease: SharedField[int] = 1 << 62  #: until when this node may serve without checking with the cluster
         self.on_lease_over: Callable[[], None] = lambda: None
 
     def begin(self, now: int, *, applying_stream: bool = False) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TypeAlias
 
 from ..declaration.spec import Command
+from ..extensions import SharedField
 from ..keyspace.database import Database
 from .session import Session
 
@@ -32,23 +33,24 @@ class Call:
         "words",
     )
 
-    session: Session
-    db: Database
-    command: Command
-    words: list[bytes]
+    session: SharedField[Session]
+    db: SharedField[Database]
+    command: SharedField[Command]
+    words: SharedField[list[bytes]]
 
     def __init__(self) -> None:
-        self.now = 0  #: Unix milliseconds
-        self.client: Session | None = None  #: the client that gets the reply; None in timers and bus events
+        self.now: SharedField[int] = 0  #: Unix milliseconds
+        #: the client that gets the reply; None in timers and bus events
+        self.client: SharedField[Session | None] = None
         #: whose requests are running. Unlike ``client``, it stays set through whatever they cause
-        self.requester: Session | None = None
-        self.dirty = 0  #: the number of changes
-        self.effects: Effects | None = None  #: propagated instead of the request
-        self.inside = 0  #: nesting depth: positive in EXEC or a script, where nothing may block
-        self.in_script = False
+        self.requester: SharedField[Session | None] = None
+        self.dirty: SharedField[int] = 0  #: the number of changes
+        self.effects: SharedField[Effects | None] = None  #: propagated instead of the request
+        self.inside: SharedField[int] = 0  #: nesting depth: positive in EXEC or a script, where nothing may block
+        self.in_script: SharedField[bool] = False
         #: while a third-party command runs: the keys it may have changed, True if that is certain and not touched yet
         self.opened: dict[bytes, bool] | None = None
-        self.script_resp3: bool | None = None  #: the protocol of the running script (``redis.setresp``)
+        self.script_resp3: SharedField[bool | None] = None  #: the protocol of the running script (``redis.setresp``)
 
     @property
     def applying_stream(self) -> bool:

@@ -13,6 +13,7 @@ from ..acl.selector import READ, WRITE, Selector
 from ..config import Config
 from ..declaration.flags import Flags
 from ..errors import OutOfMemory, ReplyError, WrongType
+from ..extensions import SharedField
 from ..keyspace.database import CHECKED_OUT_MAX
 from ..keyspace.extended_values import EXTENDED_TYPES
 from ..keyspace.lazy_free import LONG
@@ -75,7 +76,7 @@ class Context(Call):
     rng: Random
     modules: ModulesPort
     readiness: Readiness
-    time: BatchTime
+    time: SharedField[BatchTime]
     sharding: Sharding
     statistics: Statistics
     observers: Observers

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
+from ..extensions import SharedField
 from .mode import Mode
 
 if TYPE_CHECKING:
@@ -35,10 +36,10 @@ class Blocked:
     deadline: int | None  #: Unix milliseconds, None: no timeout
     attempt: Callable[[Any], Any]
     on_timeout: Any
-    db: Database
-    command: Command
-    words: list[bytes]
-    since: int
+    db: SharedField[Database]
+    command: SharedField[Command]
+    words: SharedField[list[bytes]]
+    since: SharedField[int]
     propagate: bool = True
     woken_by: bytes = b""  #: the key that was touched last
     spent: float = 0.0  #: execution time in seconds, excluding the wait
@@ -58,86 +59,87 @@ class Blocked:
 class Session:
     """One client. Times are Unix milliseconds."""
 
-    id: int
-    db: Database
-    created: int
-    address: str = ""
-    local_address: str = ""
-    fd: int = -1
-    name: bytes = b""
-    library_name: bytes = b""
-    library_version: bytes = b""
-    resp3: bool = False
-    user: User | None = None  #: None: this node itself, which may do everything
+    id: SharedField[int]
+    db: SharedField[Database]
+    created: SharedField[int]
+    address: SharedField[str] = ""
+    local_address: SharedField[str] = ""
+    fd: SharedField[int] = -1
+    name: SharedField[bytes] = b""
+    library_name: SharedField[bytes] = b""
+    library_version: SharedField[bytes] = b""
+    resp3: SharedField[bool] = False
+    user: SharedField[User | None] = None  #: None: this node itself, which may do everything
     authenticated: bool = True
-    plain: bool = True  #: no gate applies to this client; see ``refresh``
-    on_lane: bool = True  #: plain, except that it may be restricted, track keys or have sent READONLY
-    queues_on_lane: bool = True  #: the same whether in MULTI or not, and without READONLY
-    restricted: bool = False  #: ACL rules or a RESP2 subscription may forbid a request
+    plain: SharedField[bool] = True  #: no gate applies to this client; see ``refresh``
+    on_lane: SharedField[bool] = True  #: plain, except that it may be restricted, track keys or have sent READONLY
+    queues_on_lane: SharedField[bool] = True  #: the same whether in MULTI or not, and without READONLY
+    restricted: SharedField[bool] = False  #: ACL rules or a RESP2 subscription may forbid a request
     bulky: bool = False  #: a large request is partly received
-    unix_socket: bool = False
+    unix_socket: SharedField[bool] = False
     secure: bool = False  #: connected over TLS
     # ---- transactions
-    queue: list[tuple[Command, list[bytes]]] | None = None
-    queue_bytes: int = 0
-    queue_broken: bool = False  #: a command was refused while queueing
-    watching: dict[tuple[int, bytes], bool] = field(default_factory=dict)  #: (db, key) -> was expired when watched
-    watched_bytes: int = 0  #: the memory of ``watching``
-    watch_broken: bool = False
+    queue: SharedField[list[tuple[Command, list[bytes]]] | None] = None
+    queue_bytes: SharedField[int] = 0
+    queue_broken: SharedField[bool] = False  #: a command was refused while queueing
+    #: (db, key) -> was expired when watched
+    watching: SharedField[dict[tuple[int, bytes], bool]] = field(default_factory=dict)
+    watched_bytes: SharedField[int] = 0  #: the memory of ``watching``
+    watch_broken: SharedField[bool] = False
     # ---- cluster
     offered: Mode = Mode.REDIRECTED  #: by the port that it has come by
-    mode: Mode = Mode.REDIRECTED  #: that one, unless it routes its own requests; see ``refresh``
+    mode: SharedField[Mode] = Mode.REDIRECTED  #: that one, unless it routes its own requests; see ``refresh``
     relay: str = ""  #: the node whose endpoint port it has come by, if that is another
     shares: bool = False  #: its CONFIG SET and ACL change the whole cluster (CLUSTER SHARE)
     asking: bool = False
-    readonly: bool = False
-    forwarded: bool = False  #: ``cluster-proxy`` has had to forward one of its requests for keys
+    readonly: SharedField[bool] = False
+    forwarded: SharedField[bool] = False  #: ``cluster-proxy`` has had to forward one of its requests for keys
     #: the nodes to which that has sent its writes, each with one of their slots
     written_to: dict[str | None, int] = field(default_factory=dict)
     key_scope: Selector | None = None  #: the key patterns of the client for which another node is asking
     # ---- switches
     reply_off: bool = False
     reply_skip: int = 0
-    no_evict: bool = False
-    no_touch: bool = False
+    no_evict: SharedField[bool] = False
+    no_touch: SharedField[bool] = False
     monitoring: bool = False
     redirects: bool = False  #: follows REDIRECT (CLIENT CAPA)
     knows_cluster: bool = False  #: routes its own requests (CLIENT CAPA)
     shares_link: bool = False  #: a node's connection that carries the requests of many clients, so none may wait
     unlimited: bool = False  #: such a connection, a slot migration or a restore: no limit of one client applies
-    imports: bool = False  #: sees expired keys while ``import-mode`` is on
-    script_debug: str = ""  #: how its scripts run under the debugger: YES (in a fork), SYNC, or not at all
-    is_replica: bool = False
-    is_primary: bool = False
-    replica: Replica | None = None  #: set by REPLCONF or PSYNC
-    written: int = 0  #: the replication offset after its last write
+    imports: SharedField[bool] = False  #: sees expired keys while ``import-mode`` is on
+    script_debug: SharedField[str] = ""  #: how its scripts run under the debugger: YES (in a fork), SYNC, or not at all
+    is_replica: SharedField[bool] = False
+    is_primary: SharedField[bool] = False
+    replica: SharedField[Replica | None] = None  #: set by REPLCONF or PSYNC
+    written: SharedField[int] = 0  #: the replication offset after its last write
     # ---- pub/sub and tracking: ordered sets
-    channels: dict[bytes, None] = field(default_factory=dict)
-    patterns: dict[bytes, None] = field(default_factory=dict)
-    shard_channels: dict[bytes, None] = field(default_factory=dict)
-    subscribed_bytes: int = 0  #: the memory that all three take
-    tracking: Tracking | None = None
+    channels: SharedField[dict[bytes, None]] = field(default_factory=dict)
+    patterns: SharedField[dict[bytes, None]] = field(default_factory=dict)
+    shard_channels: SharedField[dict[bytes, None]] = field(default_factory=dict)
+    subscribed_bytes: SharedField[int] = 0  #: the memory that all three take
+    tracking: SharedField[Tracking | None] = None
     # ---- waiting
-    blocked: Blocked | None = None
-    postponed: bool = False  #: held back by CLIENT PAUSE
-    waiting: deque[list[bytes]] = field(default_factory=deque)  #: requests behind one that waits
-    waiting_bytes: int = 0  #: the memory of ``waiting``
+    blocked: SharedField[Blocked | None] = None
+    postponed: SharedField[bool] = False  #: held back by CLIENT PAUSE
+    waiting: SharedField[deque[list[bytes]]] = field(default_factory=deque)  #: requests behind one that waits
+    waiting_bytes: SharedField[int] = 0  #: the memory of ``waiting``
     # ---- output
-    out: list[bytes] = field(default_factory=list)
-    unsent: int = 0  #: bytes that the node holds for a slow reader
-    unsent_peak: int = 0
+    out: SharedField[list[bytes]] = field(default_factory=list)
+    unsent: SharedField[int] = 0  #: bytes that the node holds for a slow reader
+    unsent_peak: SharedField[int] = 0
     soft_limit_since: float | None = None
-    close_after_reply: bool = False
+    close_after_reply: SharedField[bool] = False
     closed: bool = False
     # ---- CLIENT LIST
-    last_seen: int = 0
-    last_command: str = "NULL"
-    commands: int = 0
-    query_pending: int = 0
+    last_seen: SharedField[int] = 0
+    last_command: SharedField[str] = "NULL"
+    commands: SharedField[int] = 0
+    query_pending: SharedField[int] = 0
     notable: set[Session] = field(default_factory=set, repr=False)  #: ``Sessions.notable``
     # ---- HIMPORT
     fieldsets: dict[bytes, tuple[bytes, ...]] = field(default_factory=dict)
-    fieldsets_bytes: int = 0
+    fieldsets_bytes: SharedField[int] = 0
 
     @property
     def subscribed(self) -> int:

@@ -12,6 +12,8 @@ from collections.abc import Iterator, Sequence
 from itertools import repeat
 from typing import Final
 
+from ..extensions import SharedField
+
 MAX_INDEX: Final = 2**64 - 2
 #: Maximum elements per chunk.
 CHUNK: Final = 512
@@ -34,12 +36,12 @@ class ArrayValue:
     rests: Final = True
 
     def __init__(self) -> None:
-        self.firsts = array("Q")  #: the first index of each chunk
-        self.indexes: list[array[int]] = []
-        self.values: list[list[bytes]] = []
-        self.count = 0
-        self.size = 0  #: bytes of all values
-        self.cursor = 0  #: where ARINSERT writes next; above MAX_INDEX when the indexes are used up
+        self.firsts: SharedField[array[int]] = array("Q")  #: the first index of each chunk
+        self.indexes: SharedField[list[array[int]]] = []
+        self.values: SharedField[list[list[bytes]]] = []
+        self.count: SharedField[int] = 0
+        self.size: SharedField[int] = 0  #: bytes of all values
+        self.cursor: SharedField[int] = 0  #: where ARINSERT writes next; above MAX_INDEX when the indexes are used up
 
     def __len__(self) -> int:
         return self.count

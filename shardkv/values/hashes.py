@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import TYPE_CHECKING, ClassVar, Final, Protocol
 
+from ..extensions import SharedField
 from .buckets import Elements
 from .corruption import Malformed
 from .deadlines import Deadlines
@@ -64,7 +65,7 @@ class HashValue(Collection):
 
     def __init__(self, data: Pack | Elements[bytes] | None = None) -> None:
         self._data: Pack | Elements[bytes] = Pack(HASH) if data is None else data
-        self._times: Deadlines | None = None  #: of a large hash, once a field was given a time
+        self._times: SharedField[Deadlines | None] = None  #: of a large hash, once a field was given a time
 
     @classmethod
     def of(cls, pairs: Sequence[bytes], limits: HashLimits) -> HashValue:

@@ -14,7 +14,7 @@ from struct import Struct
 from sys import getsizeof
 from typing import TYPE_CHECKING, Any, Final, Self
 
-from ..extensions import is_compiled
+from ..extensions import SharedField, is_compiled
 from ..resp.numbers import integer_of
 from . import listpack
 
@@ -247,7 +247,7 @@ class Collection:
 
     __slots__ = ("_data",)
 
-    _data: Any
+    _data: SharedField[Any]
 
     def __len__(self) -> int:
         return len(self._data)

@@ -9,6 +9,7 @@ from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Final
 
+from ..extensions import SharedField
 from .packs import LIST, Pack
 
 #: A node's largest size by ``fill`` from -1 to -5.
@@ -41,9 +42,9 @@ class Quicklist:
     __slots__ = ("count", "nodes", "size")
 
     def __init__(self, nodes: Iterable[Pack] = ()) -> None:
-        self.nodes = deque(filter(len, nodes))
-        self.count = sum(map(len, self.nodes))
-        self.size = _EMPTY_BYTES + sum(map(_bytes_of, self.nodes))  #: in memory
+        self.nodes: SharedField[deque[Pack]] = deque(filter(len, nodes))
+        self.count: SharedField[int] = sum(map(len, self.nodes))
+        self.size: SharedField[int] = _EMPTY_BYTES + sum(map(_bytes_of, self.nodes))  #: in memory
 
     def __len__(self) -> int:
         return self.count

@@ -13,6 +13,7 @@ from typing import Final
 
 from sortedcontainers import SortedList
 
+from ..extensions import SharedField
 from .stream_ids import MAX_ID
 
 #: The value of ``entries_read`` when it is unknown.
@@ -38,10 +39,10 @@ class Consumer:
     __slots__ = ("active", "ids", "name", "seen")
 
     def __init__(self, name: bytes, seen: int) -> None:
-        self.name = name
-        self.seen = seen  #: time of its last request
-        self.active: int | None = None  #: when it last got an entry
-        self.ids: SortedList[int] = SortedList()  #: of its pending entries
+        self.name: SharedField[bytes] = name
+        self.seen: SharedField[int] = seen  #: time of its last request
+        self.active: SharedField[int | None] = None  #: when it last got an entry
+        self.ids: SharedField[SortedList[int]] = SortedList()  #: of its pending entries
 
 
 #: The owner of released entries. Its ``ids`` stay empty: see ``Group.released``.
@@ -54,9 +55,9 @@ class Delivery:
     __slots__ = ("count", "owner", "time")
 
     def __init__(self, owner: Consumer, time: int, count: int) -> None:
-        self.owner = owner
-        self.time = time
-        self.count = count
+        self.owner: SharedField[Consumer] = owner
+        self.time: SharedField[int] = time
+        self.count: SharedField[int] = count
 
     def count_again(self) -> None:
         """Count one more delivery."""
@@ -74,16 +75,17 @@ class Group:
     __slots__ = ("by_time", "consumers", "entries_read", "ids", "last_id", "name_bytes", "pending", "released")
 
     def __init__(self, last_id: int, entries_read: int = UNKNOWN) -> None:
-        self.last_id = last_id  #: delivered last
-        self.entries_read = entries_read
-        self.consumers: dict[bytes, Consumer] = {}
+        self.last_id: SharedField[int] = last_id  #: delivered last
+        self.entries_read: SharedField[int] = entries_read
+        self.consumers: SharedField[dict[bytes, Consumer]] = {}
         self.name_bytes = 0  #: of all consumers
-        self.pending: dict[int, Delivery] = {}
-        self.ids: SortedList[int] = SortedList()  #: of the pending entries
+        self.pending: SharedField[dict[int, Delivery]] = {}
+        self.ids: SharedField[SortedList[int]] = SortedList()  #: of the pending entries
         #: A heap of ``time << _ID_BITS | id``, built by the first CLAIM. Each owned entry has an item with its
         #: delivery time or an earlier one. Outdated items are corrected or dropped when they reach the top.
-        self.by_time: list[int] | None = None
-        self.released: OrderedDict[int, None] = OrderedDict()  #: pending entries without an owner, in order of release
+        self.by_time: SharedField[list[int] | None] = None
+        #: pending entries without an owner, in order of release
+        self.released: SharedField[OrderedDict[int, None]] = OrderedDict()
 
     # ---- consumers
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgpack
 
-from ..extensions import is_compiled
+from ..extensions import SharedField, is_compiled
 from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, as_signed
 
 #: ``[milliseconds, sequence, value ...]`` or ``[milliseconds, sequence, [field ...], value ...]``.
@@ -86,14 +86,16 @@ class Node:
     __slots__ = ("count", "data", "deleted", "fields", "first", "last", "size")
 
     def __init__(self, first: int, fields: tuple[bytes, ...]) -> None:
-        self.first = first
-        self.last = first
-        self.fields = fields
-        self.count = 0
-        self.deleted = 0
-        self.data: bytes | Buffer = Buffer()
+        self.first: SharedField[int] = first
+        self.last: SharedField[int] = first
+        self.fields: SharedField[tuple[bytes, ...]] = fields
+        self.count: SharedField[int] = 0
+        self.deleted: SharedField[int] = 0
+        self.data: SharedField[bytes | Buffer] = Buffer()
         # The bytes of the listpack that Redis would hold: two counters, how many fields, these, and a zero.
-        self.size = _LISTPACK_EMPTY + 2 + 2 + integer_size(len(fields)) + sum(map(text_size, fields)) + 2
+        self.size: SharedField[int] = (
+            _LISTPACK_EMPTY + 2 + 2 + integer_size(len(fields)) + sum(map(text_size, fields)) + 2
+        )
 
     @classmethod
     def kept(cls, first: int, pack: bytes, count: int, deleted: int) -> Node:

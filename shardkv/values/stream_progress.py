@@ -6,6 +6,7 @@ the result is UNKNOWN in exactly the cases where it is in Redis.
 
 from __future__ import annotations
 
+from ..extensions import SharedField
 from .stream_groups import UNKNOWN, Group
 
 
@@ -15,11 +16,11 @@ class Progress:
     __slots__ = ("entries_added", "first_id", "last_id", "length", "max_deleted_id")
 
     def __init__(self) -> None:
-        self.length = 0
-        self.last_id = 0  #: generated last, whether the entry is still there or not
-        self.first_id = 0  #: of the first entry
-        self.max_deleted_id = 0  #: the largest that XDEL has deleted
-        self.entries_added = 0  #: ever
+        self.length: SharedField[int] = 0
+        self.last_id: SharedField[int] = 0  #: generated last, whether the entry is still there or not
+        self.first_id: SharedField[int] = 0  #: of the first entry
+        self.max_deleted_id: SharedField[int] = 0  #: the largest that XDEL has deleted
+        self.entries_added: SharedField[int] = 0  #: ever
 
     def delivered(self, group: Group, id: int) -> None:
         """Note that a group was delivered the entry ``id``, the next after its last."""

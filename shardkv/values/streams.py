@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Final
 
+from ..extensions import SharedField
 from .listpack import Listpack
 from .stream_groups import Group
 from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, format_id, make_id, radix_nodes
@@ -38,12 +39,12 @@ class StreamValue(Progress):
 
     def __init__(self) -> None:
         super().__init__()
-        self.nodes: list[Node] = []
-        self.groups: dict[bytes, Group] = {}
-        self.producers: Producers | None = None  #: None until IDMP or XCFGSET is used
-        self._held = 0  #: bytes of packed entries
-        self._top: int | None = 0  #: the id of the last entry, None: to be looked up
-        self._radix: int | None = None
+        self.nodes: SharedField[list[Node]] = []
+        self.groups: SharedField[dict[bytes, Group]] = {}
+        self.producers: SharedField[Producers | None] = None  #: None until IDMP or XCFGSET is used
+        self._held: SharedField[int] = 0  #: bytes of packed entries
+        self._top: SharedField[int | None] = 0  #: the id of the last entry, None: to be looked up
+        self._radix: SharedField[int | None] = None
 
     def __len__(self) -> int:
         return self.length

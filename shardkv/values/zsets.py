@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping
 from math import inf, nextafter
 from typing import TYPE_CHECKING, Final, Self, TypeAlias
 
-from ..extensions import is_compiled
+from ..extensions import SharedField, is_compiled
 from .buckets import Elements
 from .corruption import Malformed
 from .packs import OBJECT_BYTES, ZSET, Collection, Pack, fits, score_text
@@ -61,7 +61,7 @@ class ZSetValue(Collection):
 
     def __init__(self, data: Pack | None = None) -> None:
         self._data: Pack | Elements[float] = Pack(ZSET) if data is None else data
-        self._order: Pack | Order = self._data  #: the small form is its own order
+        self._order: SharedField[Pack | Order] = self._data  #: the small form is its own order
 
     @classmethod
     def of(cls, scores: dict[bytes, float], config: Config) -> Self:

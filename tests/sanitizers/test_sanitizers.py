@@ -18,6 +18,15 @@ COMMANDS = ("spec", "types/*/test_record*.py", "types/*/test_commands.py", "modu
 
 #: Reads beyond a heap block, in a function that ASan intercepts.
 OVERFLOW = "import ctypes, shardkv.values.kernels; ctypes.string_at(id(b'x' * int('40')), 4000)"
+#: Gives compiled code a tuple where it expects the list of a stream's nodes.
+WRONG_TYPE = """
+from tests.support.engine_client import EngineClient
+EngineClient.uses_lane = True
+client = EngineClient()
+client("XADD", "x", "1-1", "a", 1)
+client.db.get(b"x").nodes = ()
+client("XADD", "x", "2-1", "a", 1)
+"""
 
 
 @pytest.fixture(scope="module")
@@ -65,6 +74,11 @@ def pytest_on(*patterns):
 def test_an_overflow_is_reported(run_sanitized):
     with pytest.raises(AssertionError, match="ERROR: AddressSanitizer"):
         run_sanitized("-c", OVERFLOW)
+
+
+def test_a_cast_to_the_wrong_class_is_reported(run_sanitized):
+    with pytest.raises(AssertionError, match=r"a tuple is used as a list|PyList_Check"):
+        run_sanitized("-c", WRONG_TYPE)
 
 
 def test_paths_fuzzing_and_mixed_load_give_no_report(run_sanitized):

@@ -10,6 +10,7 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final, cast
 
+from shardkv.extensions import SharedField
 from shardkv.state.replication.held_replies import Recipient
 
 from .poller import READ, WRITE
@@ -50,18 +51,18 @@ class Connection(Recipient):
 
     def __init__(self, sock: socket.SocketType | SecureSocket, session: Session, parser: RequestParser) -> None:
         super().__init__()
-        self.sock = sock
+        self.sock: SharedField[socket.SocketType | SecureSocket] = sock
         self.receive = sock.recv
         self.send: Callable[[bytes | memoryview], int] = sock.send
-        self.session = session
+        self.session: SharedField[Session] = session
         self.parser = parser
-        self.unsent: deque[bytes] = deque()
+        self.unsent: SharedField[deque[bytes]] = deque()
         self.unsent_at = 0  #: bytes of the first piece that are sent already
         self.interest = READ
         self.ended = 0.0  #: after the end of its input: when its requests last made progress
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
-        self.partial_request = b""  #: an incomplete request that the lane has left
-        self.prefetched = b""  #: input that an I/O thread has read; it follows ``partial_request``
+        self.partial_request: SharedField[bytes] = b""  #: an incomplete request that the lane has left
+        self.prefetched: SharedField[bytes] = b""  #: input that an I/O thread has read; it follows ``partial_request``
         self.recall: Callable[[], None] | None = None  #: while an I/O thread has the socket: takes it back
 
     def duplicate(self) -> Sharing:

@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any, Final, NoReturn, TypeAlias, cast
 
 import trio
 
+from shardkv.extensions import SharedField
+
 from ..process.periodic import poll
 from .pem import trouble, why
 
@@ -85,14 +87,16 @@ class SecureSocket:
 
     def __init__(self, secure: ssl.SSLSocket, log: Say) -> None:
         self._secure = secure
-        self._records: Any = getattr(secure, "_sslobj", secure)  # the C object, without the checks in Python
+        self._records: SharedField[Any] = getattr(
+            secure, "_sslobj", secure
+        )  # the C object, without the checks in Python
         self._log = log
         self.fileno = secure.fileno
         self.getpeername = secure.getpeername
         self.getsockname = secure.getsockname
         self.setsockopt = secure.setsockopt
         #: called once after the handshake, before the first bytes are returned
-        self.on_established: Callable[[SecureSocket], None] | None = None
+        self.on_established: SharedField[Callable[[SecureSocket], None] | None] = None
 
     def peer_names(self, field: str) -> list[bytes]:
         """The first common name (``CN``) or the URIs (``URI``) of the peer's certificate, if it was verified."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import trio
 
+from shardkv.extensions import SharedField
 from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, Flushing, Sync
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
@@ -44,21 +45,21 @@ class AofWriter:
         held_up: Callable[[str, float], None],
     ) -> None:
         self.recorder = Recorder()
-        self.flushing = Flushing()
+        self.flushing: SharedField[Flushing] = Flushing()
         self.child_is_working: Callable[[], bool] = lambda: False
         #: in a cluster: the offset of the last write, and the point in the stream, to note after each write
-        self.position: Callable[[], tuple[int, ResumePoint | None]] | None = None
-        self.marks = MarkWriter()
-        self.checksum = RunningChecksum()
+        self.position: SharedField[Callable[[], tuple[int, ResumePoint | None]] | None] = None
+        self.marks: SharedField[MarkWriter] = MarkWriter()
+        self.checksum: SharedField[RunningChecksum] = RunningChecksum()
         self._config = config
-        self.state = state
+        self.state: SharedField[AofState] = state
         self._disk = disk
         self._log = log
         self._changed = changed
         self._on_fatal = on_fatal
         self._held_up = held_up
-        self.descriptor: int | None = None
-        self.unwritten: list[bytes] = []  #: what was recorded in earlier rounds
+        self.descriptor: SharedField[int | None] = None
+        self.unwritten: SharedField[list[bytes]] = []  #: what was recorded in earlier rounds
         self._retired: list[int] = []  #: old files awaiting a final fsync and close
 
     # ---- files

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from ...extensions import SharedField
 from ..nodes import NodeId
 
 
@@ -73,10 +74,10 @@ class AwaitCopies:
       that ``min-replicas-to-write`` would refuse.
     """
 
-    copies: tuple[Copy, ...] | None
+    copies: SharedField[tuple[Copy, ...] | None]
     serial: int
-    until: float
-    refusal: str = ""
+    until: SharedField[float]
+    refusal: SharedField[str] = ""
     abandon: bool = False
     gathering: bool = False
 

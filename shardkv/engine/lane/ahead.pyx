@@ -13,7 +13,7 @@ from .keyspace cimport first_key
 from .requests cimport Request
 
 cdef PyTypeObject *COLLECTION = <PyTypeObject *>Collection
-cdef Py_ssize_t DATA = field_offset(Collection, b"_data")
+cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
 
 cdef enum:
     WINDOW = 32  #: requests that the lane parses at once

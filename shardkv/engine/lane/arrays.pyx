@@ -29,12 +29,12 @@ cdef enum:
     REPLY_MOST = 1 << 20  #: bytes
 
 cdef PyObject *ARRAY = <PyObject *>ArrayValue
-cdef Py_ssize_t FIRSTS = field_offset(ArrayValue, b"firsts")
-cdef Py_ssize_t INDEXES = field_offset(ArrayValue, b"indexes")
-cdef Py_ssize_t CHUNKS = field_offset(ArrayValue, b"values")
-cdef Py_ssize_t COUNT = field_offset(ArrayValue, b"count")
-cdef Py_ssize_t SIZE = field_offset(ArrayValue, b"size")
-cdef Py_ssize_t CURSOR = field_offset(ArrayValue, b"cursor")
+cdef Py_ssize_t FIRSTS = field_offset(ArrayValue, b"firsts", b"array[int]")
+cdef Py_ssize_t INDEXES = field_offset(ArrayValue, b"indexes", b"list[array[int]]")
+cdef Py_ssize_t CHUNKS = field_offset(ArrayValue, b"values", b"list[list[bytes]]")
+cdef Py_ssize_t COUNT = field_offset(ArrayValue, b"count", b"int")
+cdef Py_ssize_t SIZE = field_offset(ArrayValue, b"size", b"int")
+cdef Py_ssize_t CURSOR = field_offset(ArrayValue, b"cursor", b"int")
 cdef Py_ssize_t CHUNK_MOST = CHUNK
 cdef object CURSOR_MOST = LLONG_MAX // 2
 #: Sums below this are exact, and printed without an exponent.

@@ -34,7 +34,7 @@ cdef extern from "cpython.h":
     bint PyDict_Next(PyObject *, Py_ssize_t *, PyObject **, PyObject **) noexcept
 
     # ---- ours (cpython.h)
-    Py_ssize_t field_offset(object type, const char *name) except -1
+    Py_ssize_t field_offset(object type, const char *name, const char *annotation) except -1
     PyObject *field_get(PyObject *, Py_ssize_t) noexcept
     void field_set(PyObject *, Py_ssize_t, object) noexcept
     int field_add(PyObject *, Py_ssize_t, long long) except -1

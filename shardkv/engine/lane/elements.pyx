@@ -38,7 +38,8 @@ CLASSES[<int>AS_LIST] = <PyObject *>ListValue
 CLASSES[<int>AS_SET] = CLASSES[<int>AS_INTSET] = <PyObject *>SetValue
 CLASSES[<int>AS_ZSET] = <PyObject *>ZSetValue
 CLASSES[<int>AS_HASH] = CLASSES[<int>AS_RECORD] = CLASSES[<int>AS_TIMED_HASH] = <PyObject *>HashValue
-cdef Py_ssize_t DATA = field_offset(Collection, b"_data"), COUNT = field_offset(Quicklist, b"count")
+cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
+cdef Py_ssize_t COUNT = field_offset(Quicklist, b"count", b"int")
 cdef long SPARSE = random_picks.SPARSE
 
 

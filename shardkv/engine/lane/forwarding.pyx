@@ -24,16 +24,23 @@ cdef enum:
     SPARE_MOST = 1024
 
 cdef Py_ssize_t REQUESTS_MOST = RUN_MAX, BYTES_MOST = RUN_BYTES
-cdef Py_ssize_t INDEX = field_offset(Database, b"index")
-cdef Py_ssize_t DB = field_offset(Session, b"db"), OUT = field_offset(Session, b"out")
-cdef Py_ssize_t MODE = field_offset(Session, b"mode")
+cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
+cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
+cdef Py_ssize_t OUT = field_offset(Session, b"out", b"list[bytes]")
+cdef Py_ssize_t MODE = field_offset(Session, b"mode", b"Mode")
 cdef object REDIRECTED = Mode.REDIRECTED, ENDPOINT = Mode.ENDPOINT
-cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking"), FORWARDED = field_offset(Session, b"forwarded")
-cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands"), LAST_COMMAND = field_offset(Session, b"last_command")
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked"), PLAIN = field_offset(Session, b"plain")
-cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane"), QUEUES_ON_LANE = field_offset(Session, b"queues_on_lane")
-cdef Py_ssize_t BLOCKED_DB = field_offset(Blocked, b"db"), BLOCKED_COMMAND = field_offset(Blocked, b"command")
-cdef Py_ssize_t BLOCKED_WORDS = field_offset(Blocked, b"words"), BLOCKED_SINCE = field_offset(Blocked, b"since")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
+cdef Py_ssize_t FORWARDED = field_offset(Session, b"forwarded", b"bool")
+cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands", b"int")
+cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
+cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
+cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane", b"bool")
+cdef Py_ssize_t QUEUES_ON_LANE = field_offset(Session, b"queues_on_lane", b"bool")
+cdef Py_ssize_t BLOCKED_DB = field_offset(Blocked, b"db", b"Database")
+cdef Py_ssize_t BLOCKED_COMMAND = field_offset(Blocked, b"command", b"Command")
+cdef Py_ssize_t BLOCKED_WORDS = field_offset(Blocked, b"words", b"list[bytes]")
+cdef Py_ssize_t BLOCKED_SINCE = field_offset(Blocked, b"since", b"int")
 
 #: ``Session.plain`` of a blocked client, until ``Session.refresh`` makes it False because something else has changed.
 cdef object UNREFRESHED = 0

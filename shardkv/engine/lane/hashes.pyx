@@ -18,7 +18,7 @@ from .keyspace cimport hit, miss, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, word
 
-cdef Py_ssize_t TIMES = field_offset(HashValue, b"_times")
+cdef Py_ssize_t TIMES = field_offset(HashValue, b"_times", b"Deadlines | None")
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
 cdef enum:

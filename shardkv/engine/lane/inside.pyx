@@ -40,8 +40,9 @@ cdef enum:
 cdef double PLAIN = 1e18
 cdef double EXACT = EXACT_SECONDS
 
-cdef Py_ssize_t ASKED = field_offset(Session, b"commands"), RESP3 = field_offset(Session, b"resp3")
-cdef Py_ssize_t SESSION = field_offset(Call, b"session")
+cdef Py_ssize_t ASKED = field_offset(Session, b"commands", b"int")
+cdef Py_ssize_t RESP3 = field_offset(Session, b"resp3", b"bool")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
 
 
 cdef list as_list(Word *words, int count):

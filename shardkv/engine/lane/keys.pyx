@@ -23,8 +23,8 @@ from .requests cimport Request, Word, clear_requests, integer, is_word, new_requ
 
 cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
 cdef long long LATEST = LLONG_MAX // 4
-cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied")
-cdef Py_ssize_t HIDDEN = field_offset(Database, b"hidden")
+cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied", b"bytearray")
+cdef Py_ssize_t HIDDEN = field_offset(Database, b"hidden", b"dict[int, bool]")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
     packs.ZSET: b"+zset\r\n",

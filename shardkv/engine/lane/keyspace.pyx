@@ -25,21 +25,21 @@ from ...keyspace.table.compact_pure import STAMP_MAX
 from ...values.hashes import HashValue
 from ...values.packs import Collection
 
-VALUES = field_offset(Database, b"values")
-DIRTY = field_offset(Database, b"dirty")
-cdef Py_ssize_t VOLATILE = field_offset(Database, b"volatile")
-cdef Py_ssize_t ACCESS = field_offset(Database, b"access")
-cdef Py_ssize_t SERVED = field_offset(Database, b"served")
-cdef Py_ssize_t CLOCK = field_offset(Database, b"clock")
-cdef Py_ssize_t NOW = field_offset(Database, b"now")
-cdef Py_ssize_t EXPIRING = field_offset(Database, b"expiring")
-cdef Py_ssize_t TALLY = field_offset(Database, b"tally")
-cdef Py_ssize_t USAGE = field_offset(Database, b"usage")
-cdef Py_ssize_t SIZE = field_offset(Database, b"size")
-cdef Py_ssize_t FILLED = field_offset(Database, b"filled")
-cdef Py_ssize_t PLACE = field_offset(Database, b"place")
-cdef Py_ssize_t LIVE = field_offset(Database, b"live")
-cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied")
+VALUES = field_offset(Database, b"values", b"list[KeyTable]")
+DIRTY = field_offset(Database, b"dirty", b"int")
+cdef Py_ssize_t VOLATILE = field_offset(Database, b"volatile", b"bytearray")
+cdef Py_ssize_t ACCESS = field_offset(Database, b"access", b"list[int]")
+cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
+cdef Py_ssize_t CLOCK = field_offset(Database, b"clock", b"int")
+cdef Py_ssize_t NOW = field_offset(Database, b"now", b"int")
+cdef Py_ssize_t EXPIRING = field_offset(Database, b"expiring", b"int")
+cdef Py_ssize_t TALLY = field_offset(Database, b"tally", b"Tally")
+cdef Py_ssize_t USAGE = field_offset(Database, b"usage", b"Usage | None")
+cdef Py_ssize_t SIZE = field_offset(Database, b"size", b"int")
+cdef Py_ssize_t FILLED = field_offset(Database, b"filled", b"int")
+cdef Py_ssize_t PLACE = field_offset(Database, b"place", b"array[int]")
+cdef Py_ssize_t LIVE = field_offset(Database, b"live", b"list[int]")
+cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied", b"bytearray")
 
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef Py_ssize_t SMALL_COLLECTION = SMALL

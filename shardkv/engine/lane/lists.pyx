@@ -17,8 +17,9 @@ from .keyspace cimport hit, miss, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word
 
-cdef Py_ssize_t NODES = field_offset(quicklist.Quicklist, b"nodes"), COUNT = field_offset(quicklist.Quicklist, b"count")
-cdef Py_ssize_t SIZE = field_offset(quicklist.Quicklist, b"size")
+cdef Py_ssize_t NODES = field_offset(quicklist.Quicklist, b"nodes", b"deque[Pack]")
+cdef Py_ssize_t COUNT = field_offset(quicklist.Quicklist, b"count", b"int")
+cdef Py_ssize_t SIZE = field_offset(quicklist.Quicklist, b"size", b"int")
 cdef long OVERHEAD = quicklist.OVERHEAD, NODE_BYTES = quicklist.NODE_BYTES
 
 

@@ -9,10 +9,14 @@ from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_intege
 from .requests cimport Request, Word
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels"), PATTERNS = field_offset(Session, b"patterns")
-cdef Py_ssize_t SHARD_CHANNELS = field_offset(Session, b"shard_channels"), USER = field_offset(Session, b"user")
-cdef Py_ssize_t SUBSCRIBED_BYTES = field_offset(Session, b"subscribed_bytes"), TRACKING = field_offset(Session, b"tracking")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted"), PLAIN = field_offset(Session, b"plain")
+cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels", b"dict[bytes, None]")
+cdef Py_ssize_t PATTERNS = field_offset(Session, b"patterns", b"dict[bytes, None]")
+cdef Py_ssize_t SHARD_CHANNELS = field_offset(Session, b"shard_channels", b"dict[bytes, None]")
+cdef Py_ssize_t USER = field_offset(Session, b"user", b"User | None")
+cdef Py_ssize_t SUBSCRIBED_BYTES = field_offset(Session, b"subscribed_bytes", b"int")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
 cdef long NAME = NAME_BYTES
 
 

@@ -59,13 +59,33 @@ cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_K
 cdef object NOT_SIMPLE = object()
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
-cdef Py_ssize_t INDEX = field_offset(Database, b"index")
-cdef Py_ssize_t DB = field_offset(Call, b"db"), EFFECTS = field_offset(Call, b"effects")
-cdef Py_ssize_t SCRIPT_RESP3 = field_offset(Call, b"script_resp3"), SESSION = field_offset(Call, b"session")
-cdef Py_ssize_t SCRIPT_DEBUG = field_offset(Session, b"script_debug"), KEPT = field_offset(Script, b"kept")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted")
-cdef Py_ssize_t SETTLED = field_offset(Script, b"settled")
-cdef Py_ssize_t[16] RUNNING_FIELDS = [field_offset(Running, name.encode()) for name in Running.__slots__]
+cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
+cdef Py_ssize_t DB = field_offset(Call, b"db", b"Database")
+cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects", b"Effects | None")
+cdef Py_ssize_t SCRIPT_RESP3 = field_offset(Call, b"script_resp3", b"bool | None")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
+cdef Py_ssize_t SCRIPT_DEBUG = field_offset(Session, b"script_debug", b"str")
+cdef Py_ssize_t KEPT = field_offset(Script, b"kept", b"bool")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t SETTLED = field_offset(Script, b"settled", b"bool | None")
+cdef Py_ssize_t[16] RUNNING_FIELDS = [
+    field_offset(Running, b"name", b"str"),
+    field_offset(Running, b"words", b"list[bytes]"),
+    field_offset(Running, b"session", b"Session"),
+    field_offset(Running, b"started", b"float"),
+    field_offset(Running, b"flags", b"ScriptFlags"),
+    field_offset(Running, b"read_only", b"bool"),
+    field_offset(Running, b"free", b"bool"),
+    field_offset(Running, b"direct", b"bool"),
+    field_offset(Running, b"wrote", b"bool"),
+    field_offset(Running, b"slot", b"int | None"),
+    field_offset(Running, b"starved", b"bool"),
+    field_offset(Running, b"killed", b"bool"),
+    field_offset(Running, b"library", b"Library | None"),
+    field_offset(Running, b"patient", b"bool"),
+    field_offset(Running, b"journal", b"Journal | None"),
+    field_offset(Running, b"strayed", b"bool"),
+]
 
 
 cdef inline object field(object owner, Py_ssize_t offset):
@@ -182,8 +202,14 @@ cdef class Launcher:
         self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
         self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
         self.could_take_over = engine.sharding.could_take_over
-        kind = Function if source == BY_NAME else Script
-        self.name_at, self.flags_at, self.handle_at = [field_offset(kind, name) for name in (b"name", b"flags", b"handle")]
+        if source == BY_NAME:
+            self.name_at = field_offset(Function, b"name", b"bytes")
+            self.flags_at = field_offset(Function, b"flags", b"ScriptFlags")
+            self.handle_at = field_offset(Function, b"handle", b"int")
+        else:
+            self.name_at = field_offset(Script, b"name", b"str")
+            self.flags_at = field_offset(Script, b"flags", b"ScriptFlags")
+            self.handle_at = field_offset(Script, b"handle", b"int")
         self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
         self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
 

@@ -26,18 +26,54 @@ cdef struct ClientSlots:
     Py_ssize_t query_pending, unsent, unsent_peak, waiting_bytes, last_command, user, resp3, library_name, library_version
     Py_ssize_t tracking, out
 
-cdef ClientSlots CLIENT = {name: field_offset(Session, name.encode()) for name in Session.__slots__}
+cdef ClientSlots CLIENT
+CLIENT.id = field_offset(Session, b"id", b"int")
+CLIENT.address = field_offset(Session, b"address", b"str")
+CLIENT.local_address = field_offset(Session, b"local_address", b"str")
+CLIENT.fd = field_offset(Session, b"fd", b"int")
+CLIENT.name = field_offset(Session, b"name", b"bytes")
+CLIENT.created = field_offset(Session, b"created", b"int")
+CLIENT.last_seen = field_offset(Session, b"last_seen", b"int")
+CLIENT.channels = field_offset(Session, b"channels", b"dict[bytes, None]")
+CLIENT.patterns = field_offset(Session, b"patterns", b"dict[bytes, None]")
+CLIENT.shard_channels = field_offset(Session, b"shard_channels", b"dict[bytes, None]")
+CLIENT.watching = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
+CLIENT.queue = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+CLIENT.query_pending = field_offset(Session, b"query_pending", b"int")
+CLIENT.unsent = field_offset(Session, b"unsent", b"int")
+CLIENT.unsent_peak = field_offset(Session, b"unsent_peak", b"int")
+CLIENT.waiting_bytes = field_offset(Session, b"waiting_bytes", b"int")
+CLIENT.last_command = field_offset(Session, b"last_command", b"str")
+CLIENT.user = field_offset(Session, b"user", b"User | None")
+CLIENT.resp3 = field_offset(Session, b"resp3", b"bool")
+CLIENT.library_name = field_offset(Session, b"library_name", b"bytes")
+CLIENT.library_version = field_offset(Session, b"library_version", b"bytes")
+CLIENT.tracking = field_offset(Session, b"tracking", b"Tracking | None")
+CLIENT.out = field_offset(Session, b"out", b"list[bytes]")
 #: What gives a client a letter in ``flags_of``, apart from waiting and subscriptions.
 cdef Py_ssize_t[FLAG_FIELDS] FLAGGED = [
-    field_offset(Session, name)
-    for name in b"is_replica is_primary postponed watch_broken close_after_reply unix_socket readonly no_evict no_touch imports".split()
+    field_offset(Session, b"is_replica", b"bool"),
+    field_offset(Session, b"is_primary", b"bool"),
+    field_offset(Session, b"postponed", b"bool"),
+    field_offset(Session, b"watch_broken", b"bool"),
+    field_offset(Session, b"close_after_reply", b"bool"),
+    field_offset(Session, b"unix_socket", b"bool"),
+    field_offset(Session, b"readonly", b"bool"),
+    field_offset(Session, b"no_evict", b"bool"),
+    field_offset(Session, b"no_touch", b"bool"),
+    field_offset(Session, b"imports", b"bool"),
 ]
 #: The parts of ``Session.names_bytes``.
-cdef Py_ssize_t[SIZE_FIELDS] SIZES = [field_offset(Session, name) for name in b"subscribed_bytes watched_bytes fieldsets_bytes".split()]
+cdef Py_ssize_t[SIZE_FIELDS] SIZES = [
+    field_offset(Session, b"subscribed_bytes", b"int"),
+    field_offset(Session, b"watched_bytes", b"int"),
+    field_offset(Session, b"fieldsets_bytes", b"int"),
+]
 cdef long BARE_SESSION = SESSION_BYTES, FEW_NAMES = FEW_NAMES_BYTES
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked")
-cdef Py_ssize_t DB = field_offset(Session, b"db"), CALL_DB = field_offset(Call, b"db")
-cdef Py_ssize_t IN_SCRIPT = field_offset(Call, b"in_script")
+cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
+cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
+cdef Py_ssize_t CALL_DB = field_offset(Call, b"db", b"Database")
+cdef Py_ssize_t IN_SCRIPT = field_offset(Call, b"in_script", b"bool")
 
 
 cdef inline bytes encoded(str text):

@@ -22,16 +22,20 @@ from .output cimport FALLBACK, add_reply, digits
 from .requests cimport Request, Turn
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t SESSION = field_offset(Call, b"session"), DB = field_offset(Session, b"db")
-cdef Py_ssize_t SERVED = field_offset(Database, b"served")
-cdef Py_ssize_t QUEUE = field_offset(Session, b"queue")
-cdef Py_ssize_t PLAIN = field_offset(Session, b"plain")
-cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted"), TRACKING = field_offset(Session, b"tracking")
-cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes")
-cdef Py_ssize_t WATCHING = field_offset(Session, b"watching"), WATCHED_BYTES = field_offset(Session, b"watched_bytes")
-cdef Py_ssize_t INDEX = field_offset(Database, b"index"), NOW = field_offset(Database, b"now")
-cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
+cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
+cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
+cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane", b"bool")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
+cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes", b"int")
+cdef Py_ssize_t WATCHING = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
+cdef Py_ssize_t WATCHED_BYTES = field_offset(Session, b"watched_bytes", b"int")
+cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
+cdef Py_ssize_t NOW = field_offset(Database, b"now", b"int")
+cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
 
 cdef object EXEC = TABLE["exec"], ENCODED = Encoded
 cdef object CLIENT_CACHING = TABLE["client|caching"], CLIENT_REPLY = TABLE["client|reply"]

@@ -24,7 +24,7 @@ from .keyspace cimport hit, miss, used
 from .output cimport DONE, FALLBACK, add_reply, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
 
-cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order")
+cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order", b"Pack | Order")
 cdef long SPARSE = random_picks.SPARSE
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
 

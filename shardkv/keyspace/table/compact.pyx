@@ -16,7 +16,7 @@ from libc.string cimport memcpy, memmove, memset
 
 from ...values import stream_nodes, streams
 from ...values.compact_buckets cimport CompactBuckets
-from ...values.fields cimport field_of, offset_of
+from ...values.fields cimport field_get, field_offset
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.order cimport Order

@@ -151,7 +151,7 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
 
 cdef Small small_form(object value):
     """The small form of a collection, or None for any other value."""
-    cdef PyObject *data = field_of(<PyObject *>value, DATA) if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else NULL
+    cdef PyObject *data = field_get(<PyObject *>value, DATA) if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else NULL
     return <Small>data if data != NULL and isinstance(<object>data, Small) else None
 
 

@@ -5,7 +5,8 @@ cdef enum:  # the effort of one call, in bytes that are copied
     KEY_EFFORT = 128
     TABLE_EFFORT = 512
 
-cdef Py_ssize_t NODE_DATA = offset_of(stream_nodes.Node, "data"), FEW_NODES = 4
+cdef Py_ssize_t NODE_DATA = field_offset(stream_nodes.Node, b"data", b"bytes | Buffer")
+cdef Py_ssize_t FEW_NODES = 4
 
 
 cdef struct Walk:
@@ -27,11 +28,11 @@ cdef void move_owned(OwnedBlock owner, Walk *walk) noexcept:
 
 cdef bint move_short_stream(object stream, Walk *walk) except -1:
     """False for a longer one, which moves in steps of its own."""
-    cdef list nodes = <list>field_of(<PyObject *>stream, NODES)
+    cdef list nodes = <list>field_get(<PyObject *>stream, NODES)
     if len(nodes) > FEW_NODES:
         return False
     for node in nodes:
-        data = <object>field_of(<PyObject *>node, NODE_DATA)
+        data = <object>field_get(<PyObject *>node, NODE_DATA)
         if isinstance(data, OwnedBlock):
             move_owned(<OwnedBlock>data, walk)
     return True

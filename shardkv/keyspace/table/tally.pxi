@@ -63,10 +63,14 @@ cdef class Tally:
 cdef Tally DISOWNED = Tally()
 
 cdef PyObject *STREAM = <PyObject *>streams.StreamValue
-cdef Py_ssize_t DATA = offset_of(Collection, "_data"), TIMES = offset_of(HashValue, "_times")
-cdef Py_ssize_t ORDER = offset_of(ZSetValue, "_order"), LIST_SIZE = offset_of(Quicklist, "size")
-cdef Py_ssize_t NODES = offset_of(streams.StreamValue, "nodes"), HELD = offset_of(streams.StreamValue, "_held")
-cdef Py_ssize_t GROUPS = offset_of(streams.StreamValue, "groups"), PRODUCERS = offset_of(streams.StreamValue, "producers")
+cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
+cdef Py_ssize_t TIMES = field_offset(HashValue, b"_times", b"Deadlines | None")
+cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order", b"Pack | Order")
+cdef Py_ssize_t LIST_SIZE = field_offset(Quicklist, b"size", b"int")
+cdef Py_ssize_t NODES = field_offset(streams.StreamValue, b"nodes", b"list[Node]")
+cdef Py_ssize_t HELD = field_offset(streams.StreamValue, b"_held", b"int")
+cdef Py_ssize_t GROUPS = field_offset(streams.StreamValue, b"groups", b"dict[bytes, Group]")
+cdef Py_ssize_t PRODUCERS = field_offset(streams.StreamValue, b"producers", b"Producers | None")
 cdef int64_t COLLECTION_BYTES = OBJECT_BYTES, TEXT_BYTES = TEXT, BUFFER_BYTES = object_weight(bytearray(), None)
 cdef int64_t HOLE_BYTES = HOLE_MAX, STREAM_BYTES = streams.OVERHEAD, NODE_BYTES = streams.NODE_OVERHEAD
 
@@ -80,19 +84,19 @@ cdef int64_t quick_weight(PyObject *value) except? -1:
     if kind == <PyObject *>bytearray:
         return buffer_room(value) + BUFFER_BYTES + min(len(<bytearray>value) // 8, HOLE_BYTES)
     if kind == STREAM:
-        if len(<object>field_of(value, GROUPS)) or field_of(value, PRODUCERS) != <PyObject *>None:
+        if len(<object>field_get(value, GROUPS)) or field_get(value, PRODUCERS) != <PyObject *>None:
             return -1
-        return STREAM_BYTES + NODE_BYTES * len(<object>field_of(value, NODES)) + <int64_t><object>field_of(value, HELD) * 17 // 16
+        return STREAM_BYTES + NODE_BYTES * len(<object>field_get(value, NODES)) + <int64_t><object>field_get(value, HELD) * 17 // 16
     if kind == <PyObject *>LIST:
-        data = field_of(value, DATA)
-        return COLLECTION_BYTES + <int64_t><object>field_of(data, LIST_SIZE) if type_of(data) == <PyObject *>QUICKLIST else -1
+        data = field_get(value, DATA)
+        return COLLECTION_BYTES + <int64_t><object>field_get(data, LIST_SIZE) if type_of(data) == <PyObject *>QUICKLIST else -1
     if not (kind == <PyObject *>SET or kind == <PyObject *>ZSET or kind == <PyObject *>HASH):
         return -1
-    data = field_of(value, DATA)
-    if type_of(data) != <PyObject *>CompactBuckets or (kind == <PyObject *>HASH and field_of(value, TIMES) != <PyObject *>None):
+    data = field_get(value, DATA)
+    if type_of(data) != <PyObject *>CompactBuckets or (kind == <PyObject *>HASH and field_get(value, TIMES) != <PyObject *>None):
         return -1
     cdef int64_t weight = COLLECTION_BYTES + (<CompactBuckets>data).size.bytes
-    return weight + (<Order>field_of(value, ORDER)).held.bytes if kind == <PyObject *>ZSET else weight
+    return weight + (<Order>field_get(value, ORDER)).held.bytes if kind == <PyObject *>ZSET else weight
 
 
 cdef inline void record_weight(KeyTable table, Entry *entry, int64_t weight) noexcept:

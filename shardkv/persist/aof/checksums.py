@@ -12,6 +12,8 @@ from typing import Final, NamedTuple
 
 from xxhash import xxh3_64
 
+from ...extensions import SharedField
+
 _ANNOTATION: Final = b"#C:%d:%08x\r\n"
 #: The annotation is no longer than this.
 ANNOTATION_MAX: Final = 40
@@ -32,8 +34,11 @@ class RunningChecksum:
 
     __slots__ = ("_hash", "_length", "before")
 
+    _hash: SharedField[xxh3_64]
+    _length: SharedField[int]
+
     def __init__(self, before: Checksum | None = None) -> None:
-        self.before = before or Checksum()
+        self.before: SharedField[Checksum] = before or Checksum()
         self._hash, self._length = xxh3_64(), 0
 
     def add(self, data: bytes) -> None:

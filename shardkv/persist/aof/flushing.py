@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
+from ...extensions import SharedField
+
 ALWAYS: Final = "always"
 EVERYSEC: Final = "everysec"
 
@@ -35,9 +37,9 @@ class Sync(Enum):
 class Flushing:
     """How much of one file is written and fsynced."""
 
-    size: int = 0  #: written
+    size: SharedField[int] = 0  #: written
     synced: int = 0  #: on disk
-    syncing: bool = False  #: a background fsync is running
+    syncing: SharedField[bool] = False  #: a background fsync is running
     delayed: int = 0  #: writes that could not wait any longer
     _aim: int = 0  #: the size that the background fsync covers
     _last: float = 0.0  #: when it started

@@ -16,6 +16,8 @@ from __future__ import annotations
 import re
 from typing import Final, NamedTuple
 
+from ...extensions import SharedField
+
 MARK: Final = re.compile(rb"#W:(\d{1,18})\r\n|#R:(?:([0-9a-zA-Z]{40}):(\d{1,18}):(\d{1,9}))?\r\n")
 
 
@@ -38,8 +40,8 @@ class MarkWriter:
     __slots__ = ("stream", "written")
 
     def __init__(self) -> None:
-        self.written = 0
-        self.stream: tuple[str, int] | tuple[()] | None = None  #: its id and database; None: nothing yet
+        self.written: SharedField[int] = 0
+        self.stream: SharedField[tuple[str, int] | tuple[()] | None] = None  #: its id and database; None: nothing yet
 
     def marks(self, written: int, point: ResumePoint | None) -> bytes:
         """The annotations that follow all commands so far; empty if the earlier ones still hold."""

@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Final
 
 from hiredis import pack_command
 
+from ...extensions import SharedField
+
 if TYPE_CHECKING:
     from ...keyspace.database import Database
 
@@ -61,8 +63,8 @@ class Recorder:
     __slots__ = ("_stamped", "database", "pieces")
 
     def __init__(self) -> None:
-        self.pieces: list[bytes] = []
-        self.database = -1  #: the one that is selected in the file; -1: unknown
+        self.pieces: SharedField[list[bytes]] = []
+        self.database: SharedField[int] = -1  #: the one that is selected in the file; -1: unknown
         self._stamped = 0
 
     def __bool__(self) -> bool:

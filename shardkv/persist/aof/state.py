@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from ...extensions import SharedField
 from .backup import BackupPort
 
 #: After this many consecutive failures, rewrites back off: one minute, then doubling.
@@ -26,7 +27,7 @@ class AofState:
     rewrite_ok: bool = True
     failures: int = 0  #: consecutive failed rewrites
     last_copied: int = 0  #: bytes copied on write by the last one
-    size: int = 0  #: of all its files
+    size: SharedField[int] = 0  #: of all its files
     base_size: int = 0  #: the size after the last rewrite
     buffered: int = 0  #: bytes that are not written yet
     syncing: bool = False

@@ -21,7 +21,7 @@ from ...values.packs import LONGEST_MAX, ROWS_MAX
 from ...values.quicklist import node_limits
 from ...values.stream_nodes import Node
 from ...values.streams import StreamValue
-from ...values.fields cimport offset_of, set_field
+from ...values.fields cimport field_offset, field_set
 
 if sys.byteorder != "little":
     raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
@@ -35,24 +35,24 @@ cdef PyTypeObject *STREAM = <PyTypeObject *>StreamValue
 cdef PyTypeObject *NODE = <PyTypeObject *>Node
 cdef PyTypeObject *LISTPACK = <PyTypeObject *>Listpack
 
-cdef Py_ssize_t STREAM_NODES = offset_of(StreamValue, "nodes")
-cdef Py_ssize_t STREAM_GROUPS = offset_of(StreamValue, "groups")
-cdef Py_ssize_t STREAM_PRODUCERS = offset_of(StreamValue, "producers")
-cdef Py_ssize_t STREAM_HELD = offset_of(StreamValue, "_held")
-cdef Py_ssize_t STREAM_TOP = offset_of(StreamValue, "_top")
-cdef Py_ssize_t STREAM_RADIX = offset_of(StreamValue, "_radix")
-cdef Py_ssize_t STREAM_LENGTH = offset_of(StreamValue, "length")
-cdef Py_ssize_t STREAM_LAST = offset_of(StreamValue, "last_id")
-cdef Py_ssize_t STREAM_FIRST = offset_of(StreamValue, "first_id")
-cdef Py_ssize_t STREAM_GONE = offset_of(StreamValue, "max_deleted_id")
-cdef Py_ssize_t STREAM_ADDED = offset_of(StreamValue, "entries_added")
-cdef Py_ssize_t NODE_FIRST = offset_of(Node, "first")
-cdef Py_ssize_t NODE_LAST = offset_of(Node, "last")
-cdef Py_ssize_t NODE_FIELDS = offset_of(Node, "fields")
-cdef Py_ssize_t NODE_COUNT = offset_of(Node, "count")
-cdef Py_ssize_t NODE_GONE = offset_of(Node, "deleted")
-cdef Py_ssize_t NODE_DATA = offset_of(Node, "data")
-cdef Py_ssize_t NODE_SIZE = offset_of(Node, "size")
+cdef Py_ssize_t STREAM_NODES = field_offset(StreamValue, b"nodes", b"list[Node]")
+cdef Py_ssize_t STREAM_GROUPS = field_offset(StreamValue, b"groups", b"dict[bytes, Group]")
+cdef Py_ssize_t STREAM_PRODUCERS = field_offset(StreamValue, b"producers", b"Producers | None")
+cdef Py_ssize_t STREAM_HELD = field_offset(StreamValue, b"_held", b"int")
+cdef Py_ssize_t STREAM_TOP = field_offset(StreamValue, b"_top", b"int | None")
+cdef Py_ssize_t STREAM_RADIX = field_offset(StreamValue, b"_radix", b"int | None")
+cdef Py_ssize_t STREAM_LENGTH = field_offset(StreamValue, b"length", b"int")
+cdef Py_ssize_t STREAM_LAST = field_offset(StreamValue, b"last_id", b"int")
+cdef Py_ssize_t STREAM_FIRST = field_offset(StreamValue, b"first_id", b"int")
+cdef Py_ssize_t STREAM_GONE = field_offset(StreamValue, b"max_deleted_id", b"int")
+cdef Py_ssize_t STREAM_ADDED = field_offset(StreamValue, b"entries_added", b"int")
+cdef Py_ssize_t NODE_FIRST = field_offset(Node, b"first", b"int")
+cdef Py_ssize_t NODE_LAST = field_offset(Node, b"last", b"int")
+cdef Py_ssize_t NODE_FIELDS = field_offset(Node, b"fields", b"tuple[bytes, ...]")
+cdef Py_ssize_t NODE_COUNT = field_offset(Node, b"count", b"int")
+cdef Py_ssize_t NODE_GONE = field_offset(Node, b"deleted", b"int")
+cdef Py_ssize_t NODE_DATA = field_offset(Node, b"data", b"bytes | Buffer")
+cdef Py_ssize_t NODE_SIZE = field_offset(Node, b"size", b"int")
 
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
@@ -245,15 +245,15 @@ cdef object read_stream(Source *source):
             return None
         number = number_of(&id)
         before, node = node, PyType_GenericAlloc(NODE, 0)
-        set_field(<PyObject *>node, NODE_FIRST, number)
-        set_field(<PyObject *>node, NODE_LAST, number)
-        set_field(<PyObject *>node, NODE_FIELDS, ())
-        set_field(<PyObject *>node, NODE_COUNT, present)
-        set_field(<PyObject *>node, NODE_GONE, gone)
-        set_field(<PyObject *>node, NODE_DATA, pack)
-        set_field(<PyObject *>node, NODE_SIZE, text.size)
+        field_set(<PyObject *>node, NODE_FIRST, number)
+        field_set(<PyObject *>node, NODE_LAST, number)
+        field_set(<PyObject *>node, NODE_FIELDS, ())
+        field_set(<PyObject *>node, NODE_COUNT, present)
+        field_set(<PyObject *>node, NODE_GONE, gone)
+        field_set(<PyObject *>node, NODE_DATA, pack)
+        field_set(<PyObject *>node, NODE_SIZE, text.size)
         if before is not None:
-            set_field(<PyObject *>before, NODE_LAST, number - 1)  # at most
+            field_set(<PyObject *>before, NODE_LAST, number - 1)  # at most
         found.append(node)
         entries += present
         held += text.size
@@ -265,19 +265,19 @@ cdef object read_stream(Source *source):
     if not read_length(source, &added) or not read_length(source, &groups) or groups:
         return None
     number = number_of(&last)
-    set_field(<PyObject *>node, NODE_LAST, number)  # at most
+    field_set(<PyObject *>node, NODE_LAST, number)  # at most
     made = PyType_GenericAlloc(STREAM, 0)
-    set_field(<PyObject *>made, STREAM_NODES, found)
-    set_field(<PyObject *>made, STREAM_GROUPS, {})
-    set_field(<PyObject *>made, STREAM_PRODUCERS, None)
-    set_field(<PyObject *>made, STREAM_HELD, held)
-    set_field(<PyObject *>made, STREAM_TOP, None if entries else 0)
-    set_field(<PyObject *>made, STREAM_RADIX, None)
-    set_field(<PyObject *>made, STREAM_LENGTH, entries)
-    set_field(<PyObject *>made, STREAM_LAST, number)
-    set_field(<PyObject *>made, STREAM_FIRST, number_of(&first))
-    set_field(<PyObject *>made, STREAM_GONE, number_of(&id))
-    set_field(<PyObject *>made, STREAM_ADDED, added)
+    field_set(<PyObject *>made, STREAM_NODES, found)
+    field_set(<PyObject *>made, STREAM_GROUPS, {})
+    field_set(<PyObject *>made, STREAM_PRODUCERS, None)
+    field_set(<PyObject *>made, STREAM_HELD, held)
+    field_set(<PyObject *>made, STREAM_TOP, None if entries else 0)
+    field_set(<PyObject *>made, STREAM_RADIX, None)
+    field_set(<PyObject *>made, STREAM_LENGTH, entries)
+    field_set(<PyObject *>made, STREAM_LAST, number)
+    field_set(<PyObject *>made, STREAM_FIRST, number_of(&first))
+    field_set(<PyObject *>made, STREAM_GONE, number_of(&id))
+    field_set(<PyObject *>made, STREAM_ADDED, added)
     return made
 
 

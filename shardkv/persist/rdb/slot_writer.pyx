@@ -36,7 +36,7 @@ from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
 from . import list_codec, stream_codec
 from .codecs import encode_value
-from ...values.fields cimport field_of, offset_of
+from ...values.fields cimport field_get, field_offset
 from .lzf import compress
 
 if sys.byteorder != "little":
@@ -60,10 +60,10 @@ cdef PyObject *ZSET = <PyObject *>ZSetValue
 cdef PyObject *STREAM = <PyObject *>StreamValue
 cdef PyObject *LISTPACK = <PyObject *>Listpack
 
-cdef Py_ssize_t DATA = offset_of(Collection, "_data")
-cdef Py_ssize_t TIMES = offset_of(HashValue, "_times")
-cdef Py_ssize_t ORDER = offset_of(ZSetValue, "_order")
-cdef Py_ssize_t NODE_DATA = offset_of(Node, "data")
+cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
+cdef Py_ssize_t TIMES = field_offset(HashValue, b"_times", b"Deadlines | None")
+cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order", b"Pack | Order")
+cdef Py_ssize_t NODE_DATA = field_offset(Node, b"data", b"bytes | Buffer")
 
 cdef enum:
     # types and opcodes, as in opcodes.py
@@ -234,16 +234,16 @@ cdef inline int put_piece(Sheet *out, large.Text text, bint compressed) except -
 
 cdef int large_type(PyObject *value) noexcept:
     """The type of a hash, set or sorted set, or BY_PYTHON."""
-    if kind_of(field_of(value, DATA)) != <PyObject *>large.CompactBuckets:
+    if kind_of(field_get(value, DATA)) != <PyObject *>large.CompactBuckets:
         return BY_PYTHON
     if kind_of(value) == HASH:
-        return TYPE_HASH if field_of(value, TIMES) == Py_None else BY_PYTHON
+        return TYPE_HASH if field_get(value, TIMES) == Py_None else BY_PYTHON
     return TYPE_SET if kind_of(value) == SET else TYPE_ZSET_2
 
 
 cdef bint put_rows(Sheet *out, PyObject *value, Py_ssize_t part, bint compressed) except -1:
     """Write one bucket of a large hash or set, or one block of a sorted set. False if there is no such part."""
-    cdef PyObject *data = field_of(value, ORDER if kind_of(value) == ZSET else DATA)
+    cdef PyObject *data = field_get(value, ORDER if kind_of(value) == ZSET else DATA)
     cdef large.Bucket *bucket
     cdef Block *block
     cdef Py_ssize_t place
@@ -399,7 +399,7 @@ cdef int put_key_of_node(Sheet *out, object id) except -1:
 
 cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except -1:
     """Write a node's entries as Redis's listpack; False if it must be left to Python."""
-    cdef PyObject *data = field_of(<PyObject *>node, NODE_DATA)
+    cdef PyObject *data = field_get(<PyObject *>node, NODE_DATA)
     cdef object first = node.first
     cdef tuple fields = node.fields
     cdef uint64_t sequence = PyLong_AsUnsignedLongLongMask(first)
@@ -501,7 +501,7 @@ cdef class Writer:
             yield None
 
     cdef int put_large(self, PyObject *value) except -1:
-        cdef PyObject *data = field_of(value, DATA)
+        cdef PyObject *data = field_get(value, DATA)
         cdef Py_ssize_t part = 0
         put_length(&self.out, (<large.CompactBuckets>data).count)
         if (<large.CompactBuckets>data).size.bytes > STEP_BYTES:

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 from ...cluster.proxy.waiting import Timeout
 from ...declaration.flags import Flags
 from ...errors import ReplyError
+from ...extensions import SharedField
 from ...resp.encoder import respond
 from ...resp.replies import NO_REPLY
 from ...values.streams import StreamValue
@@ -123,12 +124,12 @@ class BlockedClients:
         self._statistics = statistics
         self._access = access
         self._blocked: dict[Session, Blocked] = {}
-        self._by_key: dict[Place, Waiters] = {}
+        self._by_key: SharedField[dict[Place, Waiters]] = {}
         self.timed = 0  #: clients that have a timeout
         self.group_readers: dict[Place, int] = {}  #: clients in XREADGROUP, which the deletion of their key unblocks
         self._begun = 0  #: a sequence number that orders equal deadlines
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
-        self.ready: dict[Place, None] = {}
+        self.ready: SharedField[dict[Place, None]] = {}
         self.deferred: dict[Place, None] = {}  #: ready, but their next client waits for a locked key
         self.on_lane: FastWaits | None = None
         self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed

@@ -14,6 +14,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from ...declaration.flags import Flags
+from ...extensions import SharedField
 from ...pubsub.channels import ChannelKind, Channels
 from ...pubsub.field_events import field_messages
 from ...pubsub.notify import Wanted, event_channel, key_channel, wanted
@@ -69,11 +70,12 @@ class Messages:
         self._call = call
         self._sessions = sessions
         self._interests = interests
-        self.channels: Channels[Session] = Channels()
-        self.tracking = InvalidationTable()
-        self.wanted: Wanted | None = None
+        self.channels: SharedField[Channels[Session]] = Channels()
+        self.tracking: SharedField[InvalidationTable] = InvalidationTable()
+        self.wanted: SharedField[Wanted | None] = None
         self.is_sentinel = False  #: the node's own ports answer Sentinel clients
-        self.held: Session | None = None  #: the running client, if messages are deferred until after its reply
+        #: the running client, if messages are deferred until after its reply
+        self.held: SharedField[Session | None] = None
         self._late: list[bytes] = []
         self._invalid: list[bytes] = []  #: invalidations come last
         self._outer: Session | None = None  #: the client whose command unblocked the one being served

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 
+from ...extensions import SharedField
 from ...keyspace.database import Database
 from ...keyspace.slots import key_slot
 from ..session import NAME_BYTES, Session
@@ -17,7 +18,7 @@ class Watches:
 
     def __init__(self, observed: ObservedKeys) -> None:
         self._observed = observed
-        self._by_key: dict[tuple[int, bytes], dict[Session, None]] = {}
+        self._by_key: SharedField[dict[tuple[int, bytes], dict[Session, None]]] = {}
 
     @property
     def clients(self) -> int:

@@ -11,6 +11,7 @@ from ...cluster.nodes import FAIL
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
 from ...config import Config
 from ...errors import ReplyError
+from ...extensions import SharedField
 from ...keyspace.database import Database
 from ...replication.history import History
 from ...replication.primary import Primary, Replica, Rules
@@ -67,7 +68,7 @@ class Downstream:
         self.quorum_acks = QuorumAcks(names.look_up)
         #: called when a replica has come, gone or fallen behind, so that the in-sync set changes without delay
         self.copies_changed: Callable[[], None] = lambda: None
-        self._asked = False  #: GETACK was sent after the last write
+        self._asked: SharedField[bool] = False  #: GETACK was sent after the last write
         self._sink = propagation.stream_sink = self.feed
 
     def new_id(self) -> str:

@@ -17,6 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Final, Generic, TypeVar
 
 from ...cluster.quorum.in_sync import AwaitCopies
+from ...extensions import SharedField
 from .quorum_acks import QuorumAcks
 
 #: In place of an offset: the output need not wait.
@@ -29,8 +30,8 @@ class Recipient:
     __slots__ = ("awaits", "held")
 
     def __init__(self) -> None:
-        self.held = 0  #: bytes of its output in the queue
-        self.awaits = 0  #: the offset that the last of them wait for
+        self.held: SharedField[int] = 0  #: bytes of its output in the queue
+        self.awaits: SharedField[int] = 0  #: the offset that the last of them wait for
 
 
 class ReadReply(bytes):

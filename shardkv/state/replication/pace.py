@@ -14,6 +14,8 @@ from dataclasses import dataclass
 from math import inf
 from typing import Final
 
+from ...extensions import SharedField
+
 PACE: Final = 0.02
 #: A verdict takes two looks this far apart. The primary reads its sockets in between, so it does not blame a replica
 #: for a stall of its own.
@@ -24,16 +26,16 @@ SECOND_LOOK: Final = 0.002
 class Acked:
     """The progress of one copy."""
 
-    offset: int = -1
-    moved: float = 0.0
+    offset: SharedField[int] = -1
+    moved: SharedField[float] = 0.0
     """When it last made progress or was fully caught up."""
-    target: int = -1
-    passed: float = inf
+    target: SharedField[int] = -1
+    passed: SharedField[float] = inf
     """When another copy reached ``target``; infinite if this one has reached it too."""
-    look_at: float = inf
-    looks: int = 0
+    look_at: SharedField[float] = inf
+    looks: SharedField[int] = 0
     """When ``look`` is due, and how often it has found the copy short of this target."""
-    slow_at: float = -inf
+    slow_at: SharedField[float] = -inf
     """When it was last found to be behind."""
     close_since: float = inf
     """Since when it has been close to the primary's offset (``QuorumAcks.states``)."""

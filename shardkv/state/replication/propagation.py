@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, TypeAlias
 
 from hiredis import Reader
 
+from ...extensions import SharedField
 from ...keyspace.database import Database
 from ...persist.aof.records import Recorder
 from ...replication.history import History
@@ -53,15 +54,16 @@ class Propagation:
         self._history = history
         self._databases = databases
         self.sinks: list[Sink] = []
-        self.listeners: list[Sink] = []  #: the sinks that also get PUBLISH
-        self.stream_sink: Sink | None = None  #: the one that feeds the replication stream
-        self.recorder: Recorder | None = None  #: the AOF's, if its ``take`` is among the sinks
+        self.listeners: SharedField[list[Sink]] = []  #: the sinks that also get PUBLISH
+        self.stream_sink: SharedField[Sink | None] = None  #: the one that feeds the replication stream
+        self.recorder: SharedField[Recorder | None] = None  #: the AOF's, if its ``take`` is among the sinks
         #: optional functions of sinks, for many encoded commands in one database
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
-        self.audience = EVERYBODY  #: the current targets; see redis.set_repl
-        self.diverges = False  #: a script has used that, so the AOF and the stream may have different writes
+        self.audience: SharedField[int] = EVERYBODY  #: the current targets; see redis.set_repl
+        #: a script has used that, so the AOF and the stream may have different writes
+        self.diverges: SharedField[bool] = False
         #: database number, command and targets
-        self.pending: list[tuple[int, list[bytes], int]] = []
+        self.pending: SharedField[list[tuple[int, list[bytes], int]]] = []
 
     def send_deletions(self, database: Database, keys: Sequence[bytes], *, lazily: bool) -> None:
         """Propagate the deletion of expired or evicted keys at once."""

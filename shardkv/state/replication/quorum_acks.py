@@ -15,6 +15,7 @@ from math import inf
 from typing import Final
 
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
+from ...extensions import SharedField
 from .key_scopes import LookUp
 from .pace import PACE, Acked, compare
 from .recent_writes import RecentWrites
@@ -32,14 +33,15 @@ class QuorumAcks:
     __slots__ = ("_awaited", "_copies", "_looks", "holds", "order", "recent", "released", "written")
 
     def __init__(self, look_up: LookUp) -> None:
-        self.order = _OPEN  #: the latest instruction from the cluster
-        self.holds = False  #: new replies may have to wait. While key commands are refused, none can expose a write
-        self._copies: dict[Copy, Acked] = {}
-        self._awaited: list[Acked] = []  #: those of the order's copies
+        self.order: SharedField[AwaitCopies] = _OPEN  #: the latest instruction from the cluster
+        #: new replies may have to wait. While key commands are refused, none can expose a write
+        self.holds: SharedField[bool] = False
+        self._copies: SharedField[dict[Copy, Acked]] = {}
+        self._awaited: SharedField[list[Acked]] = []  #: those of the order's copies
         self._looks = deque([(-inf, 0)])  #: the recent values of ``written``, each with when ``states`` first saw it
-        self.recent = RecentWrites(look_up)
-        self.written = 0
-        self.released = 0  #: no reply has exposed writes beyond this offset
+        self.recent: SharedField[RecentWrites] = RecentWrites(look_up)
+        self.written: SharedField[int] = 0
+        self.released: SharedField[int] = 0  #: no reply has exposed writes beyond this offset
 
     @property
     def waits(self) -> bool:

@@ -17,6 +17,7 @@ from typing import Final
 
 from hiredis import Reader
 
+from ...extensions import SharedField
 from ...replication.stream import GETACK
 from .key_scopes import LookUp, changed_by, keys_in
 
@@ -33,9 +34,10 @@ class RecentWrites:
 
     def __init__(self, look_up: LookUp) -> None:
         self.look_up = look_up
-        self.floor = 0  #: any key may have been written up to this offset
-        self.table = array("q")  #: empty until it is needed
-        self.unparsed: deque[tuple[int, bytes]] = deque()  #: whole commands, each with the offset after its last write
+        self.floor: SharedField[int] = 0  #: any key may have been written up to this offset
+        self.table: SharedField[array[int]] = array("q")  #: empty until it is needed
+        #: whole commands, each with the offset after its last write
+        self.unparsed: SharedField[deque[tuple[int, bytes]]] = deque()
 
     def begin(self, offset: int) -> None:
         """Forget all writes: any key may have been written up to this offset."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from ...extensions import SharedField
 from ...resp.parser import RequestParser
 from ..session import Session
 
@@ -26,25 +27,25 @@ class Upstream:
     )
 
     def __init__(self, session: Session, probe: bytes) -> None:
-        self.session = session
+        self.session: SharedField[Session] = session
         session.reply_off = True
         session.refresh()
         self.probe = probe  #: see ``RequestParser``
         self.ack_wanted = False
-        self.fsynced: int | None = None  #: a recent ``Transport.aof_offset``, for the compiled rounds
+        self.fsynced: SharedField[int | None] = None  #: a recent ``Transport.aof_offset``, for the compiled rounds
         self.restart()
 
     def restart(self) -> None:
         """Discard unapplied data: a new link sends them again."""
         self.parser = RequestParser(probe=self.probe)
-        self.half = b""  #: the start of a request that the lane will apply
+        self.half: SharedField[bytes] = b""  #: the start of a request that the lane will apply
         self.raw: list[bytes] = []  #: bytes given to the parser and not applied yet
-        self.raw_size = 0
+        self.raw_size: SharedField[int] = 0
         self.awaits_exec = False  #: ``raw`` is not parsed: it begins a long transaction that the lane will apply
         self.held: list[list[bytes]] = []  #: an unfinished transaction, or requests received during a pause
-        self.paused = False  #: ``held`` waits for the end of a pause
+        self.paused: SharedField[bool] = False  #: ``held`` waits for the end of a pause
         self.announced = False  #: the primary has been told which copy this is
-        self.received = 0  #: bytes since the link came up
+        self.received: SharedField[int] = 0  #: bytes since the link came up
 
     @property
     def unapplied(self) -> int:

@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
+from ...extensions import SharedField
 from ...keyspace.slots import key_slot
 from ..readiness import Objection, Readiness
 from ..session import Session
@@ -82,7 +83,7 @@ class Locks:
         #: the keys that are reserved for a client that blocks through another node, each with that client's token
         self.turns: dict[bytes, bytes] = {}
         self.queue: list[Claim] = []
-        self.changed = False  #: ``advance`` may have something to do
+        self.changed: SharedField[bool] = False  #: ``advance`` may have something to do
         self.stepping = False  #: the running command is a step of a transaction
 
     # ---- taking and freeing

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from ...declaration.spec import CommandStats
+from ...extensions import SharedField
 from ...resp.info_text import one_word
 
 #: INFO keeps this many samples of each rate, one every 100 ms, as Redis does.
@@ -45,9 +46,9 @@ class Rate:
 class Stats:
     """The counters of INFO stats, since the start or CONFIG RESETSTAT."""
 
-    hits: int = 0
-    misses: int = 0
-    commands: int = 0
+    hits: SharedField[int] = 0
+    misses: SharedField[int] = 0
+    commands: SharedField[int] = 0
     connections: int = 0
     rejected_connections: int = 0
     expired: int = 0
@@ -61,8 +62,8 @@ class Stats:
     defrag_key_hits: int = 0
     defrag_key_misses: int = 0
     defrag_ms: int = 0
-    bytes_in: int = 0
-    bytes_out: int = 0
+    bytes_in: SharedField[int] = 0
+    bytes_out: SharedField[int] = 0
     protocol_faults: int = 0
     unexpected_errors: int = 0
     error_replies: int = 0
@@ -70,12 +71,12 @@ class Stats:
     query_limit_disconnections: int = 0
     evicted_clients: int = 0
     peak_output: int = 0
-    replication_bytes_in: int = 0
-    replication_bytes_out: int = 0
-    reads: int = 0
-    writes: int = 0
-    threaded_reads: int = 0
-    threaded_writes: int = 0
+    replication_bytes_in: SharedField[int] = 0
+    replication_bytes_out: SharedField[int] = 0
+    reads: SharedField[int] = 0
+    writes: SharedField[int] = 0
+    threaded_reads: SharedField[int] = 0
+    threaded_writes: SharedField[int] = 0
     by_command: defaultdict[str, CommandStats] = field(default_factory=lambda: defaultdict(CommandStats))
     errors: dict[str, int] = field(default_factory=dict)
     commands_rate: Rate = field(default_factory=Rate)

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import Final, Self, TypeAlias
 
 from ...errors import WrongType
+from ...extensions import SharedField
 from ...module import Context, Malformed, Reader, ReplyError, Value, Writer
 from . import payload
 from .aggregation import Aggregator
@@ -32,15 +33,17 @@ class Series(Value, name="TSDB-TYPE", version=8):
 
     __slots__ = ("ignore_time", "ignore_value", "labels", "policy", "rules", "source", "timeline")
 
+    ignore_time: SharedField[int]
+
     dump_version = 12
 
     def __init__(self, timeline: Timeline) -> None:
-        self.timeline = timeline
+        self.timeline: SharedField[Timeline] = timeline
         self.labels: Labels = ()
         self.policy = ""
         self.ignore_time, self.ignore_value = 0, 0.0
         self.source: bytes | None = None
-        self.rules: dict[bytes, Aggregator] = {}  #: the open bucket for each destination key
+        self.rules: SharedField[dict[bytes, Aggregator]] = {}  #: the open bucket for each destination key
 
     def __len__(self) -> int:
         return len(self.timeline.chunks)

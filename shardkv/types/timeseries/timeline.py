@@ -7,6 +7,7 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import Final
 
+from ...extensions import SharedField
 from .chunks import Chunk
 from .samples import MAX_TIME, SAMPLE, WIDTH, Sample, offset_of, sample_at, without_nan
 
@@ -27,7 +28,7 @@ class Timeline:
         self.chunks = chunks
         self.chunk_size = chunk_size
         self.retention = retention
-        self.tail = chunks[-1]  #: the lane appends to it directly
+        self.tail: SharedField[Chunk] = chunks[-1]  #: the lane appends to it directly
         self.size = sum(chunk.size for chunk in chunks)  #: bytes of all chunks
         self._sealed = sum(chunk.count for chunk in chunks) - self.tail.count
 

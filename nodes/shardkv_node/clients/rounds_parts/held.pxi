@@ -1,6 +1,7 @@
 # Replies that wait for a quorum, and the acknowledgements that release them. Part of rounds.pyx.
 
-cdef Py_ssize_t HELD = field_offset(Connection, b"held"), IS_REPLICA = field_offset(Session, b"is_replica")
+cdef Py_ssize_t HELD = field_offset(Connection, b"held", b"int")
+cdef Py_ssize_t IS_REPLICA = field_offset(Session, b"is_replica", b"bool")
 cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadReply
 
 

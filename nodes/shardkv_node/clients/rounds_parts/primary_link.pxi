@@ -1,11 +1,15 @@
 # A replica's link to its primary: apply the stream, write the AOF, acknowledge. Part of rounds.pyx.
 
-cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in")
-cdef Py_ssize_t QUEUE = field_offset(Session, b"queue"), PRIMARY = field_offset(Upstream, b"session")
-cdef Py_ssize_t HALF = field_offset(Upstream, b"half"), RAW_SIZE = field_offset(Upstream, b"raw_size")
-cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused"), RECEIVED = field_offset(Upstream, b"received")
-cdef Py_ssize_t FSYNCED = field_offset(Upstream, b"fsynced")
-cdef Py_ssize_t LAST_IO = field_offset(ReplicaLink, b"last_io"), STREAMED = field_offset(ReplicaLink, b"streamed")
+cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in", b"int")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef Py_ssize_t PRIMARY = field_offset(Upstream, b"session", b"Session")
+cdef Py_ssize_t HALF = field_offset(Upstream, b"half", b"bytes")
+cdef Py_ssize_t RAW_SIZE = field_offset(Upstream, b"raw_size", b"int")
+cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused", b"bool")
+cdef Py_ssize_t RECEIVED = field_offset(Upstream, b"received", b"int")
+cdef Py_ssize_t FSYNCED = field_offset(Upstream, b"fsynced", b"int | None")
+cdef Py_ssize_t LAST_IO = field_offset(ReplicaLink, b"last_io", b"float")
+cdef Py_ssize_t STREAMED = field_offset(ReplicaLink, b"streamed", b"float | None")
 cdef object REPLCONF = b"REPLCONF", ACK = b"ACK", FACK = b"FACK"
 
 

@@ -1,15 +1,22 @@
 # What a round does with its writes before any reply is sent: the replication stream, then the AOF. Part of rounds.pyx.
 # Each function returns False if it leaves its work to the reactor.
 
-cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out")
-cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply")
-cdef Py_ssize_t LOCKS_CHANGED = field_offset(Locks, b"changed"), MARKS = field_offset(AofWriter, b"marks")
-cdef Py_ssize_t UNWRITTEN = field_offset(AofWriter, b"unwritten"), DESCRIPTOR = field_offset(AofWriter, b"descriptor")
-cdef Py_ssize_t FLUSHING = field_offset(AofWriter, b"flushing"), POSITION = field_offset(AofWriter, b"position")
-cdef Py_ssize_t AOF_STATE = field_offset(AofWriter, b"state"), AOF_SIZE = field_offset(AofState, b"size")
-cdef Py_ssize_t SYNCING = field_offset(Flushing, b"syncing"), FILE_SIZE = field_offset(Flushing, b"size")
-cdef Py_ssize_t CHECKSUM = field_offset(AofWriter, b"checksum"), HASH = field_offset(RunningChecksum, b"_hash")
-cdef Py_ssize_t HASHED = field_offset(RunningChecksum, b"_length"), BEFORE = field_offset(RunningChecksum, b"before")
+cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out", b"int")
+cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply", b"bool")
+cdef Py_ssize_t LOCKS_CHANGED = field_offset(Locks, b"changed", b"bool")
+cdef Py_ssize_t MARKS = field_offset(AofWriter, b"marks", b"MarkWriter")
+cdef Py_ssize_t UNWRITTEN = field_offset(AofWriter, b"unwritten", b"list[bytes]")
+cdef Py_ssize_t DESCRIPTOR = field_offset(AofWriter, b"descriptor", b"int | None")
+cdef Py_ssize_t FLUSHING = field_offset(AofWriter, b"flushing", b"Flushing")
+cdef Py_ssize_t POSITION = field_offset(AofWriter, b"position", b"Callable[[], tuple[int, ResumePoint | None]] | None")
+cdef Py_ssize_t AOF_STATE = field_offset(AofWriter, b"state", b"AofState")
+cdef Py_ssize_t AOF_SIZE = field_offset(AofState, b"size", b"int")
+cdef Py_ssize_t SYNCING = field_offset(Flushing, b"syncing", b"bool")
+cdef Py_ssize_t FILE_SIZE = field_offset(Flushing, b"size", b"int")
+cdef Py_ssize_t CHECKSUM = field_offset(AofWriter, b"checksum", b"RunningChecksum")
+cdef Py_ssize_t HASH = field_offset(RunningChecksum, b"_hash", b"xxh3_64")
+cdef Py_ssize_t HASHED = field_offset(RunningChecksum, b"_length", b"int")
+cdef Py_ssize_t BEFORE = field_offset(RunningChecksum, b"before", b"Checksum")
 cdef unsigned long long ORDER_FACTOR = FACTOR
 cdef object OS = os, MARKS_OF = aof_marks
 cdef str SYNCS_ALWAYS = ALWAYS

@@ -1,11 +1,11 @@
 # ``BlockedClients`` without its Python calls; part of blocking.pyx. The state stays in that object.
 
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked"), PLAIN = field_offset(Session, b"plain")
-cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane"), QUEUES_ON_LANE = field_offset(Session, b"queues_on_lane")
-cdef Py_ssize_t INDEX = field_offset(Database, b"index")
-cdef Py_ssize_t[32] BLOCKED_FIELDS
-for _place, _name in enumerate(Blocked.__slots__):
-    BLOCKED_FIELDS[_place] = field_offset(Blocked, _name.encode())
+cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
+cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane", b"bool")
+cdef Py_ssize_t QUEUES_ON_LANE = field_offset(Session, b"queues_on_lane", b"bool")
+cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
+cdef tuple BLOCKED_FIELDS = Blocked.__slots__
 
 
 cdef bint read_words(Request *request, CommandEntry known, list words, Word *texts) except -1:
@@ -51,7 +51,7 @@ cdef class Waits:
         session, db, now, waiting = ctx.session, ctx.db, ctx.now, self.waiting
         blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
         for i in range(len(self.defaults)):
-            field_set(<PyObject *>blocked, BLOCKED_FIELDS[i], self.defaults[i])
+            setattr(blocked, BLOCKED_FIELDS[i], self.defaults[i])
         blocked.keys, blocked.attempt, blocked.db, blocked.since, blocked.after = keys, attempt, db, now, after
         blocked.command, blocked.words = ctx.command, ctx.words
         blocked.needs_key, blocked.group = need is True, None if need is True else need

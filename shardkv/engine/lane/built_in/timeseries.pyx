@@ -22,10 +22,10 @@ from ....types.timeseries.timeline import Timeline
 
 cdef object SERIES = Series
 cdef frozenset POLICY_WORDS = frozenset([name.encode() for name in POLICIES[1:]])
-cdef Py_ssize_t TIMELINE = field_offset(Series, b"timeline")
-cdef Py_ssize_t RULES = field_offset(Series, b"rules")
-cdef Py_ssize_t IGNORE_TIME = field_offset(Series, b"ignore_time")
-cdef Py_ssize_t TAIL = field_offset(Timeline, b"tail")
+cdef Py_ssize_t TIMELINE = field_offset(Series, b"timeline", b"Timeline")
+cdef Py_ssize_t RULES = field_offset(Series, b"rules", b"dict[bytes, Aggregator]")
+cdef Py_ssize_t IGNORE_TIME = field_offset(Series, b"ignore_time", b"int")
+cdef Py_ssize_t TAIL = field_offset(Timeline, b"tail", b"Chunk")
 
 
 cdef struct Addition:

@@ -1,10 +1,13 @@
 # Sets the time of a batch of requests; part of core.pyx.
 
-cdef Py_ssize_t DB_NOW = field_offset(Database, b"now"), DB_CLOCK = field_offset(Database, b"clock")
-cdef Py_ssize_t CALL_NOW = field_offset(Context, b"now")
-cdef Py_ssize_t TIME_NOW = field_offset(BatchTime, b"now"), HORIZON = field_offset(BatchTime, b"horizon")
-cdef Py_ssize_t DATABASES = field_offset(BatchTime, b"databases"), LEASE = field_offset(BatchTime, b"lease")
-cdef Py_ssize_t TIME = field_offset(Context, b"time")
+cdef Py_ssize_t DB_NOW = field_offset(Database, b"now", b"int")
+cdef Py_ssize_t DB_CLOCK = field_offset(Database, b"clock", b"int")
+cdef Py_ssize_t CALL_NOW = field_offset(Context, b"now", b"int")
+cdef Py_ssize_t TIME_NOW = field_offset(BatchTime, b"now", b"int")
+cdef Py_ssize_t HORIZON = field_offset(BatchTime, b"horizon", b"int")
+cdef Py_ssize_t DATABASES = field_offset(BatchTime, b"databases", b"list[Database]")
+cdef Py_ssize_t LEASE = field_offset(BatchTime, b"lease", b"int")
+cdef Py_ssize_t TIME = field_offset(Context, b"time", b"BatchTime")
 
 
 cdef inline object batch_now(Lane lane):

@@ -1,7 +1,8 @@
 # Sends messages to subscribers, as ``Messages.publish`` and ``notice`` do; part of core.pyx.
 
-cdef Py_ssize_t BY_NAME = field_offset(Channels, b"exact"), BY_PATTERN = field_offset(Channels, b"by_pattern")
-cdef Py_ssize_t MATCHERS = field_offset(Channels, b"_matchers")
+cdef Py_ssize_t BY_NAME = field_offset(Channels, b"exact", b"dict[bytes, dict[S, None]]")
+cdef Py_ssize_t BY_PATTERN = field_offset(Channels, b"by_pattern", b"dict[bytes, dict[S, None]]")
+cdef Py_ssize_t MATCHERS = field_offset(Channels, b"_matchers", b"dict[bytes, Matcher]")
 
 
 cdef inline Word word_of(bytes text) noexcept:

@@ -1,11 +1,15 @@
 # Reports what paths read and change to watches, blocked clients and client-side caches; part of core.pyx.
 
-cdef Py_ssize_t READERS = field_offset(InvalidationTable, b"_readers"), ITEMS = field_offset(InvalidationTable, b"items")
-cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes"), TRACKED_BYTES = field_offset(InvalidationTable, b"_bytes")
+cdef Py_ssize_t READERS = field_offset(InvalidationTable, b"_readers", b"OrderedDict[bytes, int | dict[int, None]]")
+cdef Py_ssize_t ITEMS = field_offset(InvalidationTable, b"items", b"int")
+cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes", b"dict[bytes, _Prefix]")
+cdef Py_ssize_t TRACKED_BYTES = field_offset(InvalidationTable, b"_bytes", b"int")
 cdef Py_ssize_t TRACKED_KEY_BYTES = KEY_BYTES, TWO_READERS_BYTES = TWO_READERS
-cdef Py_ssize_t WATCHED = field_offset(Watches, b"_by_key"), AWAITED = field_offset(BlockedClients, b"_by_key")
-cdef Py_ssize_t DB_INDEX = field_offset(Database, b"index")
-cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast"), OPTIN = field_offset(Tracking, b"optin")
+cdef Py_ssize_t WATCHED = field_offset(Watches, b"_by_key", b"dict[tuple[int, bytes], dict[Session, None]]")
+cdef Py_ssize_t AWAITED = field_offset(BlockedClients, b"_by_key", b"dict[Place, Waiters]")
+cdef Py_ssize_t DB_INDEX = field_offset(Database, b"index", b"int")
+cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast", b"bool")
+cdef Py_ssize_t OPTIN = field_offset(Tracking, b"optin", b"bool")
 
 
 cdef int remember_read(Lane lane, CommandEntry known, Request *request) except -1:

@@ -1,7 +1,8 @@
 # Admits the requests of restricted sessions; part of core.pyx. What is not admitted here goes through the gates, so
 # every refusal, with its error and its entry in the ACL log, is theirs.
 
-cdef Py_ssize_t UNRESTRICTED = field_offset(User, b"unrestricted"), GRANTS = field_offset(User, b"grants")
+cdef Py_ssize_t UNRESTRICTED = field_offset(User, b"unrestricted", b"bool")
+cdef Py_ssize_t GRANTS = field_offset(User, b"grants", b"dict[object, object]")
 
 
 cdef inline bint is_permitted(Lane lane, PyObject *session, CommandEntry known, Request *request) except -1:

@@ -16,25 +16,25 @@ from ..requests cimport Word, integer, word
 
 
 STREAM = <PyObject *>StreamValue
-NODES = field_offset(StreamValue, b"nodes")
-GROUPS = field_offset(StreamValue, b"groups")
-PRODUCERS = field_offset(StreamValue, b"producers")
-HELD = field_offset(StreamValue, b"_held")
-TOP = field_offset(StreamValue, b"_top")
-LENGTH = field_offset(StreamValue, b"length")
-LAST_ID = field_offset(StreamValue, b"last_id")
-FIRST_ID = field_offset(StreamValue, b"first_id")
-MAX_DELETED = field_offset(StreamValue, b"max_deleted_id")
-ADDED = field_offset(StreamValue, b"entries_added")
-RADIX = field_offset(StreamValue, b"_radix")
+NODES = field_offset(StreamValue, b"nodes", b"list[Node]")
+GROUPS = field_offset(StreamValue, b"groups", b"dict[bytes, Group]")
+PRODUCERS = field_offset(StreamValue, b"producers", b"Producers | None")
+HELD = field_offset(StreamValue, b"_held", b"int")
+TOP = field_offset(StreamValue, b"_top", b"int | None")
+LENGTH = field_offset(StreamValue, b"length", b"int")
+LAST_ID = field_offset(StreamValue, b"last_id", b"int")
+FIRST_ID = field_offset(StreamValue, b"first_id", b"int")
+MAX_DELETED = field_offset(StreamValue, b"max_deleted_id", b"int")
+ADDED = field_offset(StreamValue, b"entries_added", b"int")
+RADIX = field_offset(StreamValue, b"_radix", b"int | None")
 
-NODE.first = field_offset(Node, b"first")
-NODE.last = field_offset(Node, b"last")
-NODE.fields = field_offset(Node, b"fields")
-NODE.count = field_offset(Node, b"count")
-NODE.deleted = field_offset(Node, b"deleted")
-NODE.data = field_offset(Node, b"data")
-NODE.size = field_offset(Node, b"size")
+NODE.first = field_offset(Node, b"first", b"int")
+NODE.last = field_offset(Node, b"last", b"int")
+NODE.fields = field_offset(Node, b"fields", b"tuple[bytes, ...]")
+NODE.count = field_offset(Node, b"count", b"int")
+NODE.deleted = field_offset(Node, b"deleted", b"int")
+NODE.data = field_offset(Node, b"data", b"bytes | Buffer")
+NODE.size = field_offset(Node, b"size", b"int")
 
 
 # ---- ids

@@ -29,26 +29,26 @@ cdef enum:
 cdef struct GroupSlots:
     Py_ssize_t by_time, consumers, entries_read, ids, last_id, pending, released
 cdef GroupSlots GROUP
-GROUP.by_time = field_offset(Group, b"by_time")
-GROUP.consumers = field_offset(Group, b"consumers")
-GROUP.entries_read = field_offset(Group, b"entries_read")
-GROUP.ids = field_offset(Group, b"ids")
-GROUP.last_id = field_offset(Group, b"last_id")
-GROUP.pending = field_offset(Group, b"pending")
-GROUP.released = field_offset(Group, b"released")
+GROUP.by_time = field_offset(Group, b"by_time", b"list[int] | None")
+GROUP.consumers = field_offset(Group, b"consumers", b"dict[bytes, Consumer]")
+GROUP.entries_read = field_offset(Group, b"entries_read", b"int")
+GROUP.ids = field_offset(Group, b"ids", b"SortedList[int]")
+GROUP.last_id = field_offset(Group, b"last_id", b"int")
+GROUP.pending = field_offset(Group, b"pending", b"dict[int, Delivery]")
+GROUP.released = field_offset(Group, b"released", b"OrderedDict[int, None]")
 
 cdef struct ConsumerSlots:
     Py_ssize_t active, ids, name, seen
 cdef ConsumerSlots CONSUMER
-CONSUMER.active = field_offset(Consumer, b"active")
-CONSUMER.ids = field_offset(Consumer, b"ids")
-CONSUMER.name = field_offset(Consumer, b"name")
-CONSUMER.seen = field_offset(Consumer, b"seen")
+CONSUMER.active = field_offset(Consumer, b"active", b"int | None")
+CONSUMER.ids = field_offset(Consumer, b"ids", b"SortedList[int]")
+CONSUMER.name = field_offset(Consumer, b"name", b"bytes")
+CONSUMER.seen = field_offset(Consumer, b"seen", b"int")
 
 cdef PyTypeObject *DELIVERY = <PyTypeObject *><PyObject *>Delivery
-cdef Py_ssize_t OWNER = field_offset(Delivery, b"owner")
-cdef Py_ssize_t TIME = field_offset(Delivery, b"time")
-cdef Py_ssize_t COUNT = field_offset(Delivery, b"count")
+cdef Py_ssize_t OWNER = field_offset(Delivery, b"owner", b"Consumer")
+cdef Py_ssize_t TIME = field_offset(Delivery, b"time", b"int")
+cdef Py_ssize_t COUNT = field_offset(Delivery, b"count", b"int")
 
 cdef long NOT_KNOWN = UNKNOWN
 cdef object ONE = 1
