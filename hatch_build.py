@@ -27,10 +27,10 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
 #: Folders of the sources, and the packages that they hold.
 SOURCES: Final = {"shardkv": "shardkv", "nodes/shardkv_node": "shardkv_node"}
-#: The modules of this folder need epoll. On other systems Python reads the sockets and feeds the lane.
+#: The modules of this folder need epoll. On other systems Python reads the sockets and feeds the fast path.
 LINUX_ONLY: Final = Path("nodes/shardkv_node/clients")
 #: Folders of headers in C.
-HEADERS: Final = ["shardkv/engine/lane", "shardkv/keyspace", "shardkv/values"]
+HEADERS: Final = ["shardkv/engine/fast_path", "shardkv/keyspace", "shardkv/values"]
 #: Generated C, compiled modules, and for each module a digest of what it was made from.
 OUTPUT: Final = Path("build/extensions")
 
@@ -52,10 +52,10 @@ DIRECTIVES: Final = {
 FLAGS: Final = ["-ffp-contract=off", "-fsigned-char", "-pipe", "-w"]
 #: These modules spend their time in Python's runtime, so -O1 is as fast for them, and compiles a quarter sooner.
 LIGHTLY_OPTIMIZED: Final = (
-    *(f"shardkv.engine.lane.{name}" for name in ("geo", "objects", "pubsub", "scans", "scripts", "server")),
-    "shardkv.engine.lane.forwarding",
+    *(f"shardkv.engine.fast_path.{name}" for name in ("geo", "objects", "pubsub", "scans", "scripts", "server")),
+    "shardkv.engine.fast_path.forwarding",
     *(f"shardkv.types.search.{name}.kernels" for name in ("aggregate", "results", "tables")),
-    "shardkv.engine.lane.streams.",
+    "shardkv.engine.fast_path.streams.",
     "shardkv.keyspace.table.lookups",
     "shardkv.resp.info_kernels",
     "shardkv.types.timeseries.shortcut_kernels",

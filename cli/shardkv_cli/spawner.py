@@ -132,13 +132,13 @@ def main(descriptor: int, program: str = "shardkv_cli.node") -> NoReturn:
     """Fork nodes until the client disconnects."""
     from shardkv_node.process.pinned_files import pin_installation
 
-    from shardkv.engine.lane import import_paths
+    from shardkv.engine.fast_path import import_handlers
     from shardkv.engine.modules.tables import tables_with
 
     # The slow part of a start is done once, before any fork.
     for name in _PRELOADED:
         import_module(name)
-    import_paths()
+    import_handlers()
     start = import_module(program).start
     tables_with()
     pin_installation()

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.engine.modules.tables import load_config
 from shardkv.errors import ReplyError
 from shardkv.resp.encoder import encode
@@ -42,8 +42,8 @@ EXPIRE_SECONDS: Final = 0.001
 CATCH_UP_SECONDS: Final = 1.0
 #: How many of the last lines of its log are kept.
 LOG_LINES: Final = 1000
-#: An engine gets the compiled lane after this many requests: by then it would have saved its set-up time.
-LANE_AFTER: Final = 10_000
+#: An engine gets the compiled fast path after this many requests: by then it would have saved its set-up time.
+FAST_PATH_AFTER: Final = 10_000
 
 
 class Client:
@@ -98,7 +98,7 @@ class EngineHost:
         self.engine = engine = engine or reuse.ReusableEngine(load_config(self._lines), _World(self), self._seed)
         self._world = cast("_World", engine.world)
         self._world.engine = engine
-        self._until_lane: float = LANE_AFTER
+        self._until_fast_path: float = FAST_PATH_AFTER
         self._own()
         self._timeouts = RealTimeouts(engine)
         self._expired_at = self._passed_at = self.clock.milliseconds
@@ -218,10 +218,10 @@ class EngineHost:
         """``nested``: a finalizer or a signal handler has interrupted another request."""
         self._pass_time()
         session, parser, engine = client.session, client.parser, self.engine
-        if self._until_lane <= 0 and not nested and parser.settled and parser.authenticated:
-            data = self._feed_lane(session, data)
+        if self._until_fast_path <= 0 and not nested and parser.settled and parser.authenticated:
+            data = self._feed_fast_path(session, data)
         if data and (requests := parser.feed(data)):
-            self._until_lane -= len(requests)
+            self._until_fast_path -= len(requests)
             engine.run(session, requests)
         while not parser.authenticated and session.authenticated:
             parser.authenticated = True
@@ -233,18 +233,18 @@ class EngineHost:
             session.close_after_reply = True
         self._world.woken[session] = None
 
-    def _feed_lane(self, session: Session, data: bytes) -> bytes:
-        """Run requests on the lane, which is created at the first call. Returns the input that it leaves."""
-        lane = self.engine.lane or make_lane(self.engine, None)
-        if lane is None:
-            self._until_lane = inf
+    def _feed_fast_path(self, session: Session, data: bytes) -> bytes:
+        """Run requests on the fast path, which is created at the first call. Returns the input that it leaves."""
+        fast_path = self.engine.fast_path or make_fast_path(self.engine, None)
+        if fast_path is None:
+            self._until_fast_path = inf
             return data
         if len(data) > self.engine.config.proto_max_bulk_len:  # only the parser enforces that limit
             return data
         collecting = gc.isenabled()
-        gc.disable()  # a finalizer could delete a key while the lane holds a borrowed reference to its value
+        gc.disable()  # a finalizer could delete a key while the fast path holds a borrowed reference to its value
         try:
-            return lane.feed(session, data)
+            return fast_path.feed(session, data)
         finally:
             if collecting:
                 gc.enable()

@@ -52,7 +52,7 @@ _spare: Final[deque[ReusableEngine]] = deque(maxlen=64)
 
 def wipe(engine: ReusableEngine) -> bool:
     """Remove clients, keys, scripts and counters. False, with nothing done, if the engine may hold more than those."""
-    if engine.lane is not None:  # its dense tables and counters would make every later wipe expensive
+    if engine.fast_path is not None:  # its dense tables and counters would make every later wipe expensive
         return False
     called = {name for name, stats in engine.statistics.stats.by_command.items() if stats.calls}
     logged = (

@@ -354,8 +354,8 @@ class Node:
     def _show_banner(self) -> None:
         """Print the banner. A log file gets one line instead, unless ``always-show-logo`` is set."""
         config = self.config
-        self.log("notice", f"Data plane: {'pure Python' if self.engine.lane is None else 'compiled'}")
-        if self.engine.lane is None and not PURE:
+        self.log("notice", f"Data plane: {'pure Python' if self.engine.fast_path is None else 'compiled'}")
+        if self.engine.fast_path is None and not PURE:
             self.log(
                 "warning",
                 "WARNING The data plane is not compiled, so this node is slower. Install a C compiler "

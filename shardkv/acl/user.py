@@ -42,7 +42,7 @@ class User:
         self.passwords: dict[str, None] = {}
         self.selectors = [Selector(all_channels=all_channels)]
         self.unrestricted: SharedField[bool] = False  #: has all permissions, so checks are skipped
-        self.grants: SharedField[dict[object, object]] = {}  #: the lane's cache of permissions by command
+        self.grants: SharedField[dict[object, object]] = {}  #: the fast path's cache of permissions by command
 
     @property
     def root(self) -> Selector:

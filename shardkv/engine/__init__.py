@@ -1,1 +1,1 @@
-"""Runs requests: the engine, its gates, the compiled lane and the loading of modules."""
+"""Runs requests: the engine, its gates, the compiled fast path and the loading of modules."""

@@ -174,5 +174,5 @@ def _use_table(ctx: Context, table: CommandTable) -> None:
     """A module is loaded or unloaded. Raises RuleFault, and then nothing has changed."""
     ctx.clients.access.use_catalog(table.catalog)
     ctx.commands.names.use(table)
-    if ctx.readiness.lane is not None:
-        ctx.readiness.lane.learn_commands()
+    if ctx.readiness.fast_path is not None:
+        ctx.readiness.fast_path.learn_commands()

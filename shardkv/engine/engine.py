@@ -60,9 +60,9 @@ class Engine:
         self.observers.waiting.after_fault = partial(propagate_outcome, ctx)
 
     @property
-    def lane(self) -> DataPlane | None:
+    def fast_path(self) -> DataPlane | None:
         """The compiled data plane, if one is attached."""
-        return self.readiness.lane
+        return self.readiness.fast_path
 
     def join_cluster(
         self, cluster: ClusterPort, forwarder: ForwarderPort | None = None, peers: Peers | None = None

@@ -1,4 +1,4 @@
 """The wire protocol: parsing requests, encoding replies, and numbers as Redis writes them.
 
-The lane has a parser and an encoder of its own, in ``engine.lane``.
+The fast path has a parser and an encoder of its own, in ``engine.fast_path``.
 """

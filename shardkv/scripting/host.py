@@ -83,11 +83,11 @@ class Sandbox:
         self._collect_above = COLLECT_ABOVE
         self.api = Api(port, self._lua.table_from, self, self._lua.get_memory_used)
         names = [name for name in NAMES if not (functions and name in EVAL_ONLY)]
-        self.fast_path = port.fast_path()
-        quicken = None if self.fast_path is None else self.fast_path.quickener(self._lua, lua51.__file__)
+        self.compiled_calls = port.compiled_calls()
+        quicken = None if self.compiled_calls is None else self.compiled_calls.quickener(self._lua, lua51.__file__)
         if quicken is None:
-            self.fast_path = None
-        compiled = None if self.fast_path is None else self.fast_path.libraries(self._lua)
+            self.compiled_calls = None
+        compiled = None if self.compiled_calls is None else self.compiled_calls.libraries(self._lua)
         self._make_table = None if compiled is None else compiled[b"own"][b"make_table"]
         options = self._lua.table_from(
             {
@@ -131,8 +131,8 @@ class Sandbox:
         self._limit = max(limit, 4 * RESERVE) if limit else 0
         self._lua.set_max_memory(self._limit)
         self.api.ceiling = self._limit - RESERVE if self._limit else 1 << 62
-        if self.fast_path is not None:
-            self.fast_path.set_ceiling(self.api.ceiling)
+        if self.compiled_calls is not None:
+            self.compiled_calls.set_ceiling(self.api.ceiling)
 
     @property
     def memory(self) -> int:
@@ -175,7 +175,7 @@ class Sandbox:
         return result
 
     def give_handle(self, code: Script | Function) -> int:
-        """Set and return the number by which the lane calls this code; 0 if Lua is out of memory."""
+        """Set and return the number by which the fast path calls this code; 0 if Lua is out of memory."""
         with suppress(LuaError):
             code.handle = self._new_handle(code.function if isinstance(code, Script) else code.callback)
         return code.handle
@@ -215,9 +215,9 @@ class Sandbox:
         return self.outcome(name, result)
 
     def _table_of(self, words: list[bytes]) -> Any:
-        if len(words) <= FEW_WORDS or self.fast_path is None or self._make_table is None:
+        if len(words) <= FEW_WORDS or self.compiled_calls is None or self._make_table is None:
             return self._lua.table_from(words)
-        return self.fast_path.string_table(self._make_table, words)
+        return self.compiled_calls.string_table(self._make_table, words)
 
     def aborted(self, message: str) -> ScriptError:
         """The reply for an error that Lua raised outside of the script's own code."""

@@ -14,7 +14,7 @@ _INT_MAX: Final = 0x7FFFFFFF
 
 
 class JsonLibrary:
-    """One instance of cjson: ``table`` has its functions. For ``compile_json`` see ``FastPath.libraries``."""
+    """One instance of cjson: ``table`` has its functions. For ``compile_json`` see ``CompiledCalls.libraries``."""
 
     def __init__(self, crossing: Crossing, runtime: Any, null: Any, compile_json: Any) -> None:
         self._crossing, self._runtime, self._null, self._compile_json = crossing, runtime, null, compile_json

@@ -25,7 +25,7 @@ return null
 def install(runtime: Any, exhausted: Callable[[], NoReturn] | None = None, compiled: Any = None) -> Any:
     """The libraries for one runtime: a Lua table of their tables by name, which scripts must not be able to change.
     ``debug``, ``math``, ``python`` and ``newproxy`` must still be among the runtime's globals; for ``exhausted`` see
-    ``Crossing``. The functions in ``compiled`` (``FastPath.libraries``) replace those of the same names."""
+    ``Crossing``. The functions in ``compiled`` (``CompiledCalls.libraries``) replace those of the same names."""
     crossing = Crossing(runtime, exhausted)
     libraries = {
         b"cmsgpack": msgpack_table(crossing, runtime),

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Protocol
 
 
-class FastPath(Protocol):
+class CompiledCalls(Protocol):
     """The compiled fast path for redis.call, which bypasses Python."""
 
     def quickener(self, runtime: Any, library: str) -> Any:
@@ -26,7 +26,7 @@ class FastPath(Protocol):
 class ScriptPort(Protocol):
     """The engine as a running script sees it."""
 
-    def fast_path(self) -> FastPath | None:
+    def compiled_calls(self) -> CompiledCalls | None:
         """A compiled fast path for a new interpreter, if available."""
 
     def mind_the_time(self) -> None:

@@ -855,7 +855,7 @@ local function run(fn, resp3, k, a)
   return finish(ok, result, resp3)
 end
 
---- The entry points of the lane (scripts.pyx), which refers to a function by a number.
+--- The entry points of the fast path (scripts.pyx), which refers to a function by a number.
 local handles, last_handle = setmetatable({}, {__mode = "v"}), 0
 local registry = debug.getregistry()
 registry[-1], registry[-2], registry[-3] = execute, finish, handles

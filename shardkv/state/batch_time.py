@@ -48,13 +48,13 @@ class BatchTime:
     def _advance(self, now: int, *, applying_stream: bool) -> None:
         self.now = now
         self.horizon = horizon = 0 if applying_stream else now
-        if self._readiness.lane is not None:
-            self._readiness.lane.begun = horizon
+        if self._readiness.fast_path is not None:
+            self._readiness.fast_path.begun = horizon
         self._call.now = now
         seconds = now // 1000
         for database in self.databases:
             database.now = horizon
-            if database.clock != seconds:  # the lane skips a slot whose access time is this very object
+            if database.clock != seconds:  # the fast path skips a slot whose access time is this very object
                 database.clock = seconds
         if now >= self.lease:
             self.on_lease_over()  # a process that was suspended must not serve with an outdated view

@@ -1,6 +1,6 @@
 """Runs a command that has passed the gates: calls its function, counts it, propagates it and serves blocked clients.
 
-This is Redis's ``call``. The compiled equivalent is ``invoke`` in ``engine/lane/core_parts/plain_commands.pxi``.
+This is Redis's ``call``. The compiled equivalent is ``invoke`` in ``engine/fast_path/core_parts/plain_commands.pxi``.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Commands:
         self.look_up = names.look_up
         #: the routing check before a command; ``Engine.join_cluster`` wraps it with the proxy
         self.route: Callable[[Session, Command, list[bytes]], Any] = routes.admit
-        self.nested_calls: Callable[[], NestedCalls | None] = lambda: None  #: replaced when a lane is attached
+        self.nested_calls: Callable[[], NestedCalls | None] = lambda: None  #: replaced when a fast path is attached
         self.check_memory: Callable[[], None] = lambda: None  #: replaced by ``MemoryLimit.check``
         self.replies_at_once = False  #: the caller needs the reply now, so a long command is not run in slices
         self._behind = False  #: a command took so long that the batch time is out of date

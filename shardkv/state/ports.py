@@ -11,7 +11,7 @@ from ..cluster.proxy.remote_requests import Plan
 from ..cluster.shared_config import SharedConfig
 from ..declaration.spec import Command
 from ..errors import ReplyError
-from ..scripting.port import FastPath
+from ..scripting.port import CompiledCalls
 from .session import Session
 
 if TYPE_CHECKING:
@@ -245,7 +245,7 @@ class ModulesPort(Protocol):
 
 
 class DataPlane(Protocol):
-    """The compiled lane, which caches some of the state in C fields."""
+    """The compiled fast path, which caches some of the state in C fields."""
 
     calm: bool
     pressed: bool  #: ``MemoryLimit.pressed``
@@ -266,12 +266,13 @@ class DataPlane(Protocol):
     def follow_primary(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
     ) -> tuple[int, int, int | None]:
-        """``Lane.apply_stream`` for a primary's stream, which is passed on; also the offset before its last GETACK."""
+        """``FastPath.apply_stream`` for a primary's stream, which is passed on; also the offset before its last
+        GETACK."""
 
     def replay(
         self, session: Session, data: bytes, begin: int, disagree: Callable[[list[bytes], ReplyError], None]
     ) -> tuple[int, int, int]:
-        """Apply the bytes of an AOF; see ``Lane.replay``."""
+        """Apply the bytes of an AOF; see ``FastPath.replay``."""
 
     def give_way(self) -> None:
         """Hand the current round back to Python."""
@@ -280,14 +281,14 @@ class DataPlane(Protocol):
         """The clients of the current round whose replies it still has."""
 
 
-class NestedCalls(FastPath, Protocol):
-    """The lane's entry point for commands inside EXEC and scripts."""
+class NestedCalls(CompiledCalls, Protocol):
+    """The fast path's entry point for commands inside EXEC and scripts."""
 
-    #: unless None, it gets the words and the reply of each call that the lane answers
+    #: unless None, it gets the words and the reply of each call that the fast path answers
     journal: Journal | None
 
     def begin(self, run: Running, free: bool, reads_only: bool, starved: bool) -> None:
-        """Start a script. ``free``: the lane may answer its calls; ``starved``: not those that need memory."""
+        """Start a script. ``free``: the fast path may answer its calls; ``starved``: not those that need memory."""
 
     def speak(self, free: bool) -> None:
         """Change ``free``."""

@@ -44,8 +44,8 @@ class Objection(IntEnum):
     LOCKED_SHARD = auto()  #: one of them has locked all keys
 
 
-#: Objections that the lane takes care of itself.
-_KEPT_BY_LANE: Final = frozenset({Objection.SLOT_STATS, Objection.LOCKED_KEYS, Objection.MAXMEMORY})
+#: Objections that the fast path takes care of itself.
+_KEPT_BY_FAST_PATH: Final = frozenset({Objection.SLOT_STATS, Objection.LOCKED_KEYS, Objection.MAXMEMORY})
 #: Objections that concern only writes, on a primary. A pause may be one of them.
 _AGAINST_WRITES: Final = frozenset(
     {Objection.DISK_FAULT, Objection.MIN_REPLICAS, Objection.KEYS_IN_TRANSIT, Objection.PAUSED}
@@ -69,7 +69,7 @@ class Readiness:
         self._world = world
         self.objections: set[Objection] = set()
         self.calm = True
-        self.lane: DataPlane | None = None
+        self.fast_path: DataPlane | None = None
         self.is_replica = False  #: this node is a replica
         self.loading = False
         self.loading_aside = False  #: a new data set is loading while the old one is served
@@ -88,26 +88,26 @@ class Readiness:
         self.objections ^= {objection}
         self.calm = not self.objections
         if objection is Objection.LOCKED_KEYS:
-            return  # the lane looks at the locks themselves
+            return  # the fast path looks at the locks themselves
         if objection is not Objection.MAXMEMORY or self.is_replica:
-            self.update_lane()
-        elif self.lane is not None:
-            self.lane.pressed = applies  # a cache at its limit comes here after every few writes
+            self.update_fast_path()
+        elif self.fast_path is not None:
+            self.fast_path.pressed = applies  # a cache at its limit comes here after every few writes
 
-    def update_lane(self) -> None:
-        """Call after changing a flag or an option that the lane caches."""
-        if self.lane is not None:
-            self.lane.configure()
+    def update_fast_path(self) -> None:
+        """Call after changing a flag or an option that the fast path caches."""
+        if self.fast_path is not None:
+            self.fast_path.configure()
 
     @property
-    def opens_lane(self) -> bool:
-        """Whether the lane may run requests without the gates."""
-        return self.objections <= _KEPT_BY_LANE
+    def opens_fast_path(self) -> bool:
+        """Whether the fast path may run requests without the gates."""
+        return self.objections <= _KEPT_BY_FAST_PATH
 
     @property
     def refuses_only_writes(self) -> bool:
-        """Whether the lane may run every request but those that can write."""
-        others = self.objections - _KEPT_BY_LANE
+        """Whether the fast path may run every request but those that can write."""
+        others = self.objections - _KEPT_BY_FAST_PATH
         return bool(others) and others <= _AGAINST_WRITES and (self.pausing.until is None or self.pausing.writes_only)
 
     @property
@@ -160,7 +160,7 @@ class Readiness:
         """Postpone commands until a time. A longer or stricter pause stays in force."""
         self.pausing.begin(until, writes_only, reason)
         self.object_if(Objection.PAUSED, True)
-        self.update_lane()  # the pause may have become stricter
+        self.update_fast_path()  # the pause may have become stricter
 
     def unpause(self, reason: Reason = Reason.CLIENT) -> None:
         """End the pause for one reason."""
@@ -173,7 +173,7 @@ class Readiness:
 
     def _release(self, sessions: list[Session]) -> None:
         self.object_if(Objection.PAUSED, self.pausing.until is not None)
-        self.update_lane()
+        self.update_fast_path()
         for session in sessions:
             self._world.wake(session)
         if self.pausing.until is None:

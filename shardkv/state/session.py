@@ -72,8 +72,8 @@ class Session:
     user: SharedField[User | None] = None  #: None: this node itself, which may do everything
     authenticated: bool = True
     plain: SharedField[bool] = True  #: no gate applies to this client; see ``refresh``
-    on_lane: SharedField[bool] = True  #: plain, except that it may be restricted, track keys or have sent READONLY
-    queues_on_lane: SharedField[bool] = True  #: the same whether in MULTI or not, and without READONLY
+    on_fast_path: SharedField[bool] = True  #: plain, except that it may be restricted, track keys or have sent READONLY
+    queues_on_fast_path: SharedField[bool] = True  #: the same whether in MULTI or not, and without READONLY
     restricted: SharedField[bool] = False  #: ACL rules or a RESP2 subscription may forbid a request
     bulky: bool = False  #: a large request is partly received
     unix_socket: SharedField[bool] = False
@@ -214,6 +214,6 @@ class Session:
         )
         if (self.postponed or self.is_replica) and not self.closed:
             self.notable.add(self)
-        self.queues_on_lane = free and not self.readonly
-        self.on_lane = free and self.queue is None
-        self.plain = self.on_lane and not self.readonly and not self.restricted and self.tracking is None
+        self.queues_on_fast_path = free and not self.readonly
+        self.on_fast_path = free and self.queue is None
+        self.plain = self.on_fast_path and not self.readonly and not self.restricted and self.tracking is None

@@ -1,4 +1,4 @@
 """The data types, independent of keys, clients and the protocol.
 
-Their commands are in ``commands``, their fast paths in ``engine.lane``, their snapshot formats in ``persist.rdb``.
+Their commands are in ``commands``, their fast paths in ``engine.fast_path``, their snapshot formats in ``persist.rdb``.
 """

@@ -1,4 +1,4 @@
-"""The kernels that the lane calls directly."""
+"""The kernels that the fast path calls directly."""
 
 cdef void locate(double score, double *longitude, double *latitude) noexcept nogil
 cdef double distance(double x, double y, double other_x, double other_y) noexcept

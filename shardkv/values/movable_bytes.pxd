@@ -1,4 +1,4 @@
-"""What the lane uses of ``MovableBytes``."""
+"""What the fast path uses of ``MovableBytes``."""
 
 from .owned_block cimport OwnedBlock
 

@@ -1,7 +1,8 @@
 """The small forms of collections: ``Pack``, which is a listpack, and ``IntSet``.
 
 Compiled (``pack_kernels``), each is one block of bytes in Redis's format. The key table keeps those bytes in the key's
-entry, where the lane edits them with the same functions. The classes here define the behaviour, on Python's containers.
+entry, where the fast path edits them with the same functions. The classes here define the behaviour, on Python's
+containers.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """How the cost of a request grows with its arguments: every command that repeats some, with 1,000 and 10,000.
 
-It runs in process, with ``maxmemory``, a client that caches all keys, keyspace events and a replica's stream. The lane
-is off: it leaves long requests to Python, and that step would look like growth.
+It runs in process, with ``maxmemory``, a client that caches all keys, keyspace events and a replica's stream. The fast
+path is off: it leaves long requests to Python, and that step would look like growth.
 """
 
 from __future__ import annotations

@@ -25,8 +25,8 @@ FILES = {
     "pyproject.toml",
 }
 DRAWERS = {"util", "utils", "helper", "helpers", "misc", "common", "base", "lib"}
-#: Modules that import an extension for type hints, or once the lane exists.
-AFTER_THE_DECISION = {Path("nodes/shardkv_node/clients/connections.py"), Path("shardkv/engine/lane/__init__.py")}
+#: Modules that import an extension for type hints, or once the fast path exists.
+AFTER_THE_DECISION = {Path("nodes/shardkv_node/clients/connections.py"), Path("shardkv/engine/fast_path/__init__.py")}
 
 # Written with brackets so that these lines aren't found themselves.
 UNFINISHED = re.compile(r"\b(TO[D]O|FIX[M]E|XX[X])\b")
@@ -182,7 +182,7 @@ def test_one_module_decides_whether_extensions_are_used() -> None:
     _nothing(found)
 
 
-def test_no_request_of_the_lane_is_declared_without_a_value() -> None:
+def test_no_request_of_the_fast_path_is_declared_without_a_value() -> None:
     _nothing(_lines_with(BARE_STRUCT))
 
 

@@ -13,7 +13,7 @@ from shardkv_node.disk import aof_loading
 from shardkv_node.disk.aof_files import AofFolder
 from shardkv_node.disk.durable_files import Disk
 
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.engine.replication.aof_replay import Replay
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.reader import AofReader
@@ -65,7 +65,7 @@ def test_replaying_the_aof_gives_an_equal_engine(number: int, step: int, compile
     writer.engine.replication.propagation.sinks.append(take)
     play(draw(EVERY, f"log:{number}", 120), writer, Random(number))
     reader = EngineClient(config=config())
-    lane = make_lane(reader.engine, None, reader.engine.time.stopwatch) if compiled else None
+    fast_path = make_fast_path(reader.engine, None, reader.engine.time.stopwatch) if compiled else None
     told: list[str] = []
     with TemporaryDirectory() as name, patch.object(aof_loading, "STEP_BYTES", step):
         folder = AofFolder(Path(name), "log", Disk(), lambda level, text: told.append(text))
@@ -73,7 +73,7 @@ def test_replaying_the_aof_gives_an_equal_engine(number: int, step: int, compile
         Path(name, "log.1.incr.aof").write_bytes(recorder.give())
         folder.read()
         for _ in aof_loading.AofLoader(
-            reader.engine, folder, Disk(), lambda level, text: told.append(text), lane=lane
+            reader.engine, folder, Disk(), lambda level, text: told.append(text), fast_path=fast_path
         ).steps():
             pass
     assert not [line for line in told if "refused" in line]

@@ -1,4 +1,4 @@
-"""An array behaves as a dict does, its regular expressions as Python's, and the lane as the plain commands."""
+"""An array behaves as a dict does, its regular expressions as Python's, and the fast path as the Python commands."""
 
 from __future__ import annotations
 
@@ -95,10 +95,10 @@ def _request(rng: Random) -> list[bytes]:
 
 
 @pytest.mark.parametrize("resp3", [False, True])
-def test_the_lane_equals_the_plain_commands_of_redis_8_8(seed: int, resp3: bool) -> None:
-    rng, plain, lane = Random(seed), Player(resp3=resp3), Player(resp3=resp3, lane=True)
+def test_the_fast_path_equals_the_plain_commands_of_redis_8_8(seed: int, resp3: bool) -> None:
+    rng, plain, fast_path = Random(seed), Player(resp3=resp3), Player(resp3=resp3, fast_path=True)
     for _ in range(10):
-        for side in (plain, lane):
+        for side in (plain, fast_path):
             side.client.wait(70_000)
             side.client("DEL", "a", "s")
             side.client("XADD", "x", "*", "f", "v")
@@ -106,8 +106,8 @@ def test_the_lane_equals_the_plain_commands_of_redis_8_8(seed: int, resp3: bool)
             side.client.pipeline(*(("XADD", "s", n, "f", n) for n in range(1, 8)), ("XGROUP", "CREATE", "s", "g", 0))
         for _ in range(300):
             words = _request(rng)
-            assert (lane.ask(words), lane.stream) == (plain.ask(words), plain.stream), words
+            assert (fast_path.ask(words), fast_path.stream) == (plain.ask(words), plain.stream), words
         for name in (b"a", b"s", b"x"):
-            assert lane.client.raw("DUMP", name) == plain.client.raw("DUMP", name)
-            if (held := lane.client.db.get(name)) is not None:
+            assert fast_path.client.raw("DUMP", name) == plain.client.raw("DUMP", name)
+            if (held := fast_path.client.db.get(name)) is not None:
                 held.check()

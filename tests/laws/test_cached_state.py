@@ -1,4 +1,4 @@
-"""The lane and the ungated path cache the node's state. Whatever changes it, they answer as the gates do."""
+"""The fast path and the ungated path cache the node's state. Whatever changes it, they answer as the gates do."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.state.readiness import Objection
 from tests.support import wire
 from tests.support.engine_client import EngineClient
@@ -58,11 +58,11 @@ def transcript(seed: int, way: str) -> Iterator[object]:
     kv = EngineClient(resp3=True)
     clients, stream = [kv, kv.other(), kv.other()], kv.propagated()
     clients[2].send("PSUBSCRIBE", "*")
-    lane = make_lane(kv.engine, None, lambda: 0.0) if way == "lane" else None
+    fast_path = make_fast_path(kv.engine, None, lambda: 0.0) if way == "fast_path" else None
     kv.engine.readiness.object_if(Objection.NO_QUORUM, way == "gates")  # without a cluster it refuses nothing
     for number, request in history(seed):
         client, words = clients[number], [word.translate(_BLANKS).encode() for word in request.split()]
-        if lane is None or lane.feed(client.session, wire.request(*words)):
+        if fast_path is None or fast_path.feed(client.session, wire.request(*words)):
             client.send(*words)
         kv.engine.replication.downstream.check_min_replicas()
         kv.settle()
@@ -71,7 +71,7 @@ def transcript(seed: int, way: str) -> Iterator[object]:
         stream.clear()
 
 
-@pytest.mark.parametrize("way", ["lane", "ungated"])
+@pytest.mark.parametrize("way", ["fast_path", "ungated"])
 def test_shortcuts_follow_every_change_of_state(way: str) -> None:
     for seed in range(25):
         for have, want in zip(transcript(seed, way), transcript(seed, "gates"), strict=True):
@@ -81,7 +81,7 @@ def test_shortcuts_follow_every_change_of_state(way: str) -> None:
 @pytest.mark.parametrize("scripted", [False, True])
 def test_nothing_is_evicted_inside_a_transaction_or_script(scripted: bool) -> None:
     kv = EngineClient()
-    make_lane(kv.engine, None, lambda: 0.0)
+    make_fast_path(kv.engine, None, lambda: 0.0)
     kv("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "allkeys-random")
     stream = kv.propagated()
     requests = (("SET", "a", "1"), ("SETRANGE", "b", "8000000", "x"), ("PING",), ("EXISTS", "a", "b"))
@@ -95,7 +95,7 @@ def test_nothing_is_evicted_inside_a_transaction_or_script(scripted: bool) -> No
 
 def test_a_writable_replica_tracks_expiries_set_in_a_transaction() -> None:
     kv = EngineClient()
-    make_lane(kv.engine, None, lambda: 0.0)
+    make_fast_path(kv.engine, None, lambda: 0.0)
     kv("REPLICAOF", "primary.invalid", 1)
     kv("CONFIG", "SET", "replica-read-only", "no")
     kv.pipeline(["MULTI"], ["SET", "a", 1, "PX", 10], ["EXEC"])
@@ -105,9 +105,9 @@ def test_a_writable_replica_tracks_expiries_set_in_a_transaction() -> None:
 @pytest.mark.parametrize("request_", [b"SET a 2", b"EXEC"])
 def test_an_open_transaction_notices_that_memory_ran_out(request_: bytes) -> None:
     kv = EngineClient()
-    lane = make_lane(kv.engine, None, lambda: 0.0)
+    fast_path = make_fast_path(kv.engine, None, lambda: 0.0)
     kv.pipeline(["CONFIG", "SET", "maxmemory", "4mb"], ["MULTI"], ["SET", "a", 1])
     kv.other()("SETRANGE", "b", 8_000_000, "x")
-    if lane is None or lane.feed(kv.session, wire.request(*request_.split())):
+    if fast_path is None or fast_path.feed(kv.session, wire.request(*request_.split())):
         kv.send(*request_.split())
     assert b"OOM command not allowed" in kv.taken()

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
 REQUESTS = """
 SUBSCRIBE a | UNSUBSCRIBE a | PSUBSCRIBE p* | PUNSUBSCRIBE | SSUBSCRIBE s | RESET | WATCH a b | WATCH a | UNWATCH |
@@ -30,7 +30,7 @@ def walked(sessions):
 STEP = st.tuples(st.integers(0, 3), st.sampled_from(REQUESTS.split("|")).map(str.strip))
 
 
-@given(st.sampled_from([EngineClient, LaneClient]), st.lists(STEP, min_size=10))
+@given(st.sampled_from([EngineClient, FastPathClient]), st.lists(STEP, min_size=10))
 def test_the_totals_follow_every_request(kind, steps):
     kv = kind()
     clients = [kv, *(kind(engine=kv.engine) for _ in range(3))]
@@ -49,7 +49,7 @@ def test_the_totals_follow_every_request(kind, steps):
 @given(st.lists(STEP, min_size=10), st.booleans())
 def test_the_list_of_clients_is_the_same_on_the_fast_path(steps, resp3):
     listed = []
-    for kind in (EngineClient, LaneClient):
+    for kind in (EngineClient, FastPathClient):
         kv = kind(resp3=resp3)
         clients = [kv.other() for _ in range(4)]
         kv.pipeline(["CLIENT", "SETNAME", "asker"])

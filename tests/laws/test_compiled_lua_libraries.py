@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from lupa.lua51 import LuaRuntime
 
 from shardkv.scripting.lua_functions import Crossing
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient, FastPathClient
 from tests.support.lua_world import lua_string, script_of
 
 NUMBER = st.one_of(
@@ -51,7 +51,7 @@ return {both(values), both({values[1], #values}), type(values[1]) == 'table' and
 
 @pytest.fixture(scope="module")
 def clients():
-    return LaneClient(), EngineClient()
+    return FastPathClient(), EngineClient()
 
 
 def edited(data, edits):

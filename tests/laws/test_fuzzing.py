@@ -11,9 +11,9 @@ from shardkv.persist.rdb.payload import sealed, unsealed
 from shardkv.persist.rdb.writer import Snapshot
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
-from tests.support.engine_client import LaneClient, decode_all, encode_words
+from tests.support.engine_client import FastPathClient, decode_all, encode_words
 
-from .path_requests import INDEPENDENT, REQUESTS, fill
+from .handler_requests import INDEPENDENT, REQUESTS, fill
 
 NUMBERS = (b"-1", b"0", b"255", b"4096", b"2147483648", b"9223372036854775807", b"18446744073709551616")
 #: Length prefixes and terminators of RESP, RDB and listpacks.
@@ -28,7 +28,7 @@ def engines(request, seed):
 
     def generate():
         for number in range(request.param):
-            kv = LaneClient(config=load_config())
+            kv = FastPathClient(config=load_config())
             kv("CONFIG", "SET", "proto-max-bulk-len", "1mb")  # bounds what SETBIT and SETRANGE allocate
             fill(kv)
             yield kv, Random(f"{seed}/{number}" if request.param > 1 else 0)
@@ -58,7 +58,7 @@ def test_the_compiled_parser_takes_only_whole_requests(engines):
         for _ in range(10 * CASES_PER_ENGINE):
             data = damaged(b"".join(pack_request(tuple(encode_words(words))) for words in rng.sample(REQUESTS, 2)), rng)
             session = kv.engine.clients.open()
-            rest = kv.lane.feed(session, data)
+            rest = kv.fast_path.feed(session, data)
             kv.engine.clients.disconnect(session)
             kv.world.woken.clear()
             assert data.endswith(rest)

@@ -9,10 +9,10 @@ from random import Random
 
 from shardkv.values import heap
 from tests.support.accounting import assert_counted
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
-from . import lane_comparison as common
-from .test_lane_embedding import a_request
+from . import fast_path_comparison as common
+from .test_fast_path_embedding import a_request
 
 MB = 2**20
 
@@ -39,7 +39,7 @@ def thin_out(kv: EngineClient, count: int) -> None:
 
 
 def test_requests_between_the_steps_of_a_pass_find_the_same_data(seed: int) -> None:
-    rng, compacted, other = Random(seed), LaneClient(), EngineClient()
+    rng, compacted, other = Random(seed), FastPathClient(), EngineClient()
     for kv in (compacted, other):
         thin_out(kv, 1200)
     for _ in compacted.engine.keys.compaction.walk():
@@ -59,7 +59,7 @@ def test_a_pass_frees_the_pages_that_the_keys_can_do_without() -> None:
 
 
 def compact_alone() -> None:
-    kv = LaneClient()
+    kv = FastPathClient()
     kv.pipeline(("SET", "gap", "v" * 500), ("DEL", "gap"))
     if heap.figures().allocated == heap.figures().resident:
         return  # the sanitized build has no pages

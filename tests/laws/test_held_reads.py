@@ -11,13 +11,13 @@ import pytest
 
 from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
 from shardkv.engine import engine as engine_module
-from shardkv.engine.lane.quorum import LaneQuorum
+from shardkv.engine.fast_path.quorum import FastPathQuorum
 from shardkv.engine.replication.primary_stream import PrimaryFeed
 from shardkv.resp.request_bytes import pack_request
 from shardkv.state.replication import key_scopes, recent_writes
 from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient, revealed_in
 from tests.faults.boundaries.cases import command_examples
-from tests.support.engine_client import EngineClient, LaneClient, encode_words
+from tests.support.engine_client import EngineClient, FastPathClient, encode_words
 from tests.support.key_changes import CHANGES, Change, requests
 
 COPY = Copy("replica", "1")
@@ -28,7 +28,7 @@ class Shard:
     """A primary, and a replica that gets the stream only when it is told to."""
 
     def __init__(self, compiled, setup=""):
-        self.client, self.replica = (LaneClient if compiled else EngineClient)(), EngineClient()
+        self.client, self.replica = (FastPathClient if compiled else EngineClient)(), EngineClient()
         self.engine, self.replication = self.client.engine, self.client.engine.replication
         self.replication.history.keep(1 << 20)
         self.replication.downstream.listen()
@@ -36,7 +36,7 @@ class Shard:
         self.replica.engine.replication.replicate_from("primary", 1)
         self.feed = PrimaryFeed(self.replica.engine, self.replica.engine.replication.feed_in)
         self.held = HeldReplies(self.replication.quorum_acks)
-        self.lane = LaneQuorum(self.engine, self.held) if compiled else None
+        self.fast_path = FastPathQuorum(self.engine, self.held) if compiled else None
         self.run(f"SET untouched 1;{setup}")
         self.replicate()
         assert self.read("GET untouched") == b"$1\r\n1\r\n"
@@ -56,11 +56,13 @@ class Shard:
         reader = self.client.other()
         reader.send(*words)
         self.replication.flush()
-        if self.lane is None:
+        if self.fast_path is None:
             keys = revealed_in(reader.session.out)
         else:
-            keys = self.lane.keys_revealed_by(pack_request(tuple(encode_words(words))))
-        return reader.taken() if (self.lane or self.held).awaited_offset(Recipient(), keys, 0.0) == AT_ONCE else None
+            keys = self.fast_path.keys_revealed_by(pack_request(tuple(encode_words(words))))
+        return (
+            reader.taken() if (self.fast_path or self.held).awaited_offset(Recipient(), keys, 0.0) == AT_ONCE else None
+        )
 
     def misleads(self, line):
         """Whether a read gets a reply that a failover to the replica would take back."""
@@ -161,7 +163,7 @@ def test_a_read_waits_for_its_keys_last_write_and_not_for_later_ones(compiled):
     shard.run("SET k new")
     offset = shard.replication.quorum_acks.written
     shard.run("SET other 1")
-    assert (shard.lane or shard.held).awaited_offset(Recipient(), [b"k"], 0.0) == offset
+    assert (shard.fast_path or shard.held).awaited_offset(Recipient(), [b"k"], 0.0) == offset
 
 
 @both_ways
@@ -202,7 +204,7 @@ def test_every_write_command_changes_only_keys_that_reads_then_wait_for():
         shard.client.pipeline(["FLUSHALL"], *example.setup)
         shard.replication.flush()
         shard.replication.quorum_acks.acknowledged(COPY, shard.replication.quorum_acks.written, 0.0)
-        before, writer = dumps(shard.client), LaneClient(engine=shard.engine)
+        before, writer = dumps(shard.client), FastPathClient(engine=shard.engine)
         writer.send(*example.words)
         shard.engine.clients.disconnect(writer.session)  # it may be blocked
         shard.replication.flush()
@@ -211,5 +213,5 @@ def test_every_write_command_changes_only_keys_that_reads_then_wait_for():
         after = dumps(shard.client)
         for key in (key for key in before | after if before.get(key) != after.get(key)):
             checked += 1
-            assert shard.lane.awaited_offset(Recipient(), [key], 0.0) != AT_ONCE, (example.words, key)
+            assert shard.fast_path.awaited_offset(Recipient(), [key], 0.0) != AT_ONCE, (example.words, key)
     assert checked > 200

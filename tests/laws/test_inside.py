@@ -1,4 +1,4 @@
-"""Inside scripts and transactions, the lane's paths behave like the plain commands."""
+"""Inside scripts and transactions, the fast path's handlers behave like the Python commands."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
-from . import lane_comparison as common
-from .test_lane import REQUEST, STEP, named
+from . import fast_path_comparison as common
+from .test_fast_path import REQUEST, STEP, named
 
 #: The second gives a script's words in the forms that Lua has for them.
 SCRIPTS = st.sampled_from(
@@ -48,7 +48,9 @@ def test_scripts_are_one_on_both(
     wrapped: Steps = [
         step if isinstance(step, int) else [[b"EVAL", script, b"0", *words] for words in step] for script, step in steps
     ]
-    common.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+    common.compare(
+        FastPathClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted
+    )
 
 
 @given(
@@ -63,7 +65,9 @@ def test_transactions_are_one_on_both(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
     wrapped: Steps = [step if isinstance(step, int) else [[b"MULTI"], *step, [b"EXEC"]] for step in steps]
-    common.compare(LaneClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+    common.compare(
+        FastPathClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted
+    )
 
 
 #: Transaction control commands at any position, and commands that cannot be queued.
@@ -87,10 +91,10 @@ GUARDS = st.one_of(
     heard=st.booleans(),
     accounted=st.booleans(),
 )
-def test_multi_queues_alike_with_and_without_the_lane(
+def test_multi_queues_alike_with_and_without_the_fast_path(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
-    common.compare(LaneClient(resp3=resp3), steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)
+    common.compare(FastPathClient(resp3=resp3), steps, limits, resp3, watched=watched, heard=heard, accounted=accounted)
 
 
 RESULTS = """
@@ -115,10 +119,10 @@ def test_cached_scripts_and_functions_reply_alike(resp3: bool, flag: str) -> Non
             requests.append([command + suffix, name, *rest.split()])
     encoded = [[word.encode() for word in words] for words in requests]
     steps: Steps = [encoded[at : at + 25] for at in range(0, len(encoded), 25)]
-    common.compare(LaneClient(resp3=resp3), steps, [b"PING"], resp3, heard=True)
+    common.compare(FastPathClient(resp3=resp3), steps, [b"PING"], resp3, heard=True)
 
 
-@pytest.mark.parametrize("kind", [EngineClient, LaneClient])
+@pytest.mark.parametrize("kind", [EngineClient, FastPathClient])
 def test_a_metatable_on_empty_arguments_ends_with_its_script(kind: type[EngineClient]) -> None:
     client = kind()
     for _ in range(2):
@@ -126,10 +130,10 @@ def test_a_metatable_on_empty_arguments_ends_with_its_script(kind: type[EngineCl
         assert client.pipeline(["EVAL", "return getmetatable(KEYS) or getmetatable(ARGV)", 0]) == b"$-1\r\n"
 
 
-@pytest.mark.parametrize("kind", [EngineClient, LaneClient])
+@pytest.mark.parametrize("kind", [EngineClient, FastPathClient])
 @pytest.mark.parametrize("selected", range(3))
 def test_a_client_keeps_its_database_number_when_its_script_swaps(kind: type[EngineClient], selected: int) -> None:
     kv = kind()
-    for _ in range(2):  # the lane starts only cached scripts
+    for _ in range(2):  # the fast path starts only cached scripts
         kv.pipeline(["EVAL", "redis.call('swapdb', 0, 1) redis.call('select', ARGV[1])", 0, selected])
         assert kv.session.db.index == 0

@@ -9,10 +9,10 @@ import pytest
 
 from shardkv.extensions import PURE
 from tests.support.accounting import assert_counted
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
-from . import path_requests
-from .test_lane_embedding import a_request
+from . import handler_requests
+from .test_fast_path_embedding import a_request
 
 #: Requests that put keys into schedules, or change objects without a write that is reported.
 MORE = """
@@ -24,7 +24,7 @@ LREM queue 1 <long> | LINSERT queue BEFORE x <long> | LMOVE queue list LEFT RIGH
 VADD vectors VALUES 2 1 2 a SETATTR {} | VADD vectors VALUES 2 2 1 b | VREM vectors a | APPEND grown <long>
 """
 REQUESTS = [
-    *(words for words in path_requests.INDEPENDENT if words[0] not in ("EVAL", "EVAL_RO", "WATCH")),
+    *(words for words in handler_requests.INDEPENDENT if words[0] not in ("EVAL", "EVAL_RO", "WATCH")),
     *(line.replace("<long>", "v" * 5000).split() for line in re.split(r"\||\n", MORE.strip())),
 ]
 ENDINGS = {
@@ -43,11 +43,11 @@ def used_memory(kv: EngineClient) -> int:
 
 
 @pytest.mark.parametrize("ending", [*ENDINGS, "evicted"])
-@pytest.mark.parametrize("client", [EngineClient] if PURE else [EngineClient, LaneClient])
+@pytest.mark.parametrize("client", [EngineClient] if PURE else [EngineClient, FastPathClient])
 def test_used_memory_is_what_it_was_once_all_keys_are_gone(client: type[EngineClient], ending: str, seed: int) -> None:
     kv, rng = client(), Random(seed)
     empty = used_memory(kv)
-    path_requests.fill(kv)
+    handler_requests.fill(kv)
     kv("MSET", *(word for number in range(1100) for word in (f"{{crowded}}{number}", number)))
     for words in rng.sample(REQUESTS, len(REQUESTS)):
         kv.pipeline(words, a_request(rng))

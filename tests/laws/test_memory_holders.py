@@ -17,7 +17,7 @@ import pytest
 
 from shardkv.extensions import PURE
 from shardkv.values import heap
-from tests.support.engine_client import EngineClient, LaneClient, Word
+from tests.support.engine_client import EngineClient, FastPathClient, Word
 from tests.support.sized_values import TYPES
 
 #: Grows a holder by ``count`` items of about ``size`` bytes. ``tag`` makes the names of two calls differ.
@@ -163,7 +163,7 @@ def allocated(kv: EngineClient) -> int:
 )
 @pytest.mark.parametrize("holder", HOLDERS)
 def test_used_memory_grows_by_what_is_allocated(holder: str, count: int, size: int) -> None:
-    kv, rng, grow = (EngineClient if PURE else LaneClient)(), Random(1), HOLDERS[holder]
+    kv, rng, grow = (EngineClient if PURE else FastPathClient)(), Random(1), HOLDERS[holder]
     grow(type(kv)(), b"then", count, size, Random(1))  # fills the bounded caches that belong to the process
     grow(kv, b"first", 2, size, rng)
     tracemalloc.start()

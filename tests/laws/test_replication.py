@@ -8,7 +8,7 @@ from typing import Final
 from hypothesis import given
 from hypothesis import strategies as st
 
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from tests.compat.machine.profiles import Profile, drawn
 from tests.compat.machine.sequences import draw
 from tests.support.oracle import Redis
@@ -25,7 +25,7 @@ def _three(world: SimWorld, *, compiled: bool) -> list[SimNode]:
     """Nodes; ``compiled``: the replication stream is applied by the compiled data plane, if there is one."""
     nodes = [world.node(**{"repl-timeout": "3600"}) for _ in range(3)]
     for node in nodes if compiled else ():
-        make_lane(node.engine, None, world.seconds)
+        make_fast_path(node.engine, None, world.seconds)
     return nodes
 
 

@@ -6,15 +6,15 @@ import pytest
 
 from shardkv.config import cmdline
 from shardkv.engine.modules.tables import load_config
-from tests.support.engine_client import EngineClient, LaneClient, Word
+from tests.support.engine_client import EngineClient, FastPathClient, Word
 
 
-class _OnTheLane(LaneClient):
+class _OnTheFastPath(FastPathClient):
     def raw(self, *words: Word) -> bytes:
         return self.pipeline(words)
 
 
-@pytest.fixture(params=[EngineClient, _OnTheLane], ids=["plain", "lane"])
+@pytest.fixture(params=[EngineClient, _OnTheFastPath], ids=["plain", "fast_path"])
 def kv(request: pytest.FixtureRequest) -> EngineClient:
     """A client on each data plane."""
     words = "--loadmodule tests.modules.sample --enable-module-command yes --enable-debug-command yes"

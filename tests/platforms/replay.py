@@ -17,7 +17,7 @@ from shardkv.extensions import PURE
 
 def replay(requests: list[list[bytes]]) -> list[bytes]:
     """An empty request, such as the first, stands for a new engine. A blocked client gets an empty reply."""
-    engine_host.LANE_AFTER = 0
+    engine_host.FAST_PATH_AFTER = 0
     replies = []
     for words in requests:
         if not words:
@@ -29,7 +29,7 @@ def replay(requests: list[list[bytes]]) -> list[bytes]:
         while client.pending() and (piece := client.recv(1 << 20)):
             reply += piece
         replies.append(reply)
-    assert (host.engine.lane is None) == PURE, "the extension modules are missing"
+    assert (host.engine.fast_path is None) == PURE, "the extension modules are missing"
     return replies
 
 

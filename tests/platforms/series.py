@@ -72,7 +72,8 @@ def _commands() -> Iterator[Request]:
 def _scripts() -> Iterator[Request]:
     uses = [use.replace("N", f"({n})") for use in _LUA_USES.strip().splitlines() for n in _LUA_NUMBERS.split()]
     for expression in (*uses, *_LUA_OTHERS.strip().splitlines()):
-        yield from [[b"EVAL", f"return {expression}".encode(), b"0"]] * 2  # the lane runs a script once it is cached
+        # the fast path runs a script once it is cached
+        yield from [[b"EVAL", f"return {expression}".encode(), b"0"]] * 2
 
 
 def _numbers(rng: Random) -> Iterator[str]:

@@ -23,7 +23,7 @@ CURRENT: Final = f"3.{sys.version_info.minor}{'t' if sysconfig.get_config_var('P
 VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
 #: The tests that compare compiled code with its plain Python.
 LAWS: Final = (
-    "laws/test_lane*.py",
+    "laws/test_fast_path*.py",
     "laws/test_inside.py",
     "laws/test_compiled_lua_libraries.py",
     "laws/test_order.py",

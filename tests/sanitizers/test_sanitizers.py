@@ -21,7 +21,7 @@ OVERFLOW = "import ctypes, shardkv.values.kernels; ctypes.string_at(id(b'x' * in
 #: Gives compiled code a tuple where it expects the list of a stream's nodes.
 WRONG_TYPE = """
 from tests.support.engine_client import EngineClient
-EngineClient.uses_lane = True
+EngineClient.uses_fast_path = True
 client = EngineClient()
 client("XADD", "x", "1-1", "a", 1)
 client.db.get(b"x").nodes = ()
@@ -82,7 +82,7 @@ def test_a_cast_to_the_wrong_class_is_reported(run_sanitized):
 
 
 def test_paths_fuzzing_and_mixed_load_give_no_report(run_sanitized):
-    laws = ("laws/test_lane.py", "laws/test_lane_paths.py", "laws/test_heap_kernels.py")
+    laws = ("laws/test_fast_path.py", "laws/test_fast_path_handlers.py", "laws/test_heap_kernels.py")
     run_sanitized(*pytest_on(*laws, *LOAD_AND_FUZZING), "-m", "not long")
 
 

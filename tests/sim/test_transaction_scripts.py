@@ -157,7 +157,7 @@ def test_a_scenario_holds_only_with_its_rule(
         assert scenario(world) != mutated
 
 
-@pytest.mark.parametrize("variant", ["python", "lane", "mutated"])
+@pytest.mark.parametrize("variant", ["python", "fast_path", "mutated"])
 @pytest.mark.parametrize("settled", [False, True], ids=["alone", "settled"])
 @pytest.mark.parametrize(
     ("scenario", "mutation"),
@@ -176,7 +176,7 @@ def test_the_journal_becomes_the_locks_and_the_log(
 ) -> None:
     if variant == "mutated":
         mutation(monkeypatch)
-    with TransactionWorld(seed, lanes=variant == "lane") as world:
+    with TransactionWorld(seed, fast_paths=variant == "fast_path") as world:
         world.lag = lambda: 1
         assert scenario(world, settled=settled) != (variant == "mutated")
 

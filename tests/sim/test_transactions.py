@@ -34,11 +34,11 @@ def seeds(seed: int, count: int) -> range:
     return range(seed * 10_000, seed * 10_000 + count)
 
 
-def live_through(numbers: range, *, quorum: bool, lanes: bool = False) -> Counter[str]:
+def live_through(numbers: range, *, quorum: bool, fast_paths: bool = False) -> Counter[str]:
     """Check histories. Returns what has happened in them."""
     seen: Counter[str] = Counter()
     for number in numbers:
-        with TransactionWorld(number, quorum=quorum, lanes=lanes) as world:
+        with TransactionWorld(number, quorum=quorum, fast_paths=fast_paths) as world:
             history = History(world, FAULTS)
             assert not (history.violation() if quorum else history.leftovers()), f"seed {number}"
             seen.update(operations=len(history.operations), failovers=len(world.processes) - 3, moves=world.moves)
@@ -55,7 +55,7 @@ def test_histories_are_strictly_serializable_under_quorum(seed: int) -> None:
 
 
 def test_histories_are_strictly_serializable_on_the_fast_path(seed: int) -> None:
-    assert live_through(seeds(seed + 2, 6), quorum=True, lanes=True)["bundles"]
+    assert live_through(seeds(seed + 2, 6), quorum=True, fast_paths=True)["bundles"]
 
 
 def test_without_quorum_every_transaction_still_ends(seed: int) -> None:

@@ -29,7 +29,7 @@ from shardkv.cluster.view import ClusterView
 from shardkv.config import cmdline
 from shardkv.engine.embedded import NoWorld
 from shardkv.engine.engine import Engine
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.engine.modules.tables import load_config
 from shardkv.engine.replication.aof_replay import Replay
 from shardkv.engine.unanswered import unanswered
@@ -78,7 +78,7 @@ class Process(NoWorld):
         Replay(engine).feed(list(log))
         if world.library:
             engine.scripts.load_library(world.library, replace=True)
-        self.lane = make_lane(engine, None, engine.time.stopwatch) if world.lanes else None
+        self.fast_path = make_fast_path(engine, None, engine.time.stopwatch) if world.fast_paths else None
         self.forwarder = Forwarder(self)
         engine.join_cluster(self, self.forwarder, self)
         engine.proxy.configure()
@@ -136,9 +136,11 @@ class Process(NoWorld):
             world.later(deadline - world.now, self._tick, deadline)
 
     def receive(self, session: Session, requests: list[Words]) -> None:
-        """Run a client's requests, on the lane if there is one."""
-        if self.lane is not None and self.lane.accepts(session):
-            requests = RequestParser().feed(self.lane.feed(session, b"".join(map(pack_request, map(tuple, requests)))))
+        """Run a client's requests, on the fast path if there is one."""
+        if self.fast_path is not None and self.fast_path.accepts(session):
+            requests = RequestParser().feed(
+                self.fast_path.feed(session, b"".join(map(pack_request, map(tuple, requests))))
+            )
         self.engine.run(session, requests)
 
     def _tick(self, planned: int) -> None:
@@ -348,7 +350,7 @@ class TransactionWorld:
     seed: int
     shards: int = 3
     quorum: bool = True
-    lanes: bool = False  #: the nodes use the compiled fast path
+    fast_paths: bool = False  #: the nodes use the compiled fast path
     library: bytes = b""  #: of functions, which every node has
     now: int = START
     lines: list[str] = field(default_factory=list)  #: of all logs
@@ -360,7 +362,7 @@ class TransactionWorld:
         self.isolated: dict[Process | None, int] = {}  #: until when each cannot reach other nodes
         self.moves = 0
         self.arrivals: list[Callable[[], None]] | None = None  #: see ``one_round``
-        self.bundles = 0  #: of requests that lanes have forwarded
+        self.bundles = 0  #: of requests that fast paths have forwarded
         self._events: list[tuple[int, int, Callable[..., None], tuple[Any, ...]]] = []
         self.lives: list[Process] = []  #: all that have been started
         self.start()

@@ -9,14 +9,14 @@ from tests.support.engine_client import EngineClient
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
-    """Run each test on the commands' Python functions, and again with the compiled lane in front of them."""
+    """Run each test on the commands' Python functions, and again with the compiled fast path in front of them."""
     python_only = PURE or metafunc.definition.get_closest_marker("python_only")
-    metafunc.parametrize("implementation", ["python"] if python_only else ["python", "lane"], indirect=True)
+    metafunc.parametrize("implementation", ["python"] if python_only else ["python", "fast_path"], indirect=True)
 
 
 @pytest.fixture(autouse=True)
 def implementation(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(EngineClient, "uses_lane", request.param == "lane")
+    monkeypatch.setattr(EngineClient, "uses_fast_path", request.param == "fast_path")
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from shardkv.keyspace.slots import SLOT_COUNT, key_slot
 from shardkv.persist.loading import LoadProgress
 from shardkv.state.keys import maxmemory
 from tests.support.accounting import assert_counted
-from tests.support.engine_client import EngineClient, LaneClient, decode_all, refused
+from tests.support.engine_client import EngineClient, FastPathClient, decode_all, refused
 from tests.support.wire_replies import Push
 
 OUT = "OOM command not allowed when used memory > 'maxmemory'."
@@ -219,9 +219,9 @@ def test_a_pipeline_ends_where_its_requests_would_have_been_refused_one_by_one(p
         assert replies.endswith(b"-" + OUT.encode() + b"\r\n")
 
 
-@pytest.mark.skipif(PURE, reason="it tests the compiled lane")
+@pytest.mark.skipif(PURE, reason="it tests the compiled fast path")
 def test_keys_are_evicted_before_a_pipeline_of_writes() -> None:
-    kv = LaneClient()
+    kv = FastPathClient()
     limited(kv, "allkeys-lru")
     fill(kv, 8000)
     accounting = kv.engine.keys.memory.accounting

@@ -6,7 +6,7 @@ import pytest
 
 from tests.support.engine_client import BEGIN, EngineClient, refused
 
-TIMED_SINGLY = pytest.mark.python_only("the lane times a run of short calls together")
+TIMED_SINGLY = pytest.mark.python_only("the fast path times a run of short calls together")
 
 
 class SlowClock:

@@ -212,7 +212,7 @@ class FakeCluster:
 
 def test_in_a_cluster_a_message_goes_to_the_other_nodes_too(kv: EngineClient, other: EngineClient) -> None:
     cluster = kv.engine.sharding.cluster = FakeCluster()
-    kv.engine.readiness.update_lane()
+    kv.engine.readiness.update_fast_path()
     listen(other, "SUBSCRIBE", "news")
     assert kv("PUBLISH", "news", "rain") == 1
     assert kv("SPUBLISH", "news", "rain") == 0

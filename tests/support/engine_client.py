@@ -18,7 +18,7 @@ import pytest
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 from shardkv.config import Config
 from shardkv.engine.engine import Engine
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.resp.parser import RequestParser
@@ -202,8 +202,8 @@ class Stopwatch:
 class EngineClient:
     """One client of an engine in this process. ``other()`` connects a second one to the same engine."""
 
-    #: Whether requests come as bytes to the compiled lane first, as on a node. ``tests/spec`` runs both ways.
-    uses_lane = False
+    #: Whether requests come as bytes to the compiled fast path first, as on a node. ``tests/spec`` runs both ways.
+    uses_fast_path = False
 
     def __init__(self, engine: Engine | None = None, *, resp3: bool = False, config: Config | None = None) -> None:
         if engine is None:
@@ -214,10 +214,10 @@ class EngineClient:
         self.engine = engine
         self.session = engine.clients.open()
         self.session.resp3 = resp3
-        self.lane = None
-        if self.uses_lane:
-            self.lane = engine.lane or make_lane(engine, None, self._read_stopwatch)
-            assert self.lane is not None, "the data plane is not compiled (make setup compiles it)"
+        self.fast_path = None
+        if self.uses_fast_path:
+            self.fast_path = engine.fast_path or make_fast_path(engine, None, self._read_stopwatch)
+            assert self.fast_path is not None, "the data plane is not compiled (make setup compiles it)"
 
     def _read_stopwatch(self) -> float:
         return self.engine.time.stopwatch()  # a test may have replaced it
@@ -243,9 +243,9 @@ class EngineClient:
         return self.taken()
 
     def _run(self, requests: list[list[bytes]]) -> None:
-        if self.lane is None or self.world.serving_others:  # the lane is in use during a long script
+        if self.fast_path is None or self.world.serving_others:  # the fast path is in use during a long script
             self.engine.run(self.session, requests)
-        elif rest := self.lane.feed(self.session, b"".join(pack_request(tuple(words)) for words in requests)):
+        elif rest := self.fast_path.feed(self.session, b"".join(pack_request(tuple(words)) for words in requests)):
             self.engine.run(self.session, RequestParser().feed(rest))
         self.settle()
 
@@ -304,7 +304,7 @@ class EngineClient:
     def events(self) -> list[tuple[str, str]]:
         """From now on keyspace events are appended to the list returned, as pairs of event and key."""
         told: list[tuple[str, str]] = []
-        # A watcher makes the engine report key changes; the lane leaves them to Python if details are wanted.
+        # A watcher makes the engine report key changes; the fast path leaves them to Python if details are wanted.
         self.engine.clients.transactions.watch(Session(id=-1, db=self.db, created=0), [b""])
         self.engine.observers.interests.declare(Interest.MESSAGES, True)
         self.engine.observers.interests.declare(Interest.DETAILS, True)
@@ -313,10 +313,10 @@ class EngineClient:
         return told
 
 
-class LaneClient(EngineClient):
-    """A client that always uses the lane."""
+class FastPathClient(EngineClient):
+    """A client that always uses the fast path."""
 
-    uses_lane = True
+    uses_fast_path = True
 
     def __init__(self, **options: Any) -> None:
         super().__init__(**options)
@@ -324,7 +324,7 @@ class LaneClient(EngineClient):
 
     def feed(self, data: bytes) -> bytes:
         """Send bytes; returns the replies."""
-        if rest := self.lane.feed(self.session, data):
+        if rest := self.fast_path.feed(self.session, data):
             self.engine.run(self.session, self._parser.feed(rest))
         self.settle()
         return self.taken()

@@ -4,8 +4,8 @@ A recording is a gzip file of JSON lines, one scenario each: ``name``, ``cmds``,
 ``resp3``, and optionally the keyspace ``events`` and the replication ``stream`` of each command. ``varies`` lists the
 replies of which only the type is compared. Bytes that are not UTF-8 are written as ``{"hex": "00ff"}``.
 
-Each scenario starts from an empty keyspace and runs in both protocols, through the plain commands and, where it is
-compiled, through the lane. Ignored: the order of maps and sets, memory sizes, and clock times in the stream.
+Each scenario starts from an empty keyspace and runs in both protocols, through the Python commands and, where it is
+compiled, through the fast path. Ignored: the order of maps and sets, memory sizes, and clock times in the stream.
 
 ``python -m tests.support.recordings FILE [PATTERN]`` prints the mismatches of the scenarios whose names match.
 """
@@ -21,7 +21,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 
 from . import wire
 from .engine_client import EngineClient, decode_all
@@ -46,10 +46,10 @@ class Mismatch:
     aspect: str  #: ``resp2`` and ``resp3`` (raw bytes), ``events`` and ``stream`` (lists of lists of bytes)
     want: Any
     have: Any
-    lane: bool
+    fast_path: bool
 
     def __str__(self) -> str:
-        title = f"[{self.scenario}] {self.request[:200]} ({self.aspect}{', lane' if self.lane else ''})"
+        title = f"[{self.scenario}] {self.request[:200]} ({self.aspect}{', fast_path' if self.fast_path else ''})"
         return f"{title}\n  want {self.want!r:.400}\n  have {self.have!r:.400}"
 
 
@@ -107,30 +107,33 @@ def report(found: Iterable[Mismatch], limit: int = 40) -> str:
 
 
 def mismatches(scenarios: Sequence[Scenario]) -> Iterator[Mismatch]:
-    """Replay scenarios in both protocols, with and without the lane."""
-    for lane in (False, True):
+    """Replay scenarios in both protocols, with and without the fast path."""
+    for fast_path in (False, True):
         for resp3 in (False, True):
-            player = Player(resp3=resp3, lane=lane)
-            if lane and player.lane is None:
+            player = Player(resp3=resp3, fast_path=fast_path)
+            if fast_path and player.fast_path is None:
                 return
             for scenario in scenarios:
                 yield from _replay(player, scenario)
                 if any(to_bytes(words[0]).upper() in _STATEFUL for words in scenario["cmds"]):
-                    player = Player(resp3=resp3, lane=lane)
+                    player = Player(resp3=resp3, fast_path=fast_path)
 
 
 class Player:
-    """A client that collects what its requests cause. Events turn the lane's paths off, so it has one or the other."""
+    """A client that collects what its requests cause. Events turn the fast path's handlers off, so it has one or the
+    other."""
 
-    def __init__(self, *, resp3: bool = False, lane: bool = False) -> None:
+    def __init__(self, *, resp3: bool = False, fast_path: bool = False) -> None:
         self.protocol = "resp3" if resp3 else "resp2"
         self.client = EngineClient(resp3=resp3)
         self.client.engine.config.enable_debug_command = "yes"
         self.client.now = RECORDED_AT
         self.stream = self.client.propagated()
-        self.lane = make_lane(self.client.engine, None, self.client.engine.time.stopwatch) if lane else None
+        self.fast_path = (
+            make_fast_path(self.client.engine, None, self.client.engine.time.stopwatch) if fast_path else None
+        )
         self._listener = self.client.other()
-        if not lane:
+        if not fast_path:
             self._listener("CONFIG", "SET", "notify-keyspace-events", "KEAdmn")
             self._listener("PSUBSCRIBE", "__keyevent@*")
 
@@ -139,7 +142,7 @@ class Player:
         client = self.client
         self.stream.clear()
         self._listener.taken()
-        if self.lane is None or self.lane.feed(client.session, wire.request(*words)):
+        if self.fast_path is None or self.fast_path.feed(client.session, wire.request(*words)):
             client.send(*words)
         client.settle()
         if client.world.woken_at > client.now:  # DEBUG SLEEP
@@ -167,12 +170,12 @@ def _replay(player: Player, scenario: Scenario) -> Iterator[Mismatch]:
         if "stream" in scenario and player.protocol == "resp2":
             stream = to_bytes(scenario["stream"][index])
             results.append(("stream", _without_clock(stream, given), _without_clock(player.stream, given)))
-            if player.lane is None:
+            if player.fast_path is None:
                 results.append(("events", to_bytes(scenario["events"][index]), player.events()))
         for aspect, want, have in results:
             if want != have:
                 request = b" ".join(words).decode(errors="backslashreplace")
-                yield Mismatch(scenario.get("name", ""), request, aspect, want, have, player.lane is not None)
+                yield Mismatch(scenario.get("name", ""), request, aspect, want, have, player.fast_path is not None)
 
 
 def _without_clock(stream: list[list[bytes]], given: set[bytes]) -> list[list[bytes]]:

@@ -13,7 +13,7 @@ from shardkv_node.disk.durable_files import Disk
 from shardkv_node.disk.loading import LoadFault
 
 from shardkv.config import Config
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import encode
@@ -48,8 +48,10 @@ class Log:
         kv.engine.readiness.is_replica = follows
         files = AofFolder(self.folder, NAME, Disk(), lambda level, text: self.told.append(text))
         files.read()
-        lane = make_lane(kv.engine, None, kv.engine.time.stopwatch) if self.compiled else None
-        self.loader = AofLoader(kv.engine, files, Disk(), lambda level, text: self.told.append(text), lane=lane)
+        fast_path = make_fast_path(kv.engine, None, kv.engine.time.stopwatch) if self.compiled else None
+        self.loader = AofLoader(
+            kv.engine, files, Disk(), lambda level, text: self.told.append(text), fast_path=fast_path
+        )
         for _ in self.loader.steps():
             pass
         return kv

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from tests.laws.test_lane import LaneClient
+from tests.laws.test_fast_path import FastPathClient
 from tests.support.engine_client import EngineClient
 
 
@@ -22,7 +22,7 @@ def used_memory(kv: EngineClient) -> int:
 
 @pytest.mark.parametrize("emptied_by", [None, ["FLUSHDB"], ["DEL", "k"]])
 def test_empty_databases_take_no_memory(emptied_by: list[str] | None) -> None:
-    kv = LaneClient()
+    kv = FastPathClient()
     kv.pipeline(["CONFIG", "SET", "maxmemory", "2gb"], ["SET", "k", 1], ["GET", "k"])
     before = used_memory(kv)
     tracemalloc.start()
@@ -44,7 +44,7 @@ def test_empty_databases_take_no_memory(emptied_by: list[str] | None) -> None:
 
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-random", "volatile-ttl"])
 def test_small_databases_fit_under_a_small_limit_and_are_evicted_from(policy: str) -> None:
-    kv = LaneClient()
+    kv = FastPathClient()
     kv("CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", policy)
     for index in range(16):
         kv.pipeline(["SELECT", index], *(["SET", key, "value", "EX", 100] for key in range(20)))
@@ -59,7 +59,7 @@ def test_small_databases_fit_under_a_small_limit_and_are_evicted_from(policy: st
 
 
 def test_a_database_answers_the_same_while_its_layout_changes(seed: int) -> None:
-    rng, dense, changing = Random(seed), EngineClient(), LaneClient()
+    rng, dense, changing = Random(seed), EngineClient(), FastPathClient()
     changing("SELECT", 5)
     forms = "SET A 1|SET A 1 PX 30|GET A|DEL A B|MSET A 1 B 2|MGET A B|RENAME A B|RPUSH A x|LPOP A|PEXPIRE A 9|TTL A"
     forms += "|DBSIZE|SCAN 0 COUNT 99|HSET A f v|FLUSHDB"

@@ -114,8 +114,8 @@ def test_databases_of_an_earlier_test_take_no_memory() -> None:
     assert server.client(db=7).get("a") is None
 
 
-def test_a_busy_engine_continues_on_the_lane(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(engine_host, "LANE_AFTER", 20)
+def test_a_busy_engine_continues_on_the_fast_path(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(engine_host, "FAST_PATH_AFTER", 20)
     client: Any = shardkv.client()
     client.clock.freeze()
     client.set("early", 1, px=100)

@@ -18,7 +18,7 @@ from shardkv.persist.rdb.primitives import crc64, plain_blob, plain_string
 from shardkv.persist.rdb.writer import Snapshot, ending, opening
 from shardkv.values import listpack
 from shardkv.values.streams import StreamValue
-from tests.support.engine_client import BEGIN, EngineClient, LaneClient, Word
+from tests.support.engine_client import BEGIN, EngineClient, FastPathClient, Word
 
 WORDS = [b"c", b"-7", b"a", b"1", b"b", b"2.5"]
 BLOB = listpack.encode(WORDS)
@@ -161,7 +161,7 @@ def test_a_kept_stream_answers_as_one_that_was_read(words: tuple[Word, ...], see
         assert digest_all(client.engine.keys.databases) == digest_all(kept.engine.keys.databases)
 
 
-@pytest.mark.parametrize("client", [EngineClient, LaneClient])
+@pytest.mark.parametrize("client", [EngineClient, FastPathClient])
 def test_a_damaged_stream_is_refused_without_a_checksum_and_reported_with_one(client: type[EngineClient]) -> None:
     made = EngineClient()
     made("XADD", "s", "1-1", "field", "value")

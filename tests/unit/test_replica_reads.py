@@ -1,10 +1,10 @@
-"""Reads of a replica are served by the lane, and answer what the gates would have let through."""
+"""Reads of a replica are served by the fast path, and answer what the gates would have let through."""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.support.engine_client import EngineClient, LaneClient, decode_all
+from tests.support.engine_client import EngineClient, FastPathClient, decode_all
 
 
 @pytest.fixture
@@ -17,7 +17,7 @@ def replica() -> EngineClient:
     kv("RPUSH", "list", "a", "b")
     kv.engine.replication.replicate_from("127.0.0.1", 1)
     kv.taken()
-    return LaneClient(engine=kv.engine)
+    return FastPathClient(engine=kv.engine)
 
 
 def test_reads_and_writes_are_answered_in_their_order(replica: EngineClient) -> None:

@@ -6,13 +6,13 @@ import pytest
 
 from shardkv.extensions import PURE
 from shardkv.values import heap
-from tests.support.engine_client import LaneClient
+from tests.support.engine_client import FastPathClient
 
 
 @pytest.mark.skipif(PURE, reason="has no pages")
 @pytest.mark.parametrize(("streams", "entries"), [(1000, 2), (20, 200)])
 def test_compaction_moves_the_nodes_of_short_and_long_streams(streams: int, entries: int) -> None:
-    kv, keys = LaneClient(), [f"stream{number}" for number in range(streams)]
+    kv, keys = FastPathClient(), [f"stream{number}" for number in range(streams)]
     for entry in range(1, entries + 1):
         kv.pipeline(*(("XADD", key, entry, "field", key.ljust(900)) for key in keys))
     kept = {key: kv("XRANGE", key, "-", "+") for key in keys[::10]}

@@ -18,7 +18,7 @@ LIMIT_SECONDS = 0.05
 MEMORY_LIMIT = 48 * 1024 * 1024
 #: What the node may hold beside Lua's memory, twice: replies in flight, and what the allocator keeps.
 RESIDENT_MAX = 600 * 1024 * 1024
-#: The lane starts a cached script, Python a new one.
+#: The fast path starts a cached script, Python a new one.
 CACHED = pytest.mark.parametrize("cached", [False, True], ids=["new", "cached"])
 
 

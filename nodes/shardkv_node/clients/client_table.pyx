@@ -108,7 +108,12 @@ cdef class ClientTable:
             return 0
         client.streak = 0
         connection = <object>client.connection
-        if connection.interest != READ or connection.unsent or connection.prefetched or not connection.session.on_lane:
+        if (
+            connection.interest != READ
+            or connection.unsent
+            or connection.prefetched
+            or not connection.session.on_fast_path
+        ):
             return 0
         channel = self.threads.channel_for(fd, client.channel)
         if channel == NULL:

@@ -61,7 +61,7 @@ class Connection(Recipient):
         self.interest = READ
         self.ended = 0.0  #: after the end of its input: when its requests last made progress
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
-        self.partial_request: SharedField[bytes] = b""  #: an incomplete request that the lane has left
+        self.partial_request: SharedField[bytes] = b""  #: an incomplete request that the fast path has left
         self.prefetched: SharedField[bytes] = b""  #: input that an I/O thread has read; it follows ``partial_request``
         self.recall: Callable[[], None] | None = None  #: while an I/O thread has the socket: takes it back
 

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import trio
 
-from shardkv.engine.lane import make_lane
+from shardkv.engine.fast_path import make_fast_path
 from shardkv.errors import FAULTS
 from shardkv.extensions import is_compiled
 from shardkv.state.session import Session
@@ -93,13 +93,13 @@ class Reactor:
             self._start_threads(engine.config.io_threads - 1, log)  # the option counts the main thread
 
     def _compiled_rounds(self) -> Rounds | None:
-        """Give the engine its lane and create the compiled rounds, as far as they are available."""
-        lane = make_lane(self._engine, self._reader)
-        if lane is None or not is_compiled(".rounds", __package__):  # without epoll the reader feeds the lane
+        """Give the engine its fast path and create the compiled rounds, as far as they are available."""
+        fast_path = make_fast_path(self._engine, self._reader)
+        if fast_path is None or not is_compiled(".rounds", __package__):  # without epoll the reader feeds the fast path
             return None
         from .rounds import Rounds
 
-        return Rounds(lane, self._engine, self._poller.fileno(), self, self._connections, self._sender)
+        return Rounds(fast_path, self._engine, self._poller.fileno(), self, self._connections, self._sender)
 
     def _start_threads(self, count: int, log: Callable[[str, str], None]) -> None:
         if self.rounds is None:
@@ -347,8 +347,8 @@ class Reactor:
         """Serve the other clients from inside a long-running script."""
         running = self._engine.scripts.running
         self._engine.time.begin(unix_ms())
-        if self._engine.lane is not None:
-            self._engine.lane.give_way()
+        if self._engine.fast_path is not None:
+            self._engine.fast_path.give_way()
         ready = dict(self._poller.poll(0))
         for recalled in () if self.rounds is None else self.rounds.recall_all():
             if bits := recalled.buffered_events():

@@ -1,4 +1,4 @@
-"""Reads requests from clients and runs them: on the lane if it accepts the session, else through the parser."""
+"""Reads requests from clients and runs them: on the fast path if it accepts the session, else through the parser."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ TURN_SECONDS: Final = 0.002
 
 
 class Reader:
-    """The input side of all client connections, and the lane's host (see ``Lane``)."""
+    """The input side of all client connections, and the fast path's host (see ``FastPath``)."""
 
     def __init__(
         self, engine: Engine, connections: Connections, sender: Sender, log: Callable[[str, str], None]
@@ -57,11 +57,16 @@ class Reader:
         if connection.partial_request:
             data = connection.partial_request + data
             connection.partial_request = b""
-        session, lane = connection.session, self._engine.lane
-        # The lane is not reentrant, and a busy script serves other clients from inside it.
-        if lane and lane.accepts(session) and connection.parser.settled and self._engine.scripts.running is None:
+        session, fast_path = connection.session, self._engine.fast_path
+        # The fast path is not reentrant, and a busy script serves other clients from inside it.
+        if (
+            fast_path
+            and fast_path.accepts(session)
+            and connection.parser.settled
+            and self._engine.scripts.running is None
+        ):
             session.query_pending = 0
-            connection.partial_request = lane.feed(session, data, connection)
+            connection.partial_request = fast_path.feed(session, data, connection)
             session.query_pending += len(connection.partial_request)
             if session.is_notable:
                 session.notable.add(session)
@@ -80,7 +85,7 @@ class Reader:
                 if not connection.parser.settled and not connection.session.secure:
                     if connection.parser.awaited > RECEIVE and self._read_large(connection):
                         return b""
-                    # Stop at the argument's end, so that the lane gets the next request.
+                    # Stop at the argument's end, so that the fast path gets the next request.
                     size = min(connection.parser.awaited, RECEIVE) or RECEIVE
                 data = connection.receive(size)
             except BlockingIOError:
@@ -112,7 +117,7 @@ class Reader:
         return False
 
     def fall_back(self, connection: Connection, data: bytes) -> None:
-        """Run the input that the lane has left."""
+        """Run the input that the fast path has left."""
         if connection.session.closed:
             return
         try:
@@ -136,7 +141,7 @@ class Reader:
         session, parser = connection.session, connection.parser
         if session.unlimited:
             parser.max_bulk = sys.maxsize
-        parser.authenticated |= session.authenticated  # it may have logged in on the lane
+        parser.authenticated |= session.authenticated  # it may have logged in on the fast path
         requests = parser.feed(data)
         if len(requests) > BATCH:
             if session.held:

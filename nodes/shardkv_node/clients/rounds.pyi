@@ -1,5 +1,5 @@
 from shardkv.engine.engine import Engine
-from shardkv.engine.lane.core import Lane
+from shardkv.engine.fast_path.core import FastPath
 from shardkv.state.session import Session
 
 from .connection import Connection
@@ -12,7 +12,7 @@ class Rounds:
     tasks_have_io: bool
     threaded: int
     def __init__(
-        self, lane: Lane, engine: Engine, epoll: int, reactor: object, connections: object, sender: object
+        self, fast_path: FastPath, engine: Engine, epoll: int, reactor: object, connections: object, sender: object
     ) -> None: ...
     def add(self, fd: int, connection: Connection) -> None: ...
     def drop(self, fd: int) -> None: ...

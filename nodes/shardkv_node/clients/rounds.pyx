@@ -1,7 +1,8 @@
-"""The reactor's rounds, compiled: poll, read, run the lane, send.
+"""The reactor's rounds, compiled: poll, read, run the fast path, send.
 
-Clients that the lane accepts are served here in batches. For any other descriptor the reactor is called, in the order
-in which descriptors became ready. A batch's replies are sent after its writes have gone to the AOF and the replicas.
+Clients that the fast path accepts are served here in batches. For any other descriptor the reactor is called, in the
+order in which descriptors became ready. A batch's replies are sent after its writes have gone to the AOF and the
+replicas.
 
 This file has the loop. Its other jobs are included from ``rounds_parts``, to compile as one unit.
 """
@@ -19,14 +20,14 @@ from libc.stdio cimport snprintf
 from libc.string cimport memcpy
 from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
 
-from shardkv.engine.lane.borrowed cimport (
+from shardkv.engine.fast_path.borrowed cimport (
     Py_None, Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,
     field_add, field_get, field_int, field_offset, field_set,
 )
-from shardkv.engine.lane.core cimport Lane
-from shardkv.engine.lane.quorum cimport LaneQuorum
-from shardkv.engine.lane.replication cimport encode_words
-from shardkv.engine.lane.requests cimport KEPT_MOST, Turn, digits
+from shardkv.engine.fast_path.core cimport FastPath
+from shardkv.engine.fast_path.quorum cimport FastPathQuorum
+from shardkv.engine.fast_path.replication cimport encode_words
+from shardkv.engine.fast_path.requests cimport KEPT_MOST, Turn, digits
 
 from .client_table cimport MAIN, RUNNING, SENDING, THREAD, Client, ClientTable
 from .io_threads cimport INPUT, NOTHING, RECEIVE, Channel
@@ -34,7 +35,7 @@ from .system cimport (
     EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
 )
 
-from shardkv.engine.lane.replication import aof_marks
+from shardkv.engine.fast_path.replication import aof_marks
 from shardkv.persist.aof.checksums import FACTOR, RunningChecksum
 from shardkv.persist.aof.flushing import ALWAYS, Flushing
 from shardkv.persist.aof.state import AofState
@@ -61,7 +62,7 @@ cdef enum:
 
 assert ROUND == ROUND_MAX
 
-cdef Py_ssize_t ON_LANE = field_offset(Session, b"on_lane", b"bool")
+cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
 cdef Py_ssize_t WAITING = field_offset(Session, b"waiting", b"deque[list[bytes]]")
 cdef Py_ssize_t LAST_SEEN = field_offset(Session, b"last_seen", b"int")
 cdef Py_ssize_t OUT = field_offset(Session, b"out", b"list[bytes]")
@@ -90,7 +91,7 @@ include "rounds_parts/primary_link.pxi"
 cdef size_t announced_size(const char *start, size_t size) noexcept:
     """If the input ends inside an argument of its first request, the offset of that argument's end; else 0.
 
-    This only decides how much to read. The lane validates the request.
+    This only decides how much to read. The fast path validates the request.
     """
     cdef size_t at = 0, length
     while at < size and start[at] == (c"$" if at else c"*"):
@@ -110,8 +111,8 @@ cdef size_t announced_size(const char *start, size_t size) noexcept:
 cdef class Rounds(ClientTable):
     """The rounds of one reactor, over its epoll descriptor."""
 
-    cdef Lane lane
-    cdef LaneQuorum quorum
+    cdef FastPath fast_path
+    cdef FastPathQuorum quorum
     cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks
     cdef list answered, stream
     cdef dict woken, postponed
@@ -140,15 +141,15 @@ cdef class Rounds(ClientTable):
         if self.input == NULL:
             raise MemoryError
 
-    def __init__(self, lane, engine, int epoll, reactor, connections, sender):
+    def __init__(self, fast_path, engine, int epoll, reactor, connections, sender):
         self.connections = connections
         self.sender = sender
-        self.lane = lane
+        self.fast_path = fast_path
         self.locks = engine.sharding.locks
         self.reactor = reactor
         self.engine, self.config, self.replication = engine, engine.config, engine.replication
         self.history, self.propagation = engine.replication.history, engine.replication.propagation
-        self.quorum = LaneQuorum(engine, sender.held)
+        self.quorum = FastPathQuorum(engine, sender.held)
         self.stats = engine.statistics.stats
         self.epoll = epoll
         self.tasks_fd = self.primary_fd = -1
@@ -181,7 +182,7 @@ cdef class Rounds(ClientTable):
         cdef int ready, timeout
         cdef double spare, began, now = clock_seconds(CLOCK_MONOTONIC)
         self.tasks_have_io = False
-        self.lane.called_python = True
+        self.fast_path.called_python = True
         self.received = 0
         try:
             while True:
@@ -215,8 +216,8 @@ cdef class Rounds(ClientTable):
         """For how long no other task has anything to do."""
         if self.runnable is None or self.runnable or self.tasks_have_io or not self.wait or self.received > BUSY_INPUT:
             return 0
-        if self.lane.called_python:
-            self.lane.called_python = False
+        if self.fast_path.called_python:
+            self.fast_path.called_python = False
             self.tasks_due = now + <double>self.reactor.seconds_to_deadline()
         return min(self.tasks_due, self.quorum.look_at()) - now
 
@@ -240,13 +241,13 @@ cdef class Rounds(ClientTable):
         cdef int i, fd
         cdef bint from_threads = False
         cdef long long now = clock_ms(CLOCK_REALTIME)
-        if now != self.lane.begun:
-            self.lane.begin_batch(now)
+        if now != self.fast_path.begun:
+            self.fast_path.begin_batch(now)
         self.crowded = ready > 1
         for i in range(ready):
             fd = events[i].data.fd
             if fd == self.wakeup:
-                from_threads = self.lane.called_python = True
+                from_threads = self.fast_path.called_python = True
                 continue
             if fd == self.tasks_fd:
                 self.tasks_have_io = True
@@ -270,7 +271,7 @@ cdef class Rounds(ClientTable):
 
     cdef int handle(self, int fd, int bits) except -1:
         """Leave a descriptor to the reactor."""
-        self.lane.called_python = True
+        self.fast_path.called_python = True
         self.reactor.handle(fd, bits)
         return 0
 
@@ -283,8 +284,8 @@ cdef class Rounds(ClientTable):
                 self.send_sessions()
         if not passed_on or self.answered or self.woken:
             if self.quorum.holds():
-                self.queue_replies()  # a change of the node's state would not find them in the lane
-            self.lane.called_python = True
+                self.queue_replies()  # a change of the node's state would not find them in the fast path
+            self.fast_path.called_python = True
             self.reactor.end_round()
         return 0
 
@@ -303,7 +304,7 @@ cdef class Rounds(ClientTable):
             if not self.only_has_output(<PyObject *>session):
                 return 0
         if self.woken:
-            self.lane.messages.end_round()
+            self.fast_path.messages.end_round()
         cdef list sessions = [<object>field_get(<PyObject *>connection, SESSION) for connection in self.answered]
         sessions += self.woken
         for session in sessions:
@@ -331,7 +332,7 @@ cdef class Rounds(ClientTable):
         cdef Client *client = &self.clients[fd] if 0 <= fd < self.capacity else NULL
         if client == NULL or client.session != session or client.place != MAIN or Py_SIZE(field_get(session, WAITING)):
             return False
-        return field_get(session, ON_LANE) == Py_True and field_get(client.parser, SETTLED) == Py_True
+        return field_get(session, ON_FAST_PATH) == Py_True and field_get(client.parser, SETTLED) == Py_True
 
     cdef int send_session(self, PyObject *session) except -1:
         cdef int fd = field_int(session, FD)
@@ -342,7 +343,7 @@ cdef class Rounds(ClientTable):
             return 0
         for piece in out:
             size += len(piece)
-        if size <= PUSHED_MOST and size < self.lane.long_output:
+        if size <= PUSHED_MOST and size < self.fast_path.long_output:
             data = b"".join(out)
             now = holding_since(self)
             keys = REVEALED_IN(out) if now and type(out[0]) is MARKED else None
@@ -351,7 +352,7 @@ cdef class Rounds(ClientTable):
             else:
                 sent = self.write(fd, <bytes>data, size)
             out.clear()
-            field_set(session, LAST_SEEN, self.lane.engine.time.now)
+            field_set(session, LAST_SEEN, self.fast_path.engine.time.now)
             if sent == size:
                 return 0
             out.append(data[sent:])
@@ -361,7 +362,7 @@ cdef class Rounds(ClientTable):
     # ---- input
 
     cdef inline bint is_simple(self, Client *client) noexcept:
-        return self.lane.accepts(<object>client.session) and self.is_drained(client)
+        return self.fast_path.accepts(<object>client.session) and self.is_drained(client)
 
     cdef inline bint is_drained(self, Client *client) noexcept:
         """Whether Python has none of a client's input or output buffered."""
@@ -505,7 +506,7 @@ cdef class Rounds(ClientTable):
             return 0
         try:
             self.flush_stats()  # INFO may be among the requests
-            self.lane.run(self.turns, self.count)
+            self.fast_path.run(self.turns, self.count)
             for i in range(self.count):
                 turn = &self.turns[i]
                 if turn.rest != NULL:
@@ -547,12 +548,12 @@ cdef class Rounds(ClientTable):
         cdef double now = holding_since(self)
         for i in range(self.count):
             turn = &self.turns[i]
-            reply = self.lane.out + turn.first
+            reply = self.fast_path.out + turn.first
             size = turn.last - turn.first
             if not size or not self.is_connected(i):
                 continue
             sent = 0
-            if size < self.lane.long_output and not (now and PyList_GET_SIZE(field_get(turn.session, OUT))):
+            if size < self.fast_path.long_output and not (now and PyList_GET_SIZE(field_get(turn.session, OUT))):
                 if now and hold(self, turn.owner, keys_of_turn(self, turn), reply, size, now):
                     continue
                 sent = self.write(self.fds[i], reply, size)

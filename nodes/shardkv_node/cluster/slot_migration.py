@@ -224,8 +224,8 @@ class SlotJobs:
     # ---- changes during a migration
 
     def _listen(self) -> None:
-        """Follow the engine's writes while a migration is running. The lane only propagates its writes, and changes to
-        keys that a request does not name are only reported, so both are needed."""
+        """Follow the engine's writes while a migration is running. The fast path only propagates its writes, and
+        changes to keys that a request does not name are only reported, so both are needed."""
         sinks = self._engine.replication.propagation.sinks
         wanted = any(not job.over for job in self.jobs)
         self._exports = [job for job in self.jobs if not job.over and job.operation == "EXPORT"]

@@ -119,7 +119,9 @@ class AppendOnly:
         started = clock.stopwatch()
         gc.disable()  # everything allocated now is long-lived
         try:
-            loader = AofLoader(engine, self._preloaded or self.folder, self._disk, self._log, lane=engine.lane)
+            loader = AofLoader(
+                engine, self._preloaded or self.folder, self._disk, self._log, fast_path=engine.fast_path
+            )
             for offset in loader.steps(repair=self._preloaded is None):
                 progress.loaded = offset
                 await trio.lowlevel.checkpoint()

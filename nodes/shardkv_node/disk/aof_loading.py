@@ -42,8 +42,8 @@ _PAUSE: Final = re.compile(rb"\n(?:EXEC\r\n|(?=#))")
 
 
 class AofLoader:
-    """Loads one AOF. Iterate over ``steps()``: after each the engine may serve clients. ``lane``: the engine's compiled
-    data plane, if no command is running."""
+    """Loads one AOF. Iterate over ``steps()``: after each the engine may serve clients. ``fast_path``: the engine's
+    compiled data plane, if no command is running."""
 
     def __init__(
         self,
@@ -52,14 +52,14 @@ class AofLoader:
         disk: Disk,
         log: Callable[[str, str], None],
         *,
-        lane: DataPlane | None = None,
+        fast_path: DataPlane | None = None,
     ) -> None:
         self._engine = engine
         self._folder = folder
         self._disk = disk
         self._log = log
         # If an error is to stop the replay, its exact offset is needed.
-        self.lane = lane if engine.config.propagation_error_behavior != "panic" else None
+        self.fast_path = fast_path if engine.config.propagation_error_behavior != "panic" else None
         self.loaded = 0  #: bytes of the files before the one that is being loaded
         self.keys = 0  #: from snapshots
         self.marks = MarkReader()
@@ -150,10 +150,10 @@ class AofLoader:
                 self.marks.mark(run.mark)
             return replay.feed(run.commands)
 
-    def carry_out_fast(self, replay: Replay, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
+    def carry_out_fast(self, replay: Replay, fast_path: DataPlane, data: bytes, begin: int) -> tuple[int, int]:
         """The same for bytes from ``begin`` on, as far as the compiled data plane can; see ``Replay.feed_bytes``."""
         with self._time_of_the_aof():
-            done, end, marked = replay.feed_bytes(lane, data, begin)
+            done, end, marked = replay.feed_bytes(fast_path, data, begin)
         if marked >= 0 and (mark := MARK.match(data, marked)):
             self.marks.commands()
             self.marks.mark(mark)
@@ -273,14 +273,14 @@ class _Commands:
 
     def _feed(self, data: bytes) -> None:
         """Execute a chunk, on the compiled data plane where possible."""
-        reader, lane = self._reader, self._loader.lane
+        reader, fast_path = self._reader, self._loader.fast_path
         data, self._half = self._half + data, b""
         at = 0
         while at < len(data):
-            end = len(data) if lane is None else -1
-            if lane is not None and reader.stands_between and self._transaction_at is None:
+            end = len(data) if fast_path is None else -1
+            if fast_path is not None and reader.stands_between and self._transaction_at is None:
                 try:
-                    done, end = self._loader.carry_out_fast(self._replay, lane, data, at)
+                    done, end = self._loader.carry_out_fast(self._replay, fast_path, data, at)
                 except ReplayFault as fault:
                     raise self._refusal(fault, f"after offset {reader.offset}") from None
                 reader.skip(done - at)

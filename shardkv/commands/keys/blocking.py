@@ -40,7 +40,7 @@ def deadline_of(ctx: Context, word: bytes) -> int | None:
 
 
 def run_again(kind: type, ctx: Context) -> Any:
-    """The attempt of a client that the lane has blocked: its command, if one of the keys holds a ``kind``."""
+    """The attempt of a client that the fast path has blocked: its command, if one of the keys holds a ``kind``."""
     blocked = ctx.session.blocked
     assert blocked is not None
     return ctx.command.run(ctx, ctx.words) if any(isinstance(ctx.peek(key), kind) for key in blocked.keys) else None

@@ -140,7 +140,7 @@ def apply_config(ctx: Context) -> None:
     ctx.keys.memory.configure()
     ctx.replication.configure()
     ctx.readiness.check_disk()
-    ctx.readiness.update_lane()
+    ctx.readiness.update_fast_path()
 
 
 @command("CONFIG REWRITE", flags=_FLAGS, group="server", since="2.8.0", tips=ALL_NODES_AGREE)

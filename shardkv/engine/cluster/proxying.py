@@ -325,7 +325,7 @@ class Proxying:
     def finish_run(
         self, session: Session, requests: list[bytes | None], replies: list[bytes | None], *, in_doubt: bool
     ) -> None:
-        """Go on with requests that the lane has forwarded. Those without a reply are sent again, with the reads of
+        """Go on with requests that the fast path has forwarded. Those without a reply are sent again, with the reads of
         their slots, and the replies wait for the effects. ``in_doubt``: one of them is a write that may have been
         executed."""
         assert session.blocked is not None

@@ -1,4 +1,4 @@
-"""Decodes values for the lane's path for RESTORE-ASKING, which MIGRATE sends to a node that imports a slot."""
+"""Decodes values for the fast path's path for RESTORE-ASKING, which MIGRATE sends to a node that imports a slot."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def ordinary_value(config: Config, payload: bytes) -> Any:
-    """The value in a payload. None if the plain command has more to do: for errors, modules and recent formats."""
+    """The value in a payload. None if the Python command has more to do: for errors, modules and recent formats."""
     opened = unsealed(payload)
     if opened is None or opened[1] > opcodes.VERSION_FIELD_TIMES:
         return None

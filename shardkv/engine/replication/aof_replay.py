@@ -60,11 +60,12 @@ class Replay:
         finally:
             restore_call(ctx, saved)
 
-    def feed_bytes(self, lane: DataPlane, data: bytes, begin: int) -> tuple[int, int, int]:
-        """Let the lane replay raw bytes. Returns how far it got, the end of the next command, which is for ``feed``,
-        and the last annotation that it has passed (``Lane.replay``). No command may be running. Raises ReplayFault."""
+    def feed_bytes(self, fast_path: DataPlane, data: bytes, begin: int) -> tuple[int, int, int]:
+        """Let the fast path replay raw bytes. Returns how far it got, the end of the next command, which is for
+        ``feed``, and the last annotation that it has passed (``FastPath.replay``). No command may be running. Raises
+        ReplayFault."""
         try:
-            return lane.replay(self._session, data, begin, self._count_failure)
+            return fast_path.replay(self._session, data, begin, self._count_failure)
         except LookupError as error:
             raise ReplayFault(0, *error.args) from None
 
@@ -79,7 +80,7 @@ class Replay:
                     if self._is(words, b"MULTI"):
                         self._queue = []
                         begun = index
-                    elif not self._is(words, b"EXEC"):  # the lane may have begun its transaction
+                    elif not self._is(words, b"EXEC"):  # the fast path may have begun its transaction
                         self._execute(words)
                 elif self._is(words, b"EXEC"):
                     queue, self._queue, begun = self._queue, None, None

@@ -21,7 +21,7 @@ from ...state.replication.upstream import Upstream
 if TYPE_CHECKING:
     from ..engine import Engine
 
-#: The longest incomplete request or transaction that is kept for the lane. It is copied each time more of it
+#: The longest incomplete request or transaction that is kept for the fast path. It is copied each time more of it
 #: arrives. A longer transaction collects in pieces until its end is among them.
 _HALF_MOST: Final = 1 << 16
 _MULTI: Final = b"MULTI"
@@ -78,9 +78,9 @@ class PrimaryFeed:
         data = self._upstream.half + data
         self._upstream.half = b""
         at = 0
-        while at < len(data) and self._engine.lane is not None:
+        while at < len(data) and self._engine.fast_path is not None:
             if self._upstream.held and not self._upstream.paused and (end := data.find(_EXEC, at)) >= 0:
-                # Parse only to the transaction's end, so that the lane gets what follows it.
+                # Parse only to the transaction's end, so that the fast path gets what follows it.
                 self._take(data[at : end + len(_EXEC)])
                 at = end + len(_EXEC)
                 if self._upstream.half:  # those bytes were part of an argument
@@ -89,7 +89,7 @@ class PrimaryFeed:
             if not self._at_boundary:
                 break
             self._check_disk()
-            done, end, asked_at = self._engine.lane.follow_primary(self.session, data, at, self.handle_failure)
+            done, end, asked_at = self._engine.fast_path.follow_primary(self.session, data, at, self.handle_failure)
             if asked_at is not None:
                 self._asked_at = asked_at
             if end == 0 and len(data) - done <= _HALF_MOST:
@@ -103,7 +103,7 @@ class PrimaryFeed:
             if end <= 0:
                 at = done
                 break
-            self._take(data[done:end])  # the lane does not handle this request
+            self._take(data[done:end])  # the fast path does not handle this request
             at = end
         if at < len(data) or not data:
             self._take(data[at:])
@@ -137,7 +137,7 @@ class PrimaryFeed:
             self._resume()
         if self._upstream.parser.fault is not None:
             raise StreamFault(self._upstream.parser.fault)
-        if not self._upstream.held and 0 < self._upstream.raw_size <= _HALF_MOST and self._engine.lane is not None:
+        if not self._upstream.held and 0 < self._upstream.raw_size <= _HALF_MOST and self._engine.fast_path is not None:
             self._upstream.half = b"".join(self._upstream.raw)  # of one request
             self._upstream.raw = []
             self._upstream.raw_size = 0

@@ -35,7 +35,7 @@ def written_mark(offset: int) -> bytes:
 
 
 class MarkWriter:
-    """What one file has been told. The compiled rounds use ``aof_marks`` of the lane instead of ``marks``."""
+    """What one file has been told. The compiled rounds use ``aof_marks`` of the fast path instead of ``marks``."""
 
     __slots__ = ("stream", "written")
 

@@ -58,7 +58,7 @@ def timestamp(seconds: int) -> bytes:
 
 
 class Recorder:
-    """Encodes propagated commands, and buffers them for writing. The lane appends to ``pieces`` itself."""
+    """Encodes propagated commands, and buffers them for writing. The fast path appends to ``pieces`` itself."""
 
     __slots__ = ("_stamped", "database", "pieces")
 

@@ -1,7 +1,7 @@
 """Authentication, permission checks, the ACL log, and the effect of changed users on their clients.
 
-Requests of an unrestricted user skip all of this (see ``Session.restricted``). The lane admits most requests of other
-users by ``rights.patterns_for``; every refusal is decided here.
+Requests of an unrestricted user skip all of this (see ``Session.restricted``). The fast path admits most requests of
+other users by ``rights.patterns_for``; every refusal is decided here.
 """
 
 from __future__ import annotations

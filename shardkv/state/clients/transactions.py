@@ -46,7 +46,7 @@ class Transactions:
         self._access = access
         self._watches = watches
         self._commands = commands
-        self._inside: NestedCalls | None = None  #: created at the first EXEC, if there is a lane
+        self._inside: NestedCalls | None = None  #: created at the first EXEC, if there is a fast path
 
     def watch(self, session: Session, keys: Iterable[bytes]) -> None:
         """Watch keys of the session's database until EXEC, DISCARD or UNWATCH."""
@@ -69,7 +69,7 @@ class Transactions:
         queue = session.queue
         if queue is None or session.queue_broken or session.watch_broken:
             return at
-        if session.restricted or not session.queues_on_lane:
+        if session.restricted or not session.queues_on_fast_path:
             return at
         look_up, routes = self._commands.look_up, self._commands.routes if self._sharding.routing else None
         start, size = at, 0

@@ -60,7 +60,7 @@ class Databases(list[Database | None]):
         return database
 
     def make_dense(self) -> None:
-        """Give the first database the layout that is fastest for the lane."""
+        """Give the first database the layout that is fastest for the fast path."""
         self._sparse = False
         self.open(0).make_dense()
 

@@ -145,7 +145,8 @@ class MemoryLimit:
         self._measured = accounting.size
         maxmemory, exempt = self._config.maxmemory, self._known[-1]
         self._room = inf if not maxmemory or exempt else maxmemory - self.footprint.beside
-        # Nothing can be evicted before all keys have stamps, and an alarm would keep requests off the lane until then.
+        # Nothing can be evicted before all keys have stamps, and an alarm would keep requests off the fast path until
+        # then.
         self._overdue = max(0, self._databases.unfreed - allowance(maxmemory))
         limit = inf if self._is_stamping else self._room - self._overdue
         accounting.set_limits(limit, limit - self._spare(limit) // 2)

@@ -114,7 +114,7 @@ class Services:
         self.feed.follow(keyspace.followed for keyspace in asked)
         if self.feed.prefixes != before:
             self._interests.declare(Interest.SERVICES, bool(self.feed.prefixes))
-            self._readiness.update_lane()
+            self._readiness.update_fast_path()
 
     def _deliver(self, count: int) -> None:
         if taken := self.feed.take(count):

@@ -95,7 +95,7 @@ class BlockedClients:
         "after_fault",
         "deferred",
         "group_readers",
-        "on_lane",
+        "on_fast_path",
         "ready",
         "timed",
     )
@@ -131,7 +131,7 @@ class BlockedClients:
         self._deadlines: list[tuple[int, int, Session, Blocked]] = []
         self.ready: SharedField[dict[Place, None]] = {}
         self.deferred: dict[Place, None] = {}  #: ready, but their next client waits for a locked key
-        self.on_lane: FastWaits | None = None
+        self.on_fast_path: FastWaits | None = None
         self.after_fault: Callable[[], None] = lambda: None  #: propagates what an attempt that raised has changed
 
     def __len__(self) -> int:
@@ -270,7 +270,7 @@ class BlockedClients:
             place = next(iter(self.ready))
             del self.ready[place]
             waiters = self._by_key.get(place)
-            if waiters and not (self.on_lane is not None and self.on_lane.serve_key(place, waiters)):
+            if waiters and not (self.on_fast_path is not None and self.on_fast_path.serve_key(place, waiters)):
                 self._serve_key(place, waiters)
 
     def _serve_key(self, place: Place, waiters: Waiters) -> None:
@@ -290,7 +290,7 @@ class BlockedClients:
             if self._is_locked(blocked):
                 self.deferred[place] = None
                 return
-            if self.on_lane is not None and self.on_lane.serve(session, blocked):
+            if self.on_fast_path is not None and self.on_fast_path.serve(session, blocked):
                 continue
             if self._must_wait(session, blocked):
                 self._remember(session, blocked, self._time.now + _RETRY_MS)
@@ -354,7 +354,7 @@ class BlockedClients:
         while (deadline := self.deadline) is not None and deadline <= now:
             _, _, session, blocked = heappop(self._deadlines)
             if blocked.deadline is not None and blocked.deadline <= now:
-                if self.on_lane is None or not self.on_lane.time_out(session, blocked):
+                if self.on_fast_path is None or not self.on_fast_path.time_out(session, blocked):
                     self.end(session, blocked.on_timeout)
             elif self._must_wait(session, blocked) or (blocked.keys and self._is_locked(blocked)):
                 self._remember(session, blocked, now + _RETRY_MS)

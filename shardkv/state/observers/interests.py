@@ -13,7 +13,7 @@ class Interest(IntEnum):
 
     OBSERVED_KEYS = auto()  #: WATCH or blocked clients
     MESSAGES = auto()  #: client-side caching or keyspace events
-    DETAILS = auto()  #: events that only plain commands publish, such as those for misses, new keys and hash fields
+    DETAILS = auto()  #: events that only Python commands publish, such as those for misses, new keys and hash fields
     SERVICES = auto()
     WRITE_STAMPS = auto()  #: the LRM policies
     MIGRATION = auto()  #: slots are being sent to another node
@@ -41,4 +41,4 @@ class Interests:
             self.observed = bool(declared)
             self._databases.observe(bool(declared - {Interest.WRITE_STAMPS}))
             if interest is not Interest.OBSERVED_KEYS:
-                self._readiness.update_lane()
+                self._readiness.update_fast_path()

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 class Downstream:
     """Feeds the backlog and the replicas, and tracks whether enough of them are in sync."""
 
-    __slots__ = ("__dict__", "_asked")  # the lane writes it by its offset
+    __slots__ = ("__dict__", "_asked")  # the fast path writes it by its offset
 
     def __init__(
         self,

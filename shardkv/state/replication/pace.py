@@ -4,7 +4,7 @@ When one replica acknowledges an offset, it *passes* the replicas that have not,
 replica that needs more than ``PACE`` to reach that offset is behind. The primary then prefers an in-sync set without it
 (``cluster/quorum/selection.py``). No guarantee depends on these times, which are monotonic seconds.
 
-``engine/lane/quorum.pyx`` has ``compare``, compiled.
+``engine/fast_path/quorum.pyx`` has ``compare``, compiled.
 """
 
 from __future__ import annotations

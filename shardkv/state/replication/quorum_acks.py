@@ -4,7 +4,7 @@ A reply waits until all in-sync replicas have acknowledged the writes that it co
 node is known to have been the only primary when the reply was made. The cluster (``shardkv.cluster.quorum.leading``)
 names the in-sync replicas in ``AwaitCopies``.
 
-``engine/lane/quorum.pyx`` has the same comparison, compiled. Times are monotonic seconds.
+``engine/fast_path/quorum.pyx`` has the same comparison, compiled. Times are monotonic seconds.
 """
 
 from __future__ import annotations

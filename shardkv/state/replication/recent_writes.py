@@ -4,7 +4,7 @@ The offsets come from the replication stream itself, which has every change that
 eviction and the effects of scripts. The stream is only parsed when a read asks, so writes pay nothing for it. Every
 shortcut here errs on the side of a later offset.
 
-``engine/lane/quorum.pyx`` has the same steps, compiled.
+``engine/fast_path/quorum.pyx`` has the same steps, compiled.
 """
 
 from __future__ import annotations

@@ -38,10 +38,10 @@ class Upstream:
     def restart(self) -> None:
         """Discard unapplied data: a new link sends them again."""
         self.parser = RequestParser(probe=self.probe)
-        self.half: SharedField[bytes] = b""  #: the start of a request that the lane will apply
+        self.half: SharedField[bytes] = b""  #: the start of a request that the fast path will apply
         self.raw: list[bytes] = []  #: bytes given to the parser and not applied yet
         self.raw_size: SharedField[int] = 0
-        self.awaits_exec = False  #: ``raw`` is not parsed: it begins a long transaction that the lane will apply
+        self.awaits_exec = False  #: ``raw`` is not parsed: it begins a long transaction that the fast path will apply
         self.held: list[list[bytes]] = []  #: an unfinished transaction, or requests received during a pause
         self.paused: SharedField[bool] = False  #: ``held`` waits for the end of a pause
         self.announced = False  #: the primary has been told which copy this is

@@ -24,7 +24,7 @@ from .running import Running
 class Interpreter(Protocol):
     """A Lua interpreter that can be made to check its time limit."""
 
-    fast_path: Any  #: its ``LaneNestedCalls``, None where no data plane is compiled
+    compiled_calls: Any  #: its ``FastPathNestedCalls``, None where no data plane is compiled
 
     def urge(self) -> None:
         """Check the time limit as soon as possible."""
@@ -69,27 +69,27 @@ class ScriptCalls:
         self.running = run
         self.interpreter = interpreter
         self._call.script_resp3 = False
-        if interpreter.fast_path is not None:
-            interpreter.fast_path.begin(run, run.direct, run.read_only, run.starved)
+        if interpreter.compiled_calls is not None:
+            interpreter.compiled_calls.begin(run, run.direct, run.read_only, run.starved)
 
     def speak(self, resp3: bool) -> None:
-        """The protocol in which the script is answered; the lane answers scripts in RESP2 only."""
+        """The protocol in which the script is answered; the fast path answers scripts in RESP2 only."""
         self._call.script_resp3 = resp3
         run = self.running
-        if run is not None and self.interpreter is not None and self.interpreter.fast_path is not None:
-            self.interpreter.fast_path.speak(run.direct and not resp3)
+        if run is not None and self.interpreter is not None and self.interpreter.compiled_calls is not None:
+            self.interpreter.compiled_calls.speak(run.direct and not resp3)
 
     def end(self) -> None:
         """The script has ended."""
         self.running = self._call.script_resp3 = None
-        if self.interpreter is not None and self.interpreter.fast_path is not None:
-            self.interpreter.fast_path.end()
+        if self.interpreter is not None and self.interpreter.compiled_calls is not None:
+            self.interpreter.compiled_calls.end()
 
     def mark_stale(self) -> None:
-        """Other clients were served during the script, so the lane's cached state is invalid."""
+        """Other clients were served during the script, so the fast path's cached state is invalid."""
         self.looked = self._time.stopwatch()
-        if self.interpreter is not None and self.interpreter.fast_path is not None:
-            self.interpreter.fast_path.mark_stale()
+        if self.interpreter is not None and self.interpreter.compiled_calls is not None:
+            self.interpreter.compiled_calls.mark_stale()
 
     def mind_the_time(self) -> None:
         """Check the time limit after a command, since Lua's instruction hook does not count those."""
@@ -133,8 +133,8 @@ class ScriptCalls:
         """Stop a settled script, so that a transaction can take over. It may catch that, but gets no more replies."""
         assert self.interpreter is not None
         run.strayed, run.direct = True, False
-        if self.interpreter.fast_path is not None:
-            self.interpreter.fast_path.speak(False)
+        if self.interpreter.compiled_calls is not None:
+            self.interpreter.compiled_calls.speak(False)
         self.interpreter.urge()
 
     def vet(self, run: Running, words: list[bytes]) -> Command | ReplyError:

@@ -89,8 +89,8 @@ class _DebuggedPort:
         self.register = port.register
         self.mind_the_time = port.mind_the_time
 
-    def fast_path(self) -> None:
-        """The lane would bypass the debugger."""
+    def compiled_calls(self) -> None:
+        """The fast path would bypass the debugger."""
 
     def speak(self, resp3: bool) -> None:
         """The script has chosen a protocol."""

@@ -25,7 +25,7 @@ class Running:
     flags: SharedField[ScriptFlags]
     read_only: SharedField[bool]  #: a command such as EVAL_RO, or the flag no-writes
     free: SharedField[bool] = False  #: its commands need only the minimal checks
-    direct: SharedField[bool] = False  #: the lane may answer its commands
+    direct: SharedField[bool] = False  #: the fast path may answer its commands
     wrote: SharedField[bool] = False
     slot: SharedField[int | None] = None  #: of its keys, in a cluster
     starved: SharedField[bool] = False  #: it started out of memory, without the flag allow-oom

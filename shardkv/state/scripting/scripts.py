@@ -131,8 +131,8 @@ class Scripts:
 
     # ---- callbacks of a running script
 
-    def fast_path(self) -> NestedCalls | None:
-        """The lane's entry point for a new interpreter, if there is a lane."""
+    def compiled_calls(self) -> NestedCalls | None:
+        """The fast path's entry point for a new interpreter, if there is a fast path."""
         return self._commands.nested_calls()
 
     def log(self, level: int, text: bytes) -> None:
@@ -266,10 +266,10 @@ class Scripts:
             run.slot = key_slot(run.words[3])
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
-        calm = session.on_lane and not session.readonly and self._readiness.calm
+        calm = session.on_fast_path and not session.readonly and self._readiness.calm
         routed = self._sharding.routes(session)
         run.free = calm and not routed and not session.restricted
-        run.direct = session.on_lane and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
+        run.direct = session.on_fast_path and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []
         self._calls.begin(run, sandbox)

@@ -1,7 +1,7 @@
 """Which reads a replica may serve without the gates.
 
 A replica is never *calm*, because a gate has to refuse writes. While it holds its primary's data and may serve them,
-the lane answers its reads. In a cluster that applies to the replica port, and after READONLY to the shard's slots.
+the fast path answers its reads. In a cluster that applies to the replica port, and after READONLY to the shard's slots.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class ReplicaReads:
         """Whether the copy is too old to be read."""
         if late is not self.late:
             self.late = late
-            self._readiness.update_lane()
+            self._readiness.update_fast_path()
 
     def route(self, readable: bytes) -> None:
         """Set the slots of the primary that READONLY clients may read here (1 by slot)."""
@@ -49,7 +49,7 @@ class ReplicaReads:
 
     def slots_for(self, session: Session) -> bytearray | None:
         """The slots that a session may read without the gates (1 by slot), or None."""
-        if not self.open or not session.on_lane:
+        if not self.open or not session.on_fast_path:
             return None
         if session.mode is Mode.REPLICA:
             return _EVERYWHERE

@@ -80,7 +80,7 @@ class Sharding:
         split = self.whole and not whole
         if (routing, whole) != (self.routing, self.whole):
             self.routing, self.whole = routing, whole
-            self._readiness.update_lane()
+            self._readiness.update_fast_path()
         if split:
             self.on_split()
 

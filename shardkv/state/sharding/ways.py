@@ -1,7 +1,7 @@
 """Decides where a request goes. ``engine/cluster/proxying.py`` takes it there.
 
 ``way_of`` reads the command's declaration (``Reach``), the client's state and the node's, and changes nothing. The
-shortcuts for pipelines, in Python and in the lane, only take requests for which ``is_forwarded_as_is`` holds.
+shortcuts for pipelines, in Python and in the fast path, only take requests for which ``is_forwarded_as_is`` holds.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
 """The slow log, the logs of large requests and replies, the latency monitor and hot keys.
 
 On the hot path they cost two comparisons: the duration with ``slow``, and the reply's size with ``large_reply``. The
-lane times short commands in groups, unless a threshold is below ``EXACT_SECONDS``; one below ``ALONE_SECONDS`` raises
-an objection. A large request takes several reads, and its client is not plain until it is complete (``expect``).
+fast path times short commands in groups, unless a threshold is below ``EXACT_SECONDS``; one below ``ALONE_SECONDS``
+raises an objection. A large request takes several reads, and its client is not plain until it is complete (``expect``).
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
     from random import Random
 
 
-#: A path of the lane takes less than this.
+#: A path of the fast path takes less than this.
 EXACT_SECONDS: Final = 0.001
-#: A plain command that takes this long is timed by itself instead of with its neighbours.
+#: A Python command that takes this long is timed by itself instead of with its neighbours.
 ALONE_SECONDS: Final = 10e-6
 #: A smaller request may arrive in one read, so ``expect`` does not see it.
 READ_AT_ONCE: Final = 32 * 1024
@@ -124,7 +124,7 @@ class Instruments:
         if self.hot_keys.active:
             self.slow = self.large_reply = 0.0
         self._readiness.object_if(Objection.INSTRUMENTED, self.slow < ALONE_SECONDS or self.weighs_each)
-        self._readiness.update_lane()
+        self._readiness.update_fast_path()
 
     def _count_for_keys(self, command: Command, words: Sequence[bytes], amount: float, *, net: bool) -> None:
         """Add microseconds or bytes to HOTKEYS. A script counts as a whole, a transaction command by command."""

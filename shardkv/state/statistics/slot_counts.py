@@ -1,4 +1,4 @@
-"""Per-slot statistics (``cluster-slot-stats-enabled``). The lane counts the requests that its paths answer.
+"""Per-slot statistics (``cluster-slot-stats-enabled``). The fast path counts the requests that its paths answer.
 
 A request adds its CPU time and its bytes in and out to the slot of its keys. A transaction includes MULTI and EXEC, and
 SPUBLISH includes the messages to local subscribers. Replication traffic is not counted.

@@ -93,7 +93,7 @@ class Stats:
         self.slow_commands[name] = count + 1, total + milliseconds, max(longest, milliseconds)
 
     def reset(self) -> None:
-        """Reset in place, because the lane keeps a reference to this object."""
+        """Reset in place, because the fast path keeps a reference to this object."""
         for counted in self.by_command.values():
             counted.calls = counted.rejected = counted.failed = 0
             counted.microseconds = 0.0

@@ -1,4 +1,4 @@
-"""What ``paging`` and the lane use of the kernels."""
+"""What ``paging`` and the fast path use of the kernels."""
 
 from libc.stdint cimport uint32_t
 

@@ -1,4 +1,4 @@
-"""What the lane uses of a document's storage."""
+"""What the fast path uses of a document's storage."""
 
 from ...values.owned_block cimport OwnedBlock
 

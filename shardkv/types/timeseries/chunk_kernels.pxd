@@ -10,7 +10,7 @@ cdef class Chunk:
     cdef readonly double first_value, last_value
     cdef readonly unsigned char leading, trailing
     cdef readonly bint compressed
-    cdef int64_t planned  #: scratch space of the lane: the latest timestamp that the request will add
+    cdef int64_t planned  #: scratch space of the fast path: the latest timestamp that the request will add
 
     cpdef bint append(self, int64_t time, double value) noexcept
     cdef int grow(self, Py_ssize_t more) except -1

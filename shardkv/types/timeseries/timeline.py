@@ -28,7 +28,7 @@ class Timeline:
         self.chunks = chunks
         self.chunk_size = chunk_size
         self.retention = retention
-        self.tail: SharedField[Chunk] = chunks[-1]  #: the lane appends to it directly
+        self.tail: SharedField[Chunk] = chunks[-1]  #: the fast path appends to it directly
         self.size = sum(chunk.size for chunk in chunks)  #: bytes of all chunks
         self._sealed = sum(chunk.count for chunk in chunks) - self.tail.count
 

@@ -82,7 +82,7 @@ def damage(rng: Random, data: bytes) -> bytes:
 
 @pytest.mark.parametrize("rounds", [1500, pytest.param(100_000, marks=pytest.mark.long)])
 def test_damaged_data_are_refused_or_give_a_usable_value(seed: int, rounds: int) -> None:
-    rng, player = Random(seed), Player(lane=True)
+    rng, player = Random(seed), Player(fast_path=True)
     kv = player.client
     kv("CONFIG", "SET", "rdbcompression", "no", "bf-max-value-size", "1mb")
     kv.pipeline(*workload(seed, 300))

@@ -1,4 +1,4 @@
-"""The compiled kernels and the lane's paths give exactly the results of the plain Python code."""
+"""The compiled kernels and the fast path's handlers give exactly the results of the plain Python code."""
 
 from __future__ import annotations
 
@@ -36,12 +36,12 @@ def test_kernels_equal_the_plain_loops(seed: int, monkeypatch: pytest.MonkeyPatc
 @pytest.mark.parametrize("resp3", [False, True])
 def test_paths_equal_the_plain_commands(seed: int, resp3: bool) -> None:
     requests = workload(seed, 3000)
-    assert history(Player(resp3=resp3, lane=True), requests) == history(Player(resp3=resp3), requests)
+    assert history(Player(resp3=resp3, fast_path=True), requests) == history(Player(resp3=resp3), requests)
 
 
 def test_paths_equal_the_plain_commands_in_scripts(seed: int) -> None:
     requests = [[b"EVAL", b"return redis.call(unpack(ARGV))", b"0", *words] for words in workload(seed, 1000)]
-    assert history(Player(lane=True), requests) == history(Player(), requests)
+    assert history(Player(fast_path=True), requests) == history(Player(), requests)
 
 
 @pytest.mark.parametrize("compression", [1, 100, 1400])
@@ -51,7 +51,7 @@ def test_a_full_buffer_is_merged_at_the_same_value(compression: int) -> None:
         values = b" ".join(b"%d" % (n * 7919 % 1009) for n in range(start, start + 500))
         requests += [b"TDIGEST.ADD {k}td1 " + values, b"TDIGEST.INFO {k}td1"]
     words = [request.split() for request in requests]
-    assert history(Player(lane=True), words) == history(Player(), words)
+    assert history(Player(fast_path=True), words) == history(Player(), words)
 
 
 @pytest.mark.parametrize("count", [0, 1, 2**20 - 1, 2**20, 2**20 + 4097])

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from shardkv.engine.modules.tables import load_config
-from tests.support.engine_client import EngineClient, LaneClient, refused
+from tests.support.engine_client import EngineClient, FastPathClient, refused
 from tests.types.json.from_primary import as_from_a_primary
 
 SHOP = {
@@ -159,7 +159,7 @@ def test_a_replica_of_any_version_gets_the_same_result(kv, words):
         assert replica(*read) == kv(*read)
 
 
-@pytest.mark.parametrize("client", [EngineClient, LaneClient])
+@pytest.mark.parametrize("client", [EngineClient, FastPathClient])
 def test_a_client_cannot_overflow_an_integer_or_nest_too_deeply(client):
     kv = client(config=load_config())
     kv("JSON.SET", "k", "$", json.dumps({"n": 2**63 - 1, "two": 2, "list": []}))

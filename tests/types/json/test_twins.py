@@ -1,4 +1,4 @@
-"""The lane and the kernels do what the plain Python code does."""
+"""The fast path and the kernels do what the plain Python code does."""
 
 from __future__ import annotations
 
@@ -101,17 +101,17 @@ def test_scalars_are_compared_alike(sign: bytes) -> None:
 
 
 def assert_alike(requests: list[list[bytes]], resp3: bool) -> None:
-    plain, lane = Player(resp3=resp3), Player(resp3=resp3, lane=True)
+    plain, fast_path = Player(resp3=resp3), Player(resp3=resp3, fast_path=True)
     for words in requests:
         reply = plain.ask(words)
         assert b"see the server log" not in reply, words
-        assert (lane.ask(words), lane.stream) == (reply, plain.stream), words
-    ours, theirs = (player.client.engine.statistics.stats for player in (lane, plain))
+        assert (fast_path.ask(words), fast_path.stream) == (reply, plain.stream), words
+    ours, theirs = (player.client.engine.statistics.stats for player in (fast_path, plain))
     assert (ours.hits, ours.misses) == (theirs.hits, theirs.misses)
 
 
 @pytest.mark.parametrize("resp3", [False, True])
-def test_the_lane_answers_random_requests_alike(rng: Random, resp3: bool) -> None:
+def test_the_fast_path_answers_random_requests_alike(rng: Random, resp3: bool) -> None:
     requests = [[b"SET", b"string", b"1"], [b"JSON.GET", b"k", b"space"]]
     for _ in range(60):
         requests.append([b"JSON.SET", b"k", b"$", examples.text(rng, rng.choice([4, 8, 8, 20, 500]))])
@@ -122,7 +122,7 @@ def test_the_lane_answers_random_requests_alike(rng: Random, resp3: bool) -> Non
     assert_alike(requests, resp3)
 
 
-def test_the_lane_grows_a_nested_array_alike() -> None:
+def test_the_fast_path_grows_a_nested_array_alike() -> None:
     lines = [b'JSON.SET k $ {"a":[{"b":[]}],"n":0}']
     for number in range(400):
         lines += [

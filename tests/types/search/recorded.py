@@ -83,7 +83,7 @@ def _comparable(name: bytes, tree: Any) -> Any:
 
 
 def _replay(scenario: Scenario, resp3: bool) -> Iterator[Mismatch]:
-    player = Player(resp3=resp3, lane=resp3)
+    player = Player(resp3=resp3, fast_path=resp3)
     player.ask([b"CONFIG", b"SET", b"search-default-scorer", b"TFIDF"])
     replies = scenario["resp3" if resp3 else "replies"]
     for number, (words, recorded) in enumerate(zip(to_bytes(scenario["cmds"]), replies, strict=True)):
@@ -98,11 +98,12 @@ def _replay(scenario: Scenario, resp3: bool) -> Iterator[Mismatch]:
             if isinstance(want, dict) and isinstance(have, dict):
                 want, have = ({k: v for k, v in a.items() if b.get(k) != v} for a, b in ((want, have), (have, want)))
             request = b" ".join(words).decode(errors="backslashreplace")
-            yield Mismatch(scenario["name"], request, player.protocol, want, have, player.lane is not None)
+            yield Mismatch(scenario["name"], request, player.protocol, want, have, player.fast_path is not None)
 
 
 def mismatches(only: str = "") -> list[Mismatch]:
-    """Replay with the scoring defaults of Redis Stack 7.4: RESP2 through the plain commands, RESP3 through the lane."""
+    """Replay with the scoring defaults of Redis Stack 7.4: RESP2 through the Python commands, RESP3 through the fast
+    path."""
     with patch.object(Bm25, "b", 0.5):
         return [
             one for scenario in load(RECORDING, only) for resp3 in (False, True) for one in _replay(scenario, resp3)

@@ -67,10 +67,10 @@ def _answers(client: EngineClient, name: str, seed: int) -> list[Any]:
     return answers
 
 
-@pytest.mark.parametrize("lane", [False, True], ids=["plain", "lane"])
+@pytest.mark.parametrize("fast_path", [False, True], ids=["plain", "fast_path"])
 @pytest.mark.parametrize("seed", [1, 2, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 30))])
-def test_an_index_equals_a_rebuilt_one_after_any_history(seed: int, lane: bool) -> None:
-    rng, player = Random(seed), Player(lane=lane)
+def test_an_index_equals_a_rebuilt_one_after_any_history(seed: int, fast_path: bool) -> None:
+    rng, player = Random(seed), Player(fast_path=fast_path)
     client, services = player.client, player.client.engine.keys.services
     for on in ("HASH", "JSON"):
         client(*corpus.create(on, on))

@@ -65,8 +65,8 @@ def outcome(function: Callable[..., bytes], *arguments: object) -> bytes | None:
         return None
 
 
-def test_the_kernels_are_compiled_if_the_lane_is() -> None:
-    compiled = find_spec("shardkv.engine.lane.core") is not None
+def test_the_kernels_are_compiled_if_the_fast_path_is() -> None:
+    compiled = find_spec("shardkv.engine.fast_path.core") is not None
     for thing in (samples.render, chunks.Chunk, aggregation.Aggregator, shortcuts.short_range):
         assert thing.__module__.endswith("_kernels") == compiled
 

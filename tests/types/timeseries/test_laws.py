@@ -54,10 +54,10 @@ def requests(random: Random, count: int) -> Iterator[list[bytes]]:
 
 
 @SEEDS
-def test_the_lane_replies_and_propagates_like_the_commands(seed: int) -> None:
-    lane, plain = Player(resp3=seed % 2 == 1, lane=True), Player(resp3=seed % 2 == 1)
+def test_the_fast_path_replies_and_propagates_like_the_commands(seed: int) -> None:
+    fast_path, plain = Player(resp3=seed % 2 == 1, fast_path=True), Player(resp3=seed % 2 == 1)
     for words in requests(Random(seed), 1000):
-        assert (lane.ask(words), lane.stream) == (plain.ask(words), plain.stream), words
+        assert (fast_path.ask(words), fast_path.stream) == (plain.ask(words), plain.stream), words
 
 
 @SEEDS

@@ -3,10 +3,10 @@
 import pytest
 
 from shardkv.engine.modules.tables import load_config
-from tests.support.engine_client import EngineClient, LaneClient
+from tests.support.engine_client import EngineClient, FastPathClient
 
 
-@pytest.fixture(params=[EngineClient, LaneClient])
+@pytest.fixture(params=[EngineClient, FastPathClient])
 def kv(request):
     kv = request.param(config=load_config())
     kv("TS.CREATE", "price", "LABELS", "kind", "price")

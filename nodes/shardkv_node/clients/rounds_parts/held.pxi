@@ -15,13 +15,13 @@ cdef inline double holding_since(Rounds rounds) except -1:
 
 
 cdef inline list keys_of_turn(Rounds rounds, Turn *turn):
-    """The keys that a turn's replies in the lane can reveal; None if they can reveal any."""
+    """The keys that a turn's replies in the fast path can reveal; None if they can reveal any."""
     return rounds.quorum.revealed_by(turn.begin, turn.end if turn.rest == NULL else turn.rest)
 
 
 cdef object replies_of_turn(Rounds rounds, Turn *turn, size_t sent):
-    """The rest of a turn's replies in the lane, marked if they can reveal only named keys."""
-    cdef bytes data = rounds.lane.out[turn.first + sent : turn.last]
+    """The rest of a turn's replies in the fast path, marked if they can reveal only named keys."""
+    cdef bytes data = rounds.fast_path.out[turn.first + sent : turn.last]
     cdef list keys = keys_of_turn(rounds, turn) if rounds.quorum.holds() else None
     return data if keys is None else READ_REPLY(data, keys)
 
@@ -45,7 +45,7 @@ cdef int send_due(Rounds rounds) except -1:
             field_add(<PyObject *>connection, HELD, -len(data))
             sent = send_held(rounds, <PyObject *>connection, data)
             if sent < len(data):
-                rounds.lane.called_python = True
+                rounds.fast_path.called_python = True
                 rounds.sender.release(connection, data[sent:])
     return 0
 
@@ -57,8 +57,8 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
         client == NULL
         or client.connection != connection
         or client.place == RUNNING  # the channel is needed for the next reply
-        or field_get(client.session, ON_LANE) != Py_True
-        or len(data) >= rounds.lane.long_output
+        or field_get(client.session, ON_FAST_PATH) != Py_True
+        or len(data) >= rounds.fast_path.long_output
     ):
         return 0
     return rounds.write(fd, data, len(data))

@@ -17,7 +17,11 @@ cdef bint read_primary(Rounds rounds) except -1:
     """``ReplicaClient._take_in`` on a replica without objections. False if that has to go on."""
     held = rounds.upstream  # ``failed`` may end the following
     cdef PyObject *upstream = <PyObject *>held
-    if rounds.lane.readable_slots is None or field_int(upstream, RAW_SIZE) or field_get(upstream, PAUSED) == Py_True:
+    if (
+        rounds.fast_path.readable_slots is None
+        or field_int(upstream, RAW_SIZE)
+        or field_get(upstream, PAUSED) == Py_True
+    ):
         return False
     if field_get(field_get(upstream, PRIMARY), QUEUE) != Py_None:
         return False
@@ -35,7 +39,9 @@ cdef bint read_primary(Rounds rounds) except -1:
         field_set(upstream, HALF, EMPTY)
     cdef Py_ssize_t done
     try:
-        done, _, asked_at = rounds.lane.follow_primary(<object>field_get(upstream, PRIMARY), data, 0, rounds.disagree)
+        done, _, asked_at = rounds.fast_path.follow_primary(
+            <object>field_get(upstream, PRIMARY), data, 0, rounds.disagree
+        )
     except Exception as error:
         rounds.failed(error)
         return False
@@ -58,8 +64,8 @@ cdef bytes receive_stream(Rounds rounds):
 
 cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
     """``Replication.acknowledge``. One that cannot be sent is superseded by the next."""
-    if not write_aof(rounds) or rounds.lane.readable_slots is None:  # a fault of the disk is an objection
-        rounds.lane.called_python = True
+    if not write_aof(rounds) or rounds.fast_path.readable_slots is None:  # a fault of the disk is an objection
+        rounds.fast_path.called_python = True
         rounds.replication.acknowledge(offset)
         return 0
     words = [REPLCONF, ACK, number_text(offset)]

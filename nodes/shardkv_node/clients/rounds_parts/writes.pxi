@@ -34,7 +34,7 @@ cdef bint send_stream(Rounds rounds) except -1:
     cdef int fd
     if not rounds.stream:
         return True
-    cdef list replicas = rounds.lane.propagation.streaming_sessions()
+    cdef list replicas = rounds.fast_path.propagation.streaming_sessions()
     if replicas is None or locks_changed(rounds):
         return False
     for replica in replicas:
@@ -43,16 +43,16 @@ cdef bint send_stream(Rounds rounds) except -1:
             return False
         if PyList_GET_SIZE(field_get(session, OUT)) or field_get(session, CLOSES) == Py_True:
             return False
-    cdef bytes data = rounds.lane.propagation.gather()
+    cdef bytes data = rounds.fast_path.propagation.gather()
     field_add(<PyObject *>rounds.stats, STREAM_OUT, len(data) * len(replicas))
     for replica in replicas:
         session = <PyObject *>replica
         sent = rounds.write(field_int(session, FD), data, len(data))
-        field_set(session, LAST_SEEN, rounds.lane.engine_now)
+        field_set(session, LAST_SEEN, rounds.fast_path.engine_now)
         if sent < len(data):
             (<list>field_get(session, OUT)).append(data[sent:] if sent else data)
             rounds.sender.send(<object>rounds.clients[field_int(session, FD)].connection)
-            rounds.lane.called_python = True
+            rounds.fast_path.called_python = True
     return True
 
 
@@ -97,7 +97,7 @@ cdef bint write_aof(Rounds rounds) except -1:
     except OSError:
         pass  # the writer tries again
     if written < len(data) or clock_seconds(CLOCK_MONOTONIC) - began >= NOTABLE_SECONDS:
-        rounds.lane.called_python = True
+        rounds.fast_path.called_python = True
         rounds.aof.append(data, began, written)
     else:
         field_add(field_get(writer, FLUSHING), FILE_SIZE, written)

@@ -39,7 +39,7 @@ def _server(ctx: Context, facts: Facts) -> Fields:
         ("redis_build_id", "0"),
         ("redis_mode", _mode(ctx, facts)),
         ("shardkv_version", SHARDKV_VERSION),
-        ("shardkv_data_plane", "pure" if ctx.readiness.lane is None else "compiled"),
+        ("shardkv_data_plane", "pure" if ctx.readiness.fast_path is None else "compiled"),
         ("shardkv_phase", phase.value),
         ("shardkv_not_ready", " ".join(reason.split())),
         ("python_version", facts["python"]),

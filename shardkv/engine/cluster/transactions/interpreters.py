@@ -1,7 +1,7 @@
 """Lua interpreters for the scripts of transactions. A script that waits for a shard keeps one to itself.
 
 Lua 5.1 cannot yield across ``pcall``, so each interpreter runs in a greenlet. It switches out for every command that
-the lane does not answer, so the rest of the engine only ever runs on the node's own stack.
+the fast path does not answer, so the rest of the engine only ever runs on the node's own stack.
 
 A recovery runs a script again, and it has to make the same calls. So whatever it can learn besides its request and the
 replies of its commands is fixed or logged: its random numbers follow from the transaction's ID, and the state of its
@@ -71,7 +71,7 @@ class Interpreter:
         self._registered: dict[str, Any] = {}
         self._readings = self._next_input = 0  #: of the clock, by the running script
         self._clock = self._clock_offset = 0.0
-        self._lane = ctx.commands.nested_calls()
+        self._fast_path = ctx.commands.nested_calls()
         limit = ctx.config.lua_memory_limit
         self._sandbox = sandbox_class()(
             self, functions=functions, limit=limit, versions=script_versions(), read_clock=self._read_clock
@@ -97,17 +97,17 @@ class Interpreter:
             self._stopped = True
             self.resume(None)
 
-    def open_lane(self, run: Running, journal: list[tuple[Words, bytes]]) -> None:
-        """Let the lane answer the calls that it can, and note them in ``journal``."""
-        if self._lane is not None:
-            self._lane.journal = journal
-            self._lane.begin(run, True, run.read_only, run.starved)
+    def open_fast_path(self, run: Running, journal: list[tuple[Words, bytes]]) -> None:
+        """Let the fast path answer the calls that it can, and note them in ``journal``."""
+        if self._fast_path is not None:
+            self._fast_path.journal = journal
+            self._fast_path.begin(run, True, run.read_only, run.starved)
 
-    def close_lane(self) -> None:
+    def close_fast_path(self) -> None:
         """From now on the script is suspended for each call."""
-        if self._lane is not None and self._lane.journal is not None:
-            self._lane.journal = None
-            self._lane.end()
+        if self._fast_path is not None and self._fast_path.journal is not None:
+            self._fast_path.journal = None
+            self._fast_path.end()
 
     def take_result(self) -> Any:
         """What ``Sandbox.run`` has returned."""
@@ -201,8 +201,8 @@ class Interpreter:
     def speak(self, resp3: bool) -> None:
         """See ``ScriptPort``."""
         self.resp3 = resp3
-        if self._lane is not None:
-            self._lane.speak(self._lane.journal is not None and not resp3)
+        if self._fast_path is not None:
+            self._fast_path.speak(self._fast_path.journal is not None and not resp3)
 
     def log(self, level: int, text: bytes) -> None:
         self.lines.append((_LEVELS[level], text.decode("utf-8", "surrogateescape")))
@@ -210,8 +210,8 @@ class Interpreter:
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
         self._registered[name.decode("utf-8", "surrogateescape")] = callback
 
-    def fast_path(self) -> NestedCalls | None:
-        return self._lane
+    def compiled_calls(self) -> NestedCalls | None:
+        return self._fast_path
 
     def mind_the_time(self) -> None:
         self._sandbox.urge()

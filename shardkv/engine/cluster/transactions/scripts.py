@@ -4,9 +4,9 @@ Whether a script keeps to one node is known only at its end, and an ordinary scr
 for another shard. So it runs here, but as it would in Redis: while all its keys are on this node nothing else runs, and
 its effects are logged at once. Only after ``busy-reply-threshold``, or with keys elsewhere, does it take turns.
 
-A script that has always kept to one slot begins *alone*: its calls run at once, in the lane where possible, and are
-only noted in a journal. If it has to wait after all, the journal becomes the locks and the logged steps that it would
-have had by then (``Transaction.catch_up``).
+A script that has always kept to one slot begins *alone*: its calls run at once, in the fast path where possible, and
+are only noted in a journal. If it has to wait after all, the journal becomes the locks and the logged steps that it
+would have had by then (``Transaction.catch_up``).
 
 If its client is on the same node, such a script is *settled*, and does not come here at all. It runs as an ordinary
 one, with a journal. Should it stray, it is stopped and run again as after a crash (``Job.take_over``).
@@ -180,12 +180,12 @@ class _Run:
         self._journal = []
         self._steps.begin(self._transaction.now, self._transaction.request.user)
         self._steps.select(self._db)
-        self._interpreter.open_lane(self._running, self._journal)
+        self._interpreter.open_fast_path(self._running, self._journal)
 
     def _end_alone(self) -> None:
         if self._journal is not None:
             self._journal = None
-            self._interpreter.close_lane()
+            self._interpreter.close_fast_path()
             self._steps.end()
             if self._running.wrote:
                 self._note_write()

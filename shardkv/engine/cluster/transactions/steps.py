@@ -70,7 +70,7 @@ class Steps:
             ctx.time.set_horizon(now)
 
     def select(self, index: int) -> None:
-        """Prepare for the lane, which takes the database and the permissions from the session."""
+        """Prepare for the fast path, which takes the database and the permissions from the session."""
         self._ctx.db = self._session.db = self._ctx.keys.databases.open(index)
         self._session.refresh()
 

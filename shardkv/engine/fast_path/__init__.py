@@ -1,0 +1,76 @@
+"""The compiled data plane. It answers common requests itself and calls the Python commands for the rest."""
+
+from __future__ import annotations
+
+from functools import partial
+from importlib import import_module
+from typing import TYPE_CHECKING, Any, Final
+
+from ...extensions import is_compiled
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from types import ModuleType
+
+    from ..engine import Engine
+    from .core import FastPath
+    from .inside import FastPathNestedCalls
+
+#: The modules that install command handlers and prefetching.
+HANDLERS: Final = (
+    "keys",
+    "strings",
+    "counters",
+    "parts",
+    "bits",
+    "sketches",
+    "hashes",
+    "lists",
+    "sets",
+    "zsets",
+    "algebra",
+    "geo",
+    "scans",
+    "objects",
+    "server",
+    "streams.adding",
+    "streams.reading",
+    "streams.groups",
+    "arrays",
+    "blocking",
+    "pubsub",
+    "scripts",
+    "transactions",
+    "forwarding",
+    "ahead",
+    "built_in.bloom",
+    "built_in.json",
+    "built_in.timeseries",
+)
+
+
+def import_handlers() -> list[ModuleType]:
+    """Those of ``HANDLERS`` that are compiled."""
+    return [import_module(f".{name}", __package__) for name in HANDLERS if is_compiled(f".{name}", __package__)]
+
+
+def make_fast_path(engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> FastPath | None:
+    """Attach a fast path to the engine; None if it is not compiled. ``host``: see ``FastPath``. ``stopwatch`` defaults
+    to the system's monotonic clock."""
+    if not is_compiled(".core", __package__):
+        return None
+    from .core import FastPath
+
+    engine.keys.databases.make_dense()
+    fast_path = FastPath(engine, host, stopwatch)
+    for module in import_handlers():
+        module.install(fast_path)
+    engine.readiness.fast_path = fast_path
+    engine.commands.nested_calls = partial(_make_inside, fast_path)
+    return fast_path
+
+
+def _make_inside(fast_path: FastPath) -> FastPathNestedCalls:
+    from .inside import FastPathNestedCalls  # only needed by transactions and scripts
+
+    return FastPathNestedCalls(fast_path)

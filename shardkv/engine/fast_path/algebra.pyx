@@ -1,0 +1,294 @@
+"""Handlers for unions, intersections and differences of small sets and sorted sets.
+
+Large operands are left to the Python commands, whose time is measured for the slow log.
+"""
+
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
+from libc.stdlib cimport qsort
+from libc.string cimport memcmp, memcpy, memset
+
+from ...values.compact_buckets cimport Bucket, CompactBuckets, Element, element_at, float_of, key_of
+from ...values.pack_format cimport *
+from .borrowed cimport Py_XDECREF
+from .core cimport FastPath
+from .doubles cimport add_reply_double, parse_double
+from .elements cimport Held, Spelled, count_of, find_key, hold, is_large
+from .keyspace cimport hit
+from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
+from .requests cimport Request, Word, clear_requests, integer, is_word, word
+
+include "member_table.pxi"
+
+cdef enum:
+    MAX_OPERANDS = 8
+    MAX_MEMBERS = 2048  #: of the operands that go into the table
+
+cdef enum Operation:
+    UNION, INTERSECTION, DIFFERENCE, INTERSECTION_SIZE
+
+cdef enum Aggregate:
+    SUM, MINIMUM, MAXIMUM, COUNT
+
+cdef struct Operand:
+    Held held
+    Py_ssize_t size
+    double weight
+
+cdef struct Query:
+    Operation operation
+    int count
+    Operand[MAX_OPERANDS] operands
+    bint scored  #: they are sorted sets
+    Aggregate aggregate
+    bint with_scores
+
+ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
+
+
+cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
+    """Look up the operands, which must all exist and be of one type, and reply with the result."""
+    cdef Request[MAX_OPERANDS] keys
+    cdef Table table
+    cdef Py_ssize_t capacity, total = 0
+    cdef int i
+    clear_requests(keys, query.count)
+    table.members = NULL
+    try:
+        for i in range(query.count):
+            if not fast_path.seek_entry(&keys[i], &names[i]) or (fast_path.clustered and keys[i].slot != keys[0].slot):
+                return FALLBACK
+            if keys[i].value == NULL or not hold(&keys[i], AS_ZSET if query.scored else AS_SET, &query.operands[i].held):
+                return FALLBACK
+            query.operands[i].size = count_of(&query.operands[i].held)
+            total += query.operands[i].size
+        if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
+            sort_by_size(query)
+        capacity = total if query.operation == UNION else query.operands[0].size
+        if capacity > MAX_MEMBERS:
+            return FALLBACK
+        allocate_table(&table, capacity)
+        add_reply_members(fast_path, query, table.members, evaluate(query, &table))
+        for i in range(query.count):
+            hit(fast_path, &keys[i])
+        return DONE
+    finally:
+        PyMem_Free(table.members)
+        for i in range(query.count):
+            Py_XDECREF(keys[i].key)
+
+
+cdef void sort_by_size(Query *query) noexcept:
+    """Stable, since a sum of doubles depends on its order."""
+    cdef Operand moved
+    cdef int i, at
+    for i in range(1, query.count):
+        moved, at = query.operands[i], i
+        while at and query.operands[at - 1].size > moved.size:
+            query.operands[at] = query.operands[at - 1]
+            at -= 1
+        query.operands[at] = moved
+
+
+# ---- the result
+
+cdef int evaluate(Query *query, Table *table) noexcept:
+    """Leave the result at the start of ``table.members``, and return its size."""
+    cdef int i, kept = 0
+    for i in range(query.count):
+        if i == 0 or query.operation == UNION:
+            walk(query, i, table, adding=True)
+        elif is_pack(&query.operands[i].held):  # each search in it would be a walk
+            walk(query, i, table, adding=False)
+        else:
+            search(query, i, table)
+    if query.operation == UNION:
+        return table.count
+    for i in range(table.count):
+        if table.members[i].matches == (0 if query.operation == DIFFERENCE else query.count - 1):
+            table.members[kept] = table.members[i]
+            kept += 1
+    return kept
+
+
+cdef void walk(Query *query, int operand, Table *table, bint adding) noexcept:
+    """Look up each member of an operand in the table."""
+    cdef Cursor cursor = cursor_of(&query.operands[operand].held)
+    for _ in range(query.operands[operand].size):
+        member = read_next(&cursor, table, query.scored)
+        if query.scored:
+            member.score = weighted(query, operand, member.score)
+            if adding:
+                member.score = nan_to_zero(member.score)
+        cell = cell_of(table, member.name)
+        if cell[0]:
+            add_match(query, &table.members[cell[0] - 1], member.score)
+        elif adding:
+            table.count += 1
+            cell[0] = table.count
+
+
+cdef void search(Query *query, int operand, Table *table) noexcept:
+    """Look up each member of the table in an intset or a large operand."""
+    cdef Spelled value
+    cdef double score = 0.0
+    cdef int i
+    for i in range(table.count):
+        if find_key(&query.operands[operand].held, &table.members[i].name, &value):
+            if query.scored:
+                memcpy(&score, value.word.text, sizeof(score))
+                score = weighted(query, operand, score)
+            add_match(query, &table.members[i], score)
+
+
+cdef inline void add_match(Query *query, Member *member, double score) noexcept:
+    member.matches += 1
+    if query.scored:
+        member.score = aggregated(query, member.score, score)
+
+
+cdef inline double nan_to_zero(double number) noexcept:
+    return number if number == number else 0.0
+
+
+cdef inline double weighted(Query *query, int operand, double score) noexcept:
+    return query.operands[operand].weight * (1.0 if query.aggregate == COUNT else score)
+
+
+cdef inline double aggregated(Query *query, double old, double new) noexcept:
+    if query.aggregate == MINIMUM:
+        return new if new < old else old
+    if query.aggregate == MAXIMUM:
+        return new if new > old else old
+    return nan_to_zero(old + new)
+
+
+cdef int compare_members(const Member *one, const Member *other) noexcept nogil:
+    if one.score != other.score:
+        return -1 if one.score < other.score else 1
+    cdef int order = memcmp(one.name.text, other.name.text, min(one.name.size, other.name.size))
+    return order if order else (one.name.size > other.name.size) - (one.name.size < other.name.size)
+
+
+cdef int add_reply_members(FastPath fast_path, Query *query, Member *members, int count) except -1:
+    cdef int i
+    if query.operation == INTERSECTION_SIZE:
+        return add_reply_integer(fast_path, count)
+    if query.scored:
+        qsort(members, count, sizeof(Member), <Comparison>compare_members)
+    if fast_path.resp3:
+        add_reply_number(fast_path, c"*" if query.scored else c"~", count)
+    else:
+        add_reply_number(fast_path, c"*", 2 * count if query.with_scores else count)
+    for i in range(count):
+        if query.with_scores and fast_path.resp3:
+            add_reply_number(fast_path, c"*", 2)
+        add_reply_bulk(fast_path, members[i].name.text, members[i].name.size)
+        if query.with_scores:
+            add_reply_double(fast_path, members[i].score)
+    return DONE
+
+
+# ---- the commands
+
+cdef bint parse_key_count(Request *request, Query *query) noexcept:
+    cdef long long count
+    if not integer(&request.word[1], &count) or not 0 < count <= min(<int>MAX_OPERANDS, request.count - 2):
+        return False
+    query.count = <int>count
+    return True
+
+
+cdef int combine_sets(FastPath fast_path, Request *request, Operation operation) except -1:
+    cdef Query query
+    query.scored = query.with_scores = False
+    query.operation, query.count = operation, request.count - 1
+    return query.count <= MAX_OPERANDS and combine(fast_path, &request.word[1], &query)
+
+
+cdef int sunion(FastPath fast_path, Request *request) except -1:
+    return combine_sets(fast_path, request, UNION)
+
+
+cdef int sinter(FastPath fast_path, Request *request) except -1:
+    return combine_sets(fast_path, request, INTERSECTION)
+
+
+cdef int sdiff(FastPath fast_path, Request *request) except -1:
+    return combine_sets(fast_path, request, DIFFERENCE)
+
+
+cdef int sintercard(FastPath fast_path, Request *request) except -1:
+    """Without LIMIT."""
+    cdef Query query
+    query.scored = query.with_scores = False
+    query.operation = INTERSECTION_SIZE
+    if not parse_key_count(request, &query) or request.count != query.count + 2:
+        return FALLBACK
+    return combine(fast_path, &request.word[2], &query)
+
+
+cdef bint parse_aggregate(Word *name, Query *query) noexcept:
+    if is_word(name, b"MIN", 3):
+        query.aggregate = MINIMUM
+    elif is_word(name, b"MAX", 3):
+        query.aggregate = MAXIMUM
+    elif is_word(name, b"COUNT", 5):
+        query.aggregate = COUNT
+    elif is_word(name, b"SUM", 3):
+        query.aggregate = SUM
+    else:
+        return False
+    return True
+
+
+cdef int combine_sorted_sets(FastPath fast_path, Request *request, Operation operation) except -1:
+    cdef Query query
+    cdef int i, at
+    if not parse_key_count(request, &query):
+        return FALLBACK
+    query.operation, query.scored, query.aggregate, query.with_scores = operation, True, SUM, False
+    for i in range(query.count):
+        query.operands[i].weight = 1.0
+    at = query.count + 2
+    while at < request.count:
+        if is_word(&request.word[at], b"WITHSCORES", 10):
+            query.with_scores = True
+        elif operation == DIFFERENCE:
+            return FALLBACK
+        elif is_word(&request.word[at], b"WEIGHTS", 7) and at + query.count < request.count:
+            for i in range(query.count):
+                at += 1
+                if not parse_double(&request.word[at], &query.operands[i].weight):
+                    return FALLBACK
+        elif is_word(&request.word[at], b"AGGREGATE", 9) and at + 1 < request.count:
+            at += 1
+            if not parse_aggregate(&request.word[at], &query):
+                return FALLBACK
+        else:
+            return FALLBACK
+        at += 1
+    return combine(fast_path, &request.word[2], &query)
+
+
+cdef int zunion(FastPath fast_path, Request *request) except -1:
+    return combine_sorted_sets(fast_path, request, UNION)
+
+
+cdef int zinter(FastPath fast_path, Request *request) except -1:
+    return combine_sorted_sets(fast_path, request, INTERSECTION)
+
+
+cdef int zdiff(FastPath fast_path, Request *request) except -1:
+    return combine_sorted_sets(fast_path, request, DIFFERENCE)
+
+
+def install(FastPath fast_path):
+    """Register the handlers."""
+    fast_path.add_handler("sunion", sunion)
+    fast_path.add_handler("sinter", sinter)
+    fast_path.add_handler("sdiff", sdiff)
+    fast_path.add_handler("sintercard", sintercard)
+    fast_path.add_handler("zunion", zunion)
+    fast_path.add_handler("zinter", zinter)
+    fast_path.add_handler("zdiff", zdiff)

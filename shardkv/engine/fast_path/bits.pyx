@@ -1,0 +1,264 @@
+"""Fast-path handlers for bitmaps and bitfields. The first change of a string is left to Python (see ``parts``)."""
+
+from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE
+from cpython.object cimport PyObject
+from libc.string cimport memcpy, memset
+
+from ...values.kernels cimport popcount
+from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyLong_CheckExact
+from .core cimport FastPath
+from .keyspace cimport miss, used
+from .output cimport DONE, FALLBACK, add_reply, add_reply_integer
+from .requests cimport Request, Word, clear_requests, integer, is_word, word
+from .parts cimport MOST, reach
+
+cdef enum:
+    COMBINED = 16 * 1024  #: bytes of the longest strings that BITOP combines here
+    SOURCES = 8
+
+
+cdef int getbit(FastPath fast_path, Request *request) except -1:
+    cdef long long offset
+    cdef char *text
+    cdef Py_ssize_t size
+    if not integer(&request.word[2], &offset) or offset < 0 or offset >> 3 >= MOST:
+        return FALLBACK
+    if request.value == NULL:
+        return add_reply_integer(fast_path, 0) if miss(fast_path) else FALLBACK
+    if not reach(request, &text, &size):
+        return FALLBACK
+    fast_path.hits += 1
+    used(fast_path, request)
+    return add_reply_integer(fast_path, offset >> 3 < size and text[offset >> 3] >> (7 - (offset & 7)) & 1)
+
+
+cdef int setbit(FastPath fast_path, Request *request) except -1:
+    cdef long long offset
+    cdef char *text
+    cdef char mark, wanted
+    if not integer(&request.word[2], &offset) or offset < 0 or request.word[3].size != 1:
+        return FALLBACK
+    wanted = request.word[3].text[0] - c"0"
+    if request.value == NULL or not 0 <= wanted <= 1 or not PyByteArray_CheckExact(<object>request.value):
+        return FALLBACK
+    if offset >> 3 >= PyByteArray_GET_SIZE(<object>request.value):
+        return FALLBACK
+    text = PyByteArray_AS_STRING(request.value) + (offset >> 3)
+    mark = <char>(1 << (7 - (offset & 7)))
+    if wanted == ((text[0] & mark) != 0):
+        used(fast_path, request)
+        return add_reply_integer(fast_path, wanted)
+    text[0] ^= mark
+    fast_path.changed(request, 1)
+    return add_reply_integer(fast_path, 1 - wanted)
+
+
+cdef int bitcount(FastPath fast_path, Request *request) except -1:
+    """Of a whole string."""
+    cdef char *text
+    cdef Py_ssize_t size
+    if request.count != 2 or request.value == NULL or not reach(request, &text, &size) or size > MOST:
+        return FALLBACK
+    fast_path.hits += 1
+    used(fast_path, request)
+    return add_reply_integer(fast_path, popcount(text, size))
+
+
+cdef int bitpos(FastPath fast_path, Request *request) except -1:
+    """BITPOS without a range."""
+    cdef char *text
+    cdef char other
+    cdef Py_ssize_t size, at = 0
+    cdef int bit
+    if request.count != 3 or request.word[2].size != 1 or not c"0" <= request.word[2].text[0] <= c"1":
+        return FALLBACK
+    bit = request.word[2].text[0] - c"0"
+    if request.value == NULL:
+        return add_reply_integer(fast_path, -bit) if miss(fast_path) else FALLBACK
+    if not reach(request, &text, &size) or size > MOST:
+        return FALLBACK
+    fast_path.hits += 1
+    used(fast_path, request)
+    other = 0 if bit else -1
+    while at < size and text[at] == other:
+        at += 1
+    if at == size:
+        return add_reply_integer(fast_path, -1 if bit or not size else size * 8)
+    at *= 8
+    while text[at >> 3] >> (7 - (at & 7)) & 1 != bit:
+        at += 1
+    return add_reply_integer(fast_path, at)
+
+
+# ---- numbers of any width
+
+cdef unsigned long long read_field(const char *text, long long offset, int width) noexcept:
+    cdef unsigned long long number = 0
+    cdef long long at
+    for at in range(offset, offset + width):
+        number = number << 1 | (text[at >> 3] >> (7 - (at & 7)) & 1)
+    return number
+
+
+cdef void write_field(char *text, long long offset, int width, unsigned long long number) noexcept:
+    cdef long long at
+    cdef char mark
+    for at in range(offset + width - 1, offset - 1, -1):
+        mark = <char>(1 << (7 - (at & 7)))
+        text[at >> 3] = text[at >> 3] | mark if number & 1 else text[at >> 3] & ~mark
+        number >>= 1
+
+
+cdef inline long long meant(unsigned long long field, int width, bint negative) noexcept:
+    """The value of a field's bits."""
+    return field | ~0ULL << (width - 1) if negative and field >> (width - 1) else field
+
+
+cdef int bitfield(FastPath fast_path, Request *request) except -1:
+    """One operation inside a string that was changed before, wrapping around."""
+    cdef Word width_word, offset_word
+    cdef long long width, offset, number = 0
+    cdef unsigned long long before, after, mask
+    cdef bint negative
+    cdef char *text
+    if request.count == 5:
+        if not is_word(&request.word[2], b"GET", 3):
+            return FALLBACK
+    elif request.count != 6 or not integer(&request.word[5], &number):
+        return FALLBACK
+    elif not (is_word(&request.word[2], b"SET", 3) or is_word(&request.word[2], b"INCRBY", 6)):
+        return FALLBACK
+    if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
+        return FALLBACK
+    width_word, offset_word = request.word[3], request.word[4]
+    if width_word.size < 2 or width_word.text[0] not in (c"i", c"u"):
+        return FALLBACK
+    negative = width_word.text[0] == c"i"
+    width_word = word(width_word.text + 1, width_word.size - 1)
+    if not integer(&width_word, &width) or not 1 <= width <= 63 + negative:
+        return FALLBACK
+    if not integer(&offset_word, &offset) or offset < 0 or offset >> 3 >= MOST:
+        return FALLBACK
+    if offset + width > PyByteArray_GET_SIZE(<object>request.value) * 8:
+        return FALLBACK
+    text = PyByteArray_AS_STRING(request.value)
+    mask = ~0ULL >> (64 - width)
+    before = read_field(text, offset, width)
+    add_reply(fast_path, b"*1\r\n", 4)
+    if request.count == 5:
+        fast_path.hits += 1
+        used(fast_path, request)
+        return add_reply_integer(fast_path, meant(before, width, negative))
+    if request.word[2].size == 3:
+        after = number & mask
+        add_reply_integer(fast_path, meant(before, width, negative))
+    else:
+        after = before + number & mask
+        add_reply_integer(fast_path, meant(after, width, negative))
+    if after == before:
+        used(fast_path, request)
+        return DONE
+    write_field(text, offset, width, after)
+    fast_path.changed(request, 1)
+    return DONE
+
+
+# ---- several strings
+
+cdef int bitop(FastPath fast_path, Request *request) except -1:
+    """AND, OR and XOR of a few strings and NOT of one, if the destination is a string or missing."""
+    cdef Request[SOURCES + 1] keys
+    cdef int i, count = request.count - 2
+    cdef char operation
+    if is_word(&request.word[1], b"AND", 3):
+        operation = c"&"
+    elif is_word(&request.word[1], b"OR", 2):
+        operation = c"|"
+    elif is_word(&request.word[1], b"XOR", 3):
+        operation = c"^"
+    elif is_word(&request.word[1], b"NOT", 3) and count == 2:
+        operation = c"~"
+    else:
+        return FALLBACK
+    if count > SOURCES + 1 or fast_path.reports_changes:
+        return FALLBACK
+    clear_requests(keys, count)
+    try:
+        for i in range(count):
+            if not fast_path.seek(&keys[i], &request.word[i + 2]) or (
+                fast_path.clustered and keys[i].slot != keys[0].slot
+            ):
+                return FALLBACK
+        return combine(fast_path, request, operation, keys, count)
+    finally:
+        for i in range(count):
+            Py_XDECREF(keys[i].key)
+
+
+cdef int combine(FastPath fast_path, Request *request, char operation, Request *keys, int count) except -1:
+    """Combine the source strings and store the result at the first key."""
+    cdef Word[SOURCES + 1] texts
+    cdef Py_ssize_t longest = 0
+    cdef char *text
+    cdef char *made
+    cdef Py_ssize_t at
+    cdef int i
+    if keys[0].timed or not (keys[0].value == NULL or reach(&keys[0], &text, &longest) or PyLong_CheckExact(keys[0].value)):
+        return FALLBACK
+    if longest > COMBINED:
+        return FALLBACK
+    longest = 0
+    for i in range(1, count):
+        texts[i] = word(b"", 0)
+        if keys[i].value != NULL:
+            if not reach(&keys[i], &text, &texts[i].size):
+                return FALLBACK
+            texts[i].text = text
+        longest = max(longest, texts[i].size)
+    if not 0 < longest <= COMBINED:
+        return FALLBACK
+    result = PyByteArray_FromStringAndSize(NULL, longest)
+    made = PyByteArray_AS_STRING(<PyObject *>result)
+    memcpy(made, texts[1].text, texts[1].size)
+    memset(made + texts[1].size, 0, longest - texts[1].size)
+    if operation == c"~":
+        for at in range(longest):
+            made[at] = ~made[at]
+    for i in range(2, count):
+        merge(operation, made, longest, texts[i].text, texts[i].size)
+    for i in range(1, count):
+        if keys[i].value == NULL:
+            fast_path.misses += 1
+        else:
+            fast_path.hits += 1
+            used(fast_path, &keys[i])
+    fast_path.put(&keys[0], result)
+    used(fast_path, &keys[0])
+    fast_path.add_dirty(1)
+    fast_path.propagate(request.start, request.end - request.start)
+    return add_reply_integer(fast_path, longest)
+
+
+cdef void merge(char operation, char *made, Py_ssize_t longest, const char *text, Py_ssize_t size) noexcept:
+    """Combine one more string with those before it."""
+    cdef Py_ssize_t at
+    if operation == c"&":
+        for at in range(size):
+            made[at] &= text[at]
+        memset(made + size, 0, longest - size)
+    elif operation == c"|":
+        for at in range(size):
+            made[at] |= text[at]
+    else:
+        for at in range(size):
+            made[at] ^= text[at]
+
+
+def install(FastPath fast_path):
+    """Register the handlers."""
+    fast_path.add_entry_handler("getbit", getbit)
+    fast_path.add_entry_handler("setbit", setbit)
+    fast_path.add_entry_handler("bitpos", bitpos)
+    fast_path.add_entry_handler("bitfield", bitfield)
+    fast_path.add_handler("bitop", bitop)
+    fast_path.add_entry_handler("bitcount", bitcount)

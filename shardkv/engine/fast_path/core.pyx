@@ -1,0 +1,699 @@
+"""The fast path: runs requests that no gate could refuse, from their bytes to the bytes of their replies.
+
+It parses a *window* of requests without creating objects for their words, prefetches their keys together, and answers
+each by its command's *handler* (``strings.pyx`` and its siblings) or else by calling the Python command. Input that
+needs more care (gates, a large incomplete request, a protocol error) is left to the host, in the order of arrival.
+
+The Python commands are the reference; ``tests/laws`` checks that every handler replies and changes exactly the same.
+
+This file has the request loop. The fast path's other jobs are included from ``core_parts``, to compile as one unit.
+"""
+
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.exc cimport PyErr_Clear, PyErr_ExceptionMatches
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
+from cpython.ref cimport Py_INCREF
+from libc.string cimport memcmp, memcpy
+
+from ...keyspace.database import Database
+from ...keyspace.key_usage import Modification
+from ...keyspace.slots import SLOT_COUNT
+from .borrowed cimport (
+    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError,
+    PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
+    Py_True, Py_XDECREF, field_add, field_get, field_int, field_offset, field_set,
+)
+from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .replication cimport FastPathReplication
+from .requests cimport KEPT_MOST, Names, Request, Turn, Word, clear_requests, cut, integer, is_word, new_request, new_turn, word
+from ...keyspace.hash_slots cimport slot_of
+from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
+
+from ...acl.user import User
+from ...commands import TABLE
+from ...state.batch_time import BatchTime
+from ...state.context import Context
+from ...state.upgrades import outdated_replica
+from ...state.mode import Mode
+from ...state.session import Session
+from ...declaration.flags import Flags
+from ...declaration.rights import patterns_for
+from ...declaration.spec import CommandStats
+from ...errors import ReplyError
+from ...observation.durations import DIGITS, FINE, FINE_SCALE, LONGEST
+from ...pubsub.channels import Channels
+from ...pubsub.tracking import KEY_BYTES, TWO_READERS, InvalidationTable, Tracking
+from ...replication.stream import GETACK
+from ...resp.encoder import encode, respond
+from ...resp.replies import NO_REPLY, OK, Encoded
+from ...scripting.failure import ScriptError
+from ...values.corruption import DamagedValue
+from ...values.packs import LONGEST_MAX, ROWS_MAX
+from ...values.quicklist import node_limits
+from ...values.sets import INTSET_MAX
+from ...state.observers.blocking import BlockedClients
+from ...state.observers.interests import Interest
+from ...state.observers.push_messages import Messages
+from ...state.observers.watch import Watches
+from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
+from ...state.statistics.stats import Stats
+from ..gate_checks import SUBSCRIBER_COMMANDS
+from .events import EVENTS
+
+cdef extern from *:
+    """
+    #include <time.h>
+    static inline double seconds_now(void) {
+        struct timespec t;
+        clock_gettime(CLOCK_MONOTONIC, &t);
+        return (double)t.tv_sec + t.tv_nsec * 1e-9;
+    }
+    """
+    double seconds_now() noexcept
+
+cdef enum:
+    WINDOW = 32  #: requests whose keys are fetched together
+    WORDS = 4096  #: words of a window
+    NEVER = 1 << 30  #: more words than any request has
+    LARGE_STRING = 64 * 1024
+    PIECES_MOST = 96  #: pieces in ``session.out`` from which Python runs the rest of a pipeline of large replies
+    OUTPUT_MOST = 256 * 1024  #: bytes of one client's replies per round; Python runs the rest in batches
+
+include "core_parts/fields.pxi"
+
+cdef object ZERO = 0, ONE = 1, ERROR = ReplyError, ENCODED = Encoded, ENDPOINT = Mode.ENDPOINT, REPLICA = Mode.REPLICA
+cdef long STEPS = FINE  #: of the histogram of short durations
+cdef double STEPS_PER_MICROSECOND = FINE_SCALE
+cdef long long LONGEST_NANOSECONDS = LONGEST
+cdef int SIGNIFICANT_BITS = DIGITS
+cdef double EXACT = EXACT_SECONDS, ALONE = ALONE_SECONDS
+
+#: A handler whose exception the caller checks for, which is cheaper than ``try``.
+ctypedef int (*UncheckedHandler)(FastPath fast_path, Request *request) noexcept
+
+
+cdef inline bint has_much_output(FastPath fast_path, Turn *turn) noexcept:
+    if turn.spilled and PyList_GET_SIZE(field_get(turn.session, SESSION.out)) > PIECES_MOST:
+        return True
+    return fast_path.size - turn.first > OUTPUT_MOST
+
+
+cdef inline int run_handler(FastPath fast_path, CommandEntry known, Request *request) except -1:
+    """Call a command's handler. Under the LRM policies a read must not count as a use of its keys."""
+    cdef PyObject *usage = fast_path.usage
+    cdef size_t before = fast_path.size
+    cdef bint hidden = usage != NULL and not known.writes and not known.keyless and type(<object>usage) is MODIFICATION
+    fast_path.writing = known.writes
+    if hidden:
+        fast_path.usage = NULL
+    cdef int outcome = (<UncheckedHandler><void *>known.handler)(fast_path, request)
+    if hidden:
+        fast_path.usage = usage
+    if outcome < 0 and PyErr_ExceptionMatches(DamagedValue):  # the Python command reports it
+        PyErr_Clear()
+        fast_path.size = before
+        return FALLBACK
+    if outcome > 0 and known.tracked and field_get(fast_path.session, SESSION.tracking) != Py_None:
+        remember_read(fast_path, known, request)
+    return outcome
+
+
+cdef inline bint creates_for_outdated_replica(FastPath fast_path, CommandEntry known, Request *request) except -1:
+    """Whether the Python command has to refuse a module's new key. While one exists, no such replica can
+    synchronise."""
+    if request.value != NULL or not known.writes or not fast_path.sinks or not known.command.module:
+        return False
+    return outdated_replica(fast_path.context) is not None
+
+
+cdef object MODIFICATION = Modification
+
+
+include "core_parts/known.pxi"
+include "core_parts/counting.pxi"
+include "core_parts/handover.pxi"
+include "core_parts/plain_commands.pxi"
+include "core_parts/permissions.pxi"
+include "core_parts/messages.pxi"
+include "core_parts/observers.pxi"
+include "core_parts/following.pxi"
+include "core_parts/batch_time.pxi"
+
+
+cdef bint is_imported(FastPath fast_path, CommandEntry known, Request *request) except -1:
+    """Whether a command that implies ASKING may use a slot because that is being imported."""
+    sharding = fast_path.engine.sharding
+    return known.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
+
+
+cdef inline bint is_elsewhere(FastPath fast_path, CommandEntry known, Request *request) noexcept:
+    """Whether this is a request for one key that is not served here."""
+    return (
+        known.single
+        and request.key != NULL
+        and not fast_path.served[request.slot]
+        and known.fewest <= request.count <= known.most
+    )
+
+
+cdef inline bint has_locks(FastPath fast_path) except -1:
+    return len(fast_path.locked) or len(<dict>fast_path.engine.sharding.locks.holds)
+
+
+cdef inline bint is_gated(FastPath fast_path, CommandEntry known, Request *request) except -1:
+    """Whether a state of the node or the client may have to refuse a request. Most scripts may start on a full node."""
+    if not known.traits & fast_path.gated:
+        return False
+    if not known.scripted or fast_path.gated != TAKES_MEMORY or request.count < known.fewest:
+        return True
+    return fast_path.engine.scripts.store.takes_memory(
+        <object>fast_path.session, known.command, words_of(fast_path, request)
+    )
+
+
+cdef class FastPath(Keyspace):
+    """The fast path of one engine. It calls these methods of ``host``:
+
+    - ``fall_back(owner, data)``: run the rest of this client's input;
+    - ``answered(owner)``: there are replies in ``session.out``;
+    - ``raised(owner, error)``: a command raised an unexpected exception.
+    """
+
+    def __cinit__(self):
+        self.words = <Word *>PyMem_Malloc(WORDS * sizeof(Word))
+        if self.words == NULL:
+            raise MemoryError
+        self.names = Names()
+
+    def __init__(self, engine, host, stopwatch=None):
+        self.engine = engine
+        self.host = host
+        self.stopwatch = stopwatch
+        self.context = engine.context
+        self.look_up = engine.commands.look_up
+        self.readiness, self.databases = engine.readiness, engine.keys.databases
+        self.stats = engine.statistics.stats
+        self.observer = engine.statistics.instruments
+        self.sinks = engine.replication.propagation.sinks
+        self.messages = engine.observers.messages
+        self.waiting = engine.observers.waiting
+        self.propagation = FastPathReplication(engine.replication)
+        self.watches = engine.observers.watches
+        self.observed = engine.observers.observed.counts
+        self.locked = engine.sharding.locks.keys
+        self.entries = {}
+        self.learn_commands()
+        self.configure()
+
+    def __dealloc__(self):
+        PyMem_Free(self.words)
+
+    # ---- set-up
+
+    def learn_commands(self):
+        """Serve the commands that the engine has now."""
+        cdef CommandEntry known
+        for command, known in self.entries.items():
+            # Requests that are already cut may refer to an unloaded command: NEVER has them looked up again.
+            known.fewest = min(command.fewest, NEVER) if self.engine.commands.names.table.get(known.name) is command else NEVER
+        self.names = Names()
+        for spelling, command in self.engine.commands.names.commands.items():
+            if spelling.islower():
+                self.names.add(spelling, self.entry_of_command(command))  # entries keeps it
+
+    cdef CommandEntry entry_of_command(self, command):
+        known = self.entries.get(command)
+        if known is None:
+            known = self.entries[command] = CommandEntry(command, self.stats.by_command[command.name])
+        return known
+
+    cdef int add_handler(self, str name, Handler handler) except -1:
+        """Register a command's handler."""
+        self.entry_of_command(self.engine.commands.names.table[name]).handler = handler
+        return 0
+
+    cdef int add_entry_handler(self, str name, Handler handler) except -1:
+        """Like ``add_handler``, for a handler that reads ``request.entry``: no object is made of an embedded value."""
+        self.entry_of_command(self.engine.commands.names.table[name]).reads_entries = True
+        return self.add_handler(name, handler)
+
+    def handlers(self):
+        """The names of the commands that have a handler."""
+        return {command.name for command, known in self.entries.items() if (<CommandEntry>known).handler != NULL}
+
+    def configure(self):
+        """Copy the engine's current state and options."""
+        engine = self.engine
+        self.calm, self.refuses_writes = engine.readiness.opens_fast_path, engine.readiness.refuses_only_writes
+        self.pressed = engine.keys.memory.pressed
+        self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
+        self.routing = engine.sharding.routing
+        self.clustered = engine.sharding.cluster is not None
+        self.whole = engine.sharding.whole or (self.clustered and engine.readiness.is_replica)
+        self.slow = engine.statistics.instruments.slow
+        self.large_reply = engine.statistics.instruments.large_reply
+        self.slot_counts = engine.statistics.slot_counts
+        self.timed = self.slow < EXACT or self.slot_counts is not None
+        self.reports_changes = Interest.MESSAGES in engine.observers.interests
+        self.inspected = Interest.DETAILS in engine.observers.interests
+        self.followed = engine.keys.services.feed.prefixes
+        self.long_output = engine.statistics.instruments.long_output
+        self.tracks = engine.statistics.instruments.tracks
+        config = engine.config
+        self.tracked_most = config.tracking_table_max_keys
+        self.hash_most = min(config.hash_max_listpack_entries, ROWS_MAX)
+        self.hash_longest = min(config.hash_max_listpack_value, LONGEST_MAX)
+        self.list_fill = config.list_max_listpack_size
+        self.node_size_most, self.node_count_most = node_limits(self.list_fill)
+        self.sparse_most = config.hll_sparse_max_bytes
+        self.intset_most = min(config.set_max_intset_entries, INTSET_MAX)
+        self.set_most = min(config.set_max_listpack_entries, ROWS_MAX)
+        self.set_longest = min(config.set_max_listpack_value, LONGEST_MAX)
+        self.zset_most = min(config.zset_max_listpack_entries, ROWS_MAX)
+        self.zset_longest = min(config.zset_max_listpack_value, LONGEST_MAX)
+        self.stale = True
+
+    # ---- a round
+
+    cdef int begin_batch(self, long long now) except -1:
+        """``BatchTime.begin``."""
+        return begin_batch(self, now, False)
+
+    cdef int run(self, Turn *turns, int count) except -1:
+        """Run the clients' input in order. The replies of each turn that is neither ``spilled`` nor ``over`` are in
+        ``out[first:last]``."""
+        cdef Request[WINDOW] requests
+        cdef PyObject *keys[WINDOW]
+        cdef Lookup[WINDOW] lookups
+        cdef Request *request
+        cdef Turn *turn
+        cdef PyObject *before
+        cdef PyObject *held
+        cdef int current = -1, t = 0, n, i, objects, seen, words, index
+        cdef bint entered
+        cdef size_t mark
+        self.begin_replies()
+        restart_clocks(self)
+        self.turns, self.turn_count = turns, count
+        for i in range(count):
+            turns[i].begin = turns[i].at
+            turns[i].first = turns[i].last = 0
+            turns[i].answered = 0
+            turns[i].over = turns[i].spilled = turns[i].wrote = turns[i].cut_short = False
+            turns[i].rest = NULL
+        while t < count:
+            n = objects = seen = words = 0
+            before = NULL
+            while n < WINDOW and t < count:
+                turn = &turns[t]
+                if turn.at == turn.end or turn.over:
+                    t += 1
+                    continue
+                request = &requests[n]
+                clear_requests(request, 1)
+                request.turn = t
+                request.word = self.words + words
+                if not self.cut(turn, request, WORDS - words):
+                    if n and WORDS - words < WORDS // 2:
+                        break  # there may be room for it in the next window
+                    request.known = NULL
+                    request.start = turn.at
+                    turn.at = turn.end
+                    before = NULL  # the next request has no slot and table to copy from this one
+                    n += 1
+                    t += 1
+                    continue
+                words += request.count
+                n += 1
+                if request.known != NULL and (<CommandEntry>request.known).keyed and request.count > 1:
+                    if (
+                        before != NULL
+                        and PyBytes_GET_SIZE(before) == request.word[1].size
+                        and memcmp(PyBytes_AS_STRING(before), request.word[1].text, request.word[1].size) == 0
+                    ):
+                        request.key = before
+                        request.slot = requests[n - 2].slot
+                        request.table = requests[n - 2].table
+                    else:
+                        text = PyBytes_FromStringAndSize(request.word[1].text, request.word[1].size)
+                        Py_INCREF(text)
+                        before = request.key = keys[objects] = <PyObject *>text
+                        objects += 1
+                        request.slot = slot_of(request.word[1].text, request.word[1].size)
+                        held = table_at(field_get(field_get(turn.session, SESSION.db), VALUES), request.slot)
+                        request.table = held
+                        lookups[seen].table = held
+                        lookups[seen].key = Key(request.word[1].text, request.word[1].size)
+                        seen += 1
+                else:
+                    before = NULL
+            if seen > 1:
+                prefetch_keys(lookups, seen)
+            if n > 1 and self.ahead != NULL:
+                self.ahead(self, requests, n)
+            try:
+                for i in range(n):
+                    request = &requests[i]
+                    index = request.turn
+                    turn = &turns[index]
+                    if turn.over:
+                        continue
+                    if index != current:
+                        if current >= 0:
+                            finish_turn(self, &turns[current])
+                        current = self.current = index
+                        turn.first = self.size
+                        self.stale = True
+                    mark = self.size
+                    try:
+                        entered = self.enter(turn)
+                        if not entered and logs_in(self, turn.session, request):
+                            invoke(self, turn, <CommandEntry>request.known, words_of(self, request))
+                        elif not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
+                            fall_back(self, turn, request.start)
+                        elif request.known != NULL:
+                            if entered:
+                                self.execute(turn, request)
+                            else:
+                                self.queue_up(self, turn, request)
+                        elif turn.keeps and turn.cut_short and turn.end - request.start <= KEPT_MOST:
+                            turn.rest = request.start  # it waits for the rest of the request
+                        else:
+                            self.partial = turn.cut_short
+                            fall_back(self, turn, request.start)
+                    except Exception as error:
+                        self.stale = True
+                        self.size = mark  # discard a partial reply
+                        spill(self, turn)
+                        turn.over = True
+                        if turn.owner == Py_None:
+                            raise
+                        self.host.raised(<object>turn.owner, error)
+            finally:
+                for i in range(objects):
+                    Py_XDECREF(keys[i])
+        if current >= 0:
+            finish_turn(self, &turns[current])
+        self.turns = NULL
+        if self.has_copies:
+            self.drop_copies()
+        close_run(self)
+        if self.propagation_size:
+            self.flush_propagation()
+        if self.propagated:
+            self.propagated = False
+            written = self.propagation.offset()
+            for i in range(count):
+                if turns[i].wrote:
+                    field_set(turns[i].session, SESSION.written, written)
+        if self.has_forwarded:
+            self.has_forwarded = False
+            self.forwarding.send()
+        return 0
+
+    cdef bint cut(self, Turn *turn, Request *request, int room) noexcept:
+        """Parse the next request and find its command; False if it is incomplete or not canonical. Inline writes are
+        refused too, because they must be propagated as arrays."""
+        cdef CommandEntry known
+        cdef bint line = turn.at[0] != c"*"
+        if not cut(turn, request, room):
+            return False
+        request.known = self.names.find(&request.word[0])
+        if request.known == NULL:
+            request.known = <PyObject *>UNKNOWN
+        if line:
+            known = <CommandEntry>request.known
+            if known.handler == NULL or known.writes:
+                turn.at = request.start
+                return False
+        return True
+
+    cpdef bint accepts(self, object session) noexcept:
+        """Whether the fast path can run any of this session's requests now."""
+        if field_get(<PyObject *>session, SESSION.on_fast_path) == Py_True:
+            return self.calm or self.refuses_writes or self.readable_slots is not None
+        return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
+
+    cdef int route_for(self, PyObject *session) except -1:
+        """Turn routing off for a primary's stream and for a client of the endpoint or replica port that ``stands_alone``,
+        and on for any other. Locks and remote watches are left to Python, which routed requests go to."""
+        cdef PyObject *mode
+        if self.whole and self.applying_stream:
+            self.routing = self.clustered = has_locks(self)
+        elif self.whole:
+            mode = field_get(session, SESSION.mode)
+            self.routing = self.clustered = (
+                (mode != <PyObject *>ENDPOINT and mode != <PyObject *>REPLICA)
+                or has_locks(self)
+                or len(<dict>self.engine.sharding.forwarder.watching)
+            )
+        return 0
+
+    cdef bint enter(self, Turn *turn) except -1:
+        """Open the session's database; False if its requests must pass the gates."""
+        cdef PyObject *session
+        if not self.stale:
+            return True
+        session = self.session = turn.session
+        self.route_for(session)
+        slots = None
+        self.gated = 0
+        if not self.applying_stream:
+            if field_get(session, SESSION.on_fast_path) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):
+                return False
+            if field_get(session, SESSION.readonly) == Py_True:
+                self.gated = NOT_A_READ
+            if self.refuses_writes:
+                self.gated |= MAY_WRITE
+            elif not self.calm:
+                if self.readable_slots is not None:
+                    slots = self.readable_slots(<object>session)
+                if slots is None:
+                    return False
+                self.gated = NOT_A_READ
+        if PyList_GET_SIZE(field_get(session, SESSION.out)):
+            turn.spilled = True
+        self.resp3 = field_get(session, SESSION.resp3) == Py_True
+        self.stale = False
+        if not self.open(field_get(session, SESSION.db)):
+            self.stale = True
+            return False
+        if self.applying_stream:
+            self.served = ALL_SERVED
+        elif slots is not None:
+            self.served = PyByteArray_AS_STRING(<PyObject *>slots)
+        if self.full and not self.applying_stream:
+            self.gated |= TAKES_MEMORY
+        return True
+
+    cdef bint queueing(self, PyObject *session) noexcept:
+        """Whether a client is in MULTI, and no gate could reject what it queues."""
+        return (
+            self.calm
+            and field_get(session, SESSION.queue) != Py_None
+            and field_get(session, SESSION.queues_on_fast_path) == Py_True
+            and field_get(session, SESSION.queue_broken) != Py_True
+            and field_get(session, SESSION.watch_broken) != Py_True
+            and not Py_SIZE(field_get(session, SESSION.waiting))
+        )
+
+    cdef int execute(self, Turn *turn, Request *request) except -1:
+        """One request: by its handler, or by the Python command."""
+        cdef size_t before = self.size
+        cdef CommandEntry known = <CommandEntry>request.known
+        if self.applying_stream:
+            return self.follow(turn, request)
+        if is_gated(self, known, request) or (
+            known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
+        ):
+            return perform(self, turn, words_of(self, request))
+        if take_timed(self, turn, request) if self.timed else self.take(request):
+            return self.record_call(turn, request, before)
+        if is_elsewhere(self, known, request) and self.forward(self, turn, request):
+            return 0
+        if self.gated & NOT_A_READ or self.slot_counts is not None or (self.routing and has_locks(self)):
+            return perform(self, turn, words_of(self, request))
+        return call_plain(self, turn, request)
+
+    cdef int follow(self, Turn *turn, Request *request) except -1:
+        return follow(self, turn, request)
+
+    cdef int take(self, Request *request) except -1:
+        """Try a request's handler, without counting the call."""
+        cdef CommandEntry known = <CommandEntry>request.known
+        if known.handler == NULL or not known.fewest <= request.count <= known.most:
+            return FALLBACK
+        if request.key == NULL or known.delegates:
+            if not run_handler(self, known, request):
+                return FALLBACK
+            self.check_memory()
+            return DONE
+        if not (self.served[request.slot] or is_imported(self, known, request)):
+            return FALLBACK
+        cdef bint reported = known.writes and is_reported(self, request)
+        if (reported and (known.event is None or self.inspected)) or is_locked(self, request):
+            return FALLBACK
+        if not (self.locate(request) if known.reads_entries else self.find(request)):
+            return FALLBACK
+        if creates_for_outdated_replica(self, known, request):
+            return FALLBACK
+        if not (run_reported(self, known, request) if reported else run_handler(self, known, request)):
+            return FALLBACK
+        if known.writes and self.followed:
+            self.feed_key(request)
+        if known.writes:
+            self.settle(request)
+        return DONE
+
+    cdef int record_call(self, Turn *turn, Request *request, size_t before) except -1:
+        """Count a request that its handler has answered."""
+        cdef CommandEntry known = <CommandEntry>request.known
+        self.stamped = False
+        turn.answered += 1
+        if self.propagated:
+            turn.wrote = True
+        if known is self.last:
+            self.calls += 1
+        else:
+            end_run(self)
+            self.last = known
+            self.calls = 1
+        if self.size - before >= self.large_reply:
+            self.observer.answered(<object>turn.session, words_of(self, request), None, self.size - before)
+        return deliver(self, turn) if has_consequences(self) else 0
+
+    # ---- functions of ``core_parts`` that other modules call
+
+    cdef bint permits(self, PyObject *session, CommandEntry known, Request *request) except -1:
+        return is_permitted(self, session, known, request)
+
+    cdef long publish(self, bytes channel, Word payload) except -1:
+        return publish(self, channel, payload)
+
+    cdef inline double time(self) except -1:
+        return read_clock(self)
+
+    cdef int count_calls(self, CommandEntry known, long calls, double microseconds) except -1:
+        return count_calls(self, known, calls, microseconds)
+
+    cdef int close_run(self) except -1:
+        return close_run(self)
+
+    cdef int book_calls(self) except -1:
+        return book_calls(self)
+
+    cdef int sync(self, Turn *turn) except -1:
+        return sync_session(self, turn)
+
+    def give_way(self):
+        return give_way(self)
+
+    def unanswered(self):
+        return unanswered(self)
+
+    cdef list words_of(self, Request *request):
+        return words_of(self, request)
+
+    cdef int perform(self, Turn *turn, list words) except -1:
+        return perform(self, turn, words)
+
+    cdef bint served_here(self, Request *request, CommandEntry known, list words) except -1:
+        return served_here(self, request, known, words)
+
+    cdef int invoke(self, Turn *turn, CommandEntry known, list words) except -1:
+        return invoke(self, turn, known, words)
+
+    cdef int fall_back(self, Turn *turn, const char *start) except -1:
+        return fall_back(self, turn, start)
+
+    cdef int respond(self, object reply) except -1:
+        return write_reply(self, reply)
+
+    # ---- without a socket
+
+    def feed(self, session, bytes data, owner=None):
+        """Run the requests in ``data`` and append their replies to ``session.out``. Returns the bytes that are left.
+
+        With an ``owner`` the host takes what the fast path cannot run, so only an incomplete last request is left.
+        """
+        cdef Turn turn = new_turn()
+        turn.session = <PyObject *>session
+        turn.owner = <PyObject *>owner
+        turn.keeps = owner is not None
+        turn.at = PyBytes_AS_STRING(<PyObject *>data)
+        turn.end = turn.at + PyBytes_GET_SIZE(<PyObject *>data)
+        self.rest = b""
+        try:
+            self.run(&turn, 1)
+        finally:
+            self.turns = NULL
+        if self.size:
+            turn.first = 0
+            spill(self, &turn)
+        return self.rest if turn.rest == NULL else turn.rest[:turn.end - turn.rest]
+
+    cpdef tuple apply_stream(self, session, bytes data, Py_ssize_t begin, disagree):
+        """Apply a primary's writes from offset ``begin``. Returns the offset reached, and the end of the next request,
+        which is for Python: 0 if it or its transaction is incomplete, -1 if it is long or unusual. Errors go to
+        ``disagree(words, error)``."""
+        cdef const char *text = PyBytes_AS_STRING(<PyObject *>data)
+        cdef Turn turn = new_turn()
+        turn.session = <PyObject *>session
+        turn.owner = Py_None
+        turn.keeps = False
+        turn.at = text + begin
+        turn.end = text + PyBytes_GET_SIZE(<PyObject *>data)
+        self.refused = NULL
+        self.partial = False
+        self.left = turn.end
+        self.applying_stream = self.stale = True
+        self.disagree = disagree
+        try:
+            self.run(&turn, 1)
+        finally:
+            self.turns = NULL
+            self.applying_stream = False
+            self.stale = True
+            if self.replaying:
+                self.hits = self.misses = 0
+            self.disagree = self.failure = self.ended = None
+        if self.refused != NULL:
+            return self.left - text, self.refused - text
+        return self.left - text, 0 if self.partial or self.left == turn.end else -1
+
+    def replay(self, session, bytes data not None, Py_ssize_t begin, disagree):
+        """``apply_stream`` for an AOF, which goes on after each offset's annotation that follows commands. The third
+        result is where the last of these begins, or -1."""
+        cdef const char *text = data
+        cdef Py_ssize_t done, size, marked = -1
+        self.replaying = True
+        try:
+            while True:
+                done, end = self.apply_stream(session, data, begin, disagree)
+                size = offset_mark_size(text + done, text + len(data)) if done > begin else 0
+                if not size:
+                    return done, end, marked
+                marked, begin = done, done + size
+                begin += checksum_mark_size(text + begin, text + len(data))
+        finally:
+            self.replaying = False
+
+    cpdef tuple follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
+        """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on. The
+        third result is the replication offset before the last GETACK among them, or None."""
+        self.propagation.asked = NULL
+        begin_batch(self, batch_now(self), True)
+        try:
+            reached = self.apply_stream(session, data, begin, disagree)
+        finally:
+            begin_batch(self, batch_now(self), False)
+        del (<list>field_get(<PyObject *>session, SESSION.out))[:]
+        cdef Py_ssize_t done = reached[0]
+        asked_at = None
+        if self.propagation.asked != NULL:
+            asked_at = self.propagation.offset() + (self.propagation.asked - <char *>data - begin)
+        if done > begin:
+            self.propagation.pass_on(data if done - begin == len(data) else data[begin:done])
+        return done, reached[1], asked_at

@@ -1,0 +1,107 @@
+# Functions that pass a client's state, replies and input to Python; part of core.pyx.
+
+cdef int sync_session(FastPath fast_path, Turn *turn) except -1:
+    """Update the session's counters and last command."""
+    if turn.answered:
+        field_add(turn.session, SESSION.commands, turn.answered)
+        turn.answered = 0
+        field_set(turn.session, SESSION.last_command, fast_path.last.name)
+    if fast_path.queued:
+        field_add(turn.session, SESSION.queue_bytes, fast_path.queued)
+        fast_path.queued = 0
+        fast_path.engine.clients.limits.bound_input(<object>turn.session)
+    return 0
+
+
+cdef int hand_over(FastPath fast_path, Turn *turn) except -1:
+    """Update counters and propagate pending writes before Python continues, so that WAIT covers them and no later
+    write overtakes them."""
+    sync_session(fast_path, turn)
+    field_set(turn.session, SESSION.last_seen, fast_path.engine_now)
+    if fast_path.counted:
+        book_calls(fast_path)
+    if fast_path.propagation_size:
+        fast_path.flush_propagation()
+    if turn.wrote:
+        turn.wrote = False
+        field_set(turn.session, SESSION.written, fast_path.propagation.offset())
+    return 0
+
+
+cdef int spill(FastPath fast_path, Turn *turn) except -1:
+    """Move a client's replies to its session, where later ones will follow."""
+    turn.spilled = True
+    if fast_path.size > turn.first:
+        (<list>field_get(turn.session, SESSION.out)).append(
+            PyBytes_FromStringAndSize(fast_path.out + turn.first, fast_path.size - turn.first)
+        )
+        fast_path.size = turn.first
+    return 0
+
+
+cdef int fall_back(FastPath fast_path, Turn *turn, const char *start) except -1:
+    """Leave the client's input from ``start`` on to Python."""
+    hand_over(fast_path, turn)
+    spill(fast_path, turn)
+    close_run(fast_path)
+    turn.over = True
+    fast_path.stale = fast_path.called_python = True
+    if fast_path.applying_stream:
+        fast_path.left = start
+        return restart_clocks(fast_path)
+    rest = PyBytes_FromStringAndSize(start, turn.end - start)
+    if turn.owner == Py_None:
+        fast_path.rest = rest
+    else:
+        fast_path.host.fall_back(<object>turn.owner, rest)
+    return restart_clocks(fast_path)
+
+
+cdef object give_way(FastPath fast_path):
+    """During a busy script: release the replies of this round's earlier clients, and leave the later clients' input
+    to Python."""
+    cdef Turn *turns = fast_path.turns
+    cdef Turn *turn
+    cdef int i
+    if turns == NULL:
+        return
+    fast_path.turns = NULL  # once is enough
+    for i in range(fast_path.turn_count):
+        turn = &turns[i]
+        if i < fast_path.current and turn.last > turn.first:
+            # They precede what later turns have added to the session, such as the reply to a blocking command.
+            (<object>field_get(turn.session, SESSION.out)).insert(0, fast_path.out[turn.first:turn.last])
+            turn.last = turn.first
+            fast_path.host.answered(<object>turn.owner)
+        if i < fast_path.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
+            rest, turn.rest = turn.rest[:turn.end - turn.rest], NULL
+            fast_path.host.fall_back(<object>turn.owner, rest)
+        elif i > fast_path.current and not turn.over:
+            turn.over = True
+            fast_path.host.fall_back(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
+
+
+cdef list unanswered(FastPath fast_path):
+    """The sessions whose replies are in the fast path's buffer, while it runs a round."""
+    cdef Turn *turn
+    cdef list sessions = []
+    cdef int i
+    for i in range(0 if fast_path.turns == NULL else fast_path.current + 1):
+        turn = &fast_path.turns[i]
+        if (fast_path.size if i == fast_path.current else turn.last) > turn.first:
+            sessions.append(<object>turn.session)
+    return sessions
+
+
+cdef int finish_turn(FastPath fast_path, Turn *turn) except -1:
+    """A client's turn has ended."""
+    sync_session(fast_path, turn)
+    field_set(turn.session, SESSION.last_seen, fast_path.engine_now)
+    if field_get(<PyObject *>fast_path.context, CONTEXT.requester) != Py_None:
+        field_set(<PyObject *>fast_path.context, CONTEXT.requester, None)
+    if turn.spilled or field_get(turn.session, SESSION.ends) == Py_True:
+        spill(fast_path, turn)
+        if not turn.over and turn.owner != Py_None:
+            fast_path.host.answered(<object>turn.owner)
+    turn.last = fast_path.size
+    return 0

@@ -1,0 +1,61 @@
+# The fast path's description of a command; part of core.pyx.
+
+cdef class CommandEntry:
+    """The fast path's record of a command."""
+
+    def __init__(self, command, stats):
+        self.command = command
+        self.run = command.run
+        self.name = command.name
+        self.stats = stats
+        self.coarse = stats.durations.coarse
+        self.queueable = command.queueable
+        self.fewest = command.fewest if command.fewest < NEVER else NEVER
+        self.most = command.most if command.most < NEVER else NEVER
+        self.writes = command.is_write
+        self.scripted = command.runs_script
+        self.keyless = not command.keys
+        self.keyed = command.simple_range and command.first == 1
+        self.single = self.keyed and command.last == 1
+        self.traits = traits_of(command, self.keyed)
+        if command.simple_range:
+            self.first, self.last, self.step = command.first, command.last, command.step
+        self.event = None if command.module else EVENTS.get(command.name)
+        self.tracked = not self.keyless and Flags.READONLY in command.flags and command.group != "scripting"
+        self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"  # its reply differs
+        self.nests = not self.keyless and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING)
+        self.handler = NULL
+
+
+cdef int traits_of(command, bint keyed) except -1:
+    cdef int traits = 0
+    if not keyed or command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) != Flags.READONLY:
+        traits |= NOT_A_READ
+    if command.is_write or command.runs_script or command.flags & Flags.MAY_REPLICATE or command.name in ("exec", "ping"):
+        traits |= MAY_WRITE  # PING shows a disk fault
+    if command.flags & Flags.DENYOOM or command.runs_script or command.name == "exec":
+        traits |= TAKES_MEMORY
+    return traits
+
+
+class Nothing:
+    """A placeholder for commands that are not in the fast path's name table."""
+
+    name = "NULL"
+    module = ""
+    run = None
+    fewest = most = 1 << 62
+    first = last = 0
+    flags = Flags(0)
+    keys = ()
+    is_write = runs_script = simple_range = queueable = False
+
+
+cdef CommandEntry UNKNOWN = CommandEntry(Nothing, CommandStats())
+
+
+cdef inline object subcommand_of(CommandEntry known, list words):
+    """The subcommand that a request names, if its container cannot have been unloaded; else None."""
+    if known is UNKNOWN or len(words) < 2 or known.command.module:
+        return None
+    return known.command.subcommands.get(words[1].lower())

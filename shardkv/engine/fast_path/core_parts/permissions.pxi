@@ -1,0 +1,94 @@
+# Admits the requests of restricted sessions; part of core.pyx. What is not admitted here goes through the gates, so
+# every refusal, with its error and its entry in the ACL log, is theirs.
+
+cdef Py_ssize_t UNRESTRICTED = field_offset(User, b"unrestricted", b"bool")
+cdef Py_ssize_t GRANTS = field_offset(User, b"grants", b"dict[object, object]")
+
+
+cdef inline bint is_permitted(FastPath fast_path, PyObject *session, CommandEntry known, Request *request) except -1:
+    """Whether no ACL rule or subscription forbids a request that has the right number of words."""
+    if field_get(session, SESSION.restricted) != Py_True:
+        return True
+    return (known.for_subscribers or not in_subscriber_mode(session)) and is_granted(fast_path, session, known, request)
+
+
+cdef inline bint in_subscriber_mode(PyObject *session) noexcept:
+    return field_get(session, SESSION.resp3) != Py_True and (
+        PyDict_GET_SIZE(field_get(session, SESSION.channels))
+        or PyDict_GET_SIZE(field_get(session, SESSION.patterns))
+        or PyDict_GET_SIZE(field_get(session, SESSION.shard_channels))
+    )
+
+
+cdef bint is_granted(FastPath fast_path, PyObject *session, CommandEntry known, Request *request) except -1:
+    cdef PyObject *user = field_get(session, SESSION.user)
+    if user == Py_None or field_get(user, UNRESTRICTED) == Py_True:
+        return True
+    cdef PyObject *groups = PyDict_GetItemWithError(field_get(user, GRANTS), <PyObject *>known.command)
+    if groups == NULL:
+        found = (<dict>field_get(user, GRANTS)).setdefault(known.command, patterns_for(<object>user, known.command))
+        groups = <PyObject *>found
+    if groups == Py_None:
+        return True
+    for patterns in <tuple>groups:
+        if keys_match(known, request, <tuple>patterns):
+            return True
+    link = (<object>session).knows_cluster
+    return (
+        fast_path.engine.clients.access.refusal(<object>user, known.command, words_of(fast_path, request), link=link)
+        is None
+    )
+
+
+cdef bint keys_match(CommandEntry known, Request *request, tuple patterns) except -1:
+    """Whether each key matches a pattern. False if only Python can find the keys."""
+    cdef long long count
+    cdef int at = known.first, step = known.step, last = known.last if known.last >= 0 else request.count + known.last
+    if not at:
+        if not known.scripted or not integer(&request.word[2], &count) or not 0 <= count <= request.count - 3:
+            return False
+        at, last, step = 3, 2 + count, 1
+    while at <= last:
+        if at >= request.count or not matches_any(&request.word[at], patterns):
+            return False
+        at += step
+    return True
+
+
+cdef inline bint matches_any(Word *key, tuple patterns) except -1:
+    cdef Py_ssize_t size
+    for pattern in patterns:
+        if type(pattern) is bytes:
+            size = PyBytes_GET_SIZE(<PyObject *>pattern)
+            if size <= key.size and memcmp(key.text, PyBytes_AS_STRING(<PyObject *>pattern), size) == 0:
+                return True
+        elif pattern(key.text[: key.size]):
+            return True
+    return False
+
+
+# ---- logging in
+
+cdef enum:
+    LOGIN_WORDS = 10  #: with LOGIN_BYTES, within the parser's limits for a client that has not logged in
+    LOGIN_BYTES = 1024
+
+cdef object AUTH = TABLE["auth"], HELLO = TABLE["hello"]
+
+
+cdef bint is_new(FastPath fast_path, PyObject *session) noexcept:
+    """Whether a client has to log in, and has sent nothing yet. No gate stops its AUTH or HELLO on a calm node."""
+    if not fast_path.calm or fast_path.timed or field_int(session, SESSION.commands):
+        return False
+    client = <object>session
+    return not (client.authenticated or client.close_after_reply or client.closed) and client.last_command == "NULL"
+
+
+cdef bint logs_in(FastPath fast_path, PyObject *session, Request *request) noexcept:
+    """Whether this is the AUTH or HELLO of a new client."""
+    if request.known == NULL or request.count > LOGIN_WORDS or request.end - request.start > LOGIN_BYTES:
+        return False
+    cdef CommandEntry known = <CommandEntry>request.known
+    if known.command is not AUTH and known.command is not HELLO:
+        return False
+    return known.fewest <= request.count <= known.most and is_new(fast_path, session)

@@ -1,0 +1,216 @@
+# Functions that call Python commands and encode their replies; part of core.pyx.
+
+cdef list words_of(FastPath fast_path, Request *request):
+    cdef list words = []
+    cdef int i
+    for i in range(request.count):
+        if i == 1 and request.key != NULL:
+            words.append(<object>request.key)
+        else:
+            words.append(PyBytes_FromStringAndSize(request.word[i].text, request.word[i].size))
+    return words
+
+
+cdef int call_plain(FastPath fast_path, Turn *turn, Request *request) except -1:
+    """Run the Python command."""
+    cdef CommandEntry known
+    cdef list words = words_of(fast_path, request)
+    cdef size_t before = fast_path.size
+    known = <CommandEntry>request.known
+    if known.fewest == NEVER or request.count > known.most:  # COMMAND is a container, too
+        command = subcommand_of(known, words) or fast_path.look_up(words)
+        known = None if command is None else fast_path.entry_of_command(command)
+        if known is not None and known.fewest <= request.count <= known.most:
+            if known.traits & fast_path.gated or not is_permitted(fast_path, turn.session, known, request):
+                return perform(fast_path, turn, words)
+            # A command with an unusual name (rename-command) comes this way too, without the key that its handler
+            # needs.
+            if known.handler != NULL and not known.keyed:
+                request.known = <PyObject *>known  # the handler of a subcommand looks up its key itself
+                if run_handler(fast_path, known, request):
+                    fast_path.check_memory()
+                    return fast_path.record_call(turn, request, before)
+    if (
+        known is None
+        or not known.fewest <= request.count <= known.most
+        or not served_here(fast_path, request, known, words)
+    ):
+        return perform(fast_path, turn, words)
+    return invoke(fast_path, turn, known, words)
+
+
+cdef int perform(FastPath fast_path, Turn *turn, list words) except -1:
+    """Run a request through the gates."""
+    hand_over(fast_path, turn)
+    spill(fast_path, turn)
+    fast_path.stale = fast_path.called_python = True
+    close_run(fast_path)
+    if fast_path.slot_counts is None:
+        fast_path.engine.perform(<object>turn.session, words)
+    else:
+        fast_path.slot_counts.measure(fast_path.engine.perform, <object>turn.session, words)
+    return restart_clocks(fast_path)
+
+
+cdef bint served_here(FastPath fast_path, Request *request, CommandEntry known, list words) except -1:
+    if not fast_path.routing or (known.keyless and not known.command.routed):
+        return True
+    if known.scripted and request.count > 3 and words[2] == b"1" and not fast_path.engine.sharding.spanning:
+        return fast_path.served[slot_of(request.word[3].text, request.word[3].size)] != 0
+    if known.single and request.key != NULL:
+        return fast_path.served[request.slot] != 0
+    return fast_path.engine.commands.routes.stays(<object>fast_path.session, known.command, words)
+
+
+cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) except -1:
+    """Call the Python command, with timing, propagation and reply. This mirrors ``Commands.call``."""
+    cdef PyObject *session = turn.session
+    cdef PyObject *context = <PyObject *>fast_path.context
+    cdef PyObject *db
+    cdef PyObject *changes
+    cdef double started, ended, seconds
+    cdef size_t before = fast_path.size
+    cdef Py_ssize_t first_reply
+    cdef bint failed = False, silent
+    if known is not fast_path.last or known.keyless:
+        close_run(fast_path)
+    if known.scripted and not (turn.answered or turn.wrote or fast_path.queued or fast_path.propagation_size):
+        # statistics are booked when a script could see them
+        field_set(session, SESSION.last_seen, fast_path.engine_now)
+    else:
+        hand_over(fast_path, turn)
+    fast_path.stale = True
+    # those say so themselves
+    fast_path.called_python |= not (known.scripted or known.delegates) and fast_path.ended is None
+    db = field_get(session, SESSION.db)
+    field_set(context, CONTEXT.session, <object>session)
+    field_set(context, CONTEXT.db, <object>db)
+    field_set(context, CONTEXT.dirty, ZERO)
+    field_set(context, CONTEXT.effects, None)
+    field_set(context, CONTEXT.inside, ONE if fast_path.replaying else ZERO)  # commands of an AOF never block
+    field_set(context, CONTEXT.command, known.command)
+    field_set(context, CONTEXT.words, words)
+    field_set(context, CONTEXT.client, <object>session)
+    field_set(context, CONTEXT.requester, <object>session)  # until the end of the turn
+    field_set(session, SESSION.last_command, known.name)
+    field_add(session, SESSION.commands, 1)
+    if known.scripted:
+        field_set(context, IN_SCRIPT, True)
+    first_reply = PyList_GET_SIZE(field_get(session, SESSION.out))
+    started = read_clock(fast_path)
+    try:
+        reply = known.run(fast_path.context, words)
+    except ReplyError as error:
+        reply = error.as_reply()
+        failed = True
+    finally:
+        if known.scripted:
+            field_set(context, IN_SCRIPT, False)
+    ended = read_clock(fast_path)
+    seconds = ended - started
+    if failed or PyObject_TypeCheck(reply, <PyTypeObject *>ERROR):
+        if fast_path.applying_stream:
+            fast_path.failure = reply
+        if not fast_path.replaying:
+            field_add(<PyObject *>known.stats, CALLS.failed, 1)
+            if type(reply) is not ScriptError or not reply.counted:
+                fast_path.stats.error(reply.code)
+    fast_path.stamped = True
+    if seconds >= ALONE or known is not fast_path.last or not fast_path.calls:
+        fast_path.stamp = started  # where the run before this call ends
+        close_run(fast_path)
+        fast_path.began = started
+        fast_path.last = known
+    fast_path.stamp = ended
+    if reply is NO_REPLY and (<object>session).blocked is not None:
+        (<object>session).blocked.spent = seconds  # the call is counted when the wait ends
+    else:
+        fast_path.calls += 1
+    if seconds >= ALONE:
+        close_run(fast_path)
+        if seconds >= fast_path.slow and (<object>session).blocked is None and not fast_path.replaying:
+            fast_path.observer.took(<object>session, known.command, words, seconds)
+    if known.tracked and field_get(session, SESSION.tracking) != Py_None:
+        fast_path.messages.remember_read(<object>session, known.command, words)
+    changes = field_get(context, CONTEXT.dirty)
+    if changes != <PyObject *>ZERO or (
+        PyList_GET_SIZE(<PyObject *>fast_path.sinks) and fast_path.propagation.has_pending()
+    ):
+        if PyList_GET_SIZE(<PyObject *>fast_path.sinks):
+            fast_path.propagation.send_effects(fast_path.context, words)
+        else:
+            field_add(field_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))
+    if seconds >= EXACT:
+        fast_path.engine.time.catch_up()
+    if PyDict_GET_SIZE(field_get(<PyObject *>fast_path.waiting, READY)):
+        close_run(fast_path)
+        fast_path.waiting.serve()
+    fast_path.check_memory()
+    if PyList_GET_SIZE(field_get(session, SESSION.out)) > first_reply:
+        # The command has queued output itself; the earlier replies must precede it.
+        out = <object>field_get(session, SESSION.out)
+        out.insert(first_reply, PyBytes_FromStringAndSize(fast_path.out + turn.first, fast_path.size - turn.first))
+        before = fast_path.size = turn.first
+        turn.spilled = True
+    # CLIENT REPLY, alone or in a transaction, applies to this reply already.
+    silent = field_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
+    if reply is not NO_REPLY and not fast_path.applying_stream and not silent:
+        fast_path.resp3 = field_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
+        if is_large(<PyObject *>reply):
+            spill(fast_path, turn)
+            out = <object>field_get(session, SESSION.out)
+            first_reply = PyList_GET_SIZE(<PyObject *>out)
+            respond(out, reply, fast_path.resp3)
+            before = sum(map(len, out[first_reply:]))
+        else:
+            write_reply(fast_path, reply)
+            before = fast_path.size - before
+        if before >= fast_path.large_reply:
+            fast_path.observer.answered(<object>session, words, reply, before, fast_path.ended)
+    if field_get(<PyObject *>fast_path.messages, MESSAGES.held) != Py_None:
+        spill(fast_path, turn)
+        fast_path.messages.replied()
+    if silent and (<object>session).reply_skip:
+        (<object>session).reply_skip -= 1
+        (<object>session).refresh()
+    return 0 if fast_path.calls else restart_clocks(fast_path)
+
+
+cdef int write_reply(FastPath fast_path, object reply) except -1:
+    """Encode a reply."""
+    cdef PyObject *item
+    cdef Py_ssize_t i, count
+    if type(reply) is bytes:
+        return add_reply_bulk(fast_path, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
+    if type(reply) is int:
+        return add_reply_integer(fast_path, reply)
+    if reply is None:
+        return add_reply_nil(fast_path)
+    if reply is OK:
+        return add_reply(fast_path, b"+OK\r\n", 5)
+    if type(reply) is ENCODED:
+        return add_reply(fast_path, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
+    if type(reply) is list:
+        count = PyList_GET_SIZE(<PyObject *>reply)
+        add_reply_number(fast_path, c"*", count)
+        for i in range(count):
+            item = PyList_GET_ITEM(<PyObject *>reply, i)
+            if PyBytes_CheckExact(item):
+                add_reply_bulk(fast_path, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
+            else:
+                write_reply(fast_path, <object>item)
+        return DONE
+    text = encode(reply, fast_path.resp3)
+    return add_reply(fast_path, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
+
+
+cdef bint is_large(PyObject *reply) noexcept:
+    """Whether a reply contains a string that is too long to copy."""
+    cdef Py_ssize_t i
+    if isinstance(<object>reply, bytes):
+        return PyBytes_GET_SIZE(reply) > LARGE_STRING
+    if PyList_CheckExact(reply):
+        for i in range(PyList_GET_SIZE(reply)):
+            if PyBytes_CheckExact(PyList_GET_ITEM(reply, i)) and is_large(PyList_GET_ITEM(reply, i)):
+                return True
+    return False

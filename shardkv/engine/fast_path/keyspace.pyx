@@ -1,0 +1,320 @@
+"""The selected database, as handlers read and change it."""
+
+from cpython.array cimport array
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from cpython.ref cimport Py_INCREF
+from libc.stdint cimport int64_t, uint16_t
+from libc.string cimport memcmp, memcpy
+
+from ...keyspace.hash_slots cimport slot_of
+from ...keyspace.table.compact cimport (
+    AS_OBJECT, Accounting, Entry, KeyTable, Lookup, Tally, counted_bytes, delete_entry, expiry_of, find_entry, is_due,
+    is_near_limit, note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of, value_size_of,
+    view_value, weigh_later,
+)
+from ...values.pack_format cimport AS_TIMED_HASH
+from .borrowed cimport (
+    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, field_add, field_get, field_int, field_offset, field_set,
+)
+
+from ...keyspace.database import Database
+from ...keyspace.key_usage import Recency
+from ...keyspace.lazy_free import SMALL
+from ...keyspace.slot_tables import NO_SLOTS
+from ...keyspace.table.compact_pure import STAMP_MAX
+from ...values.hashes import HashValue
+from ...values.packs import Collection
+
+VALUES = field_offset(Database, b"values", b"list[KeyTable]")
+DIRTY = field_offset(Database, b"dirty", b"int")
+cdef Py_ssize_t VOLATILE = field_offset(Database, b"volatile", b"bytearray")
+cdef Py_ssize_t ACCESS = field_offset(Database, b"access", b"list[int]")
+cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
+cdef Py_ssize_t CLOCK = field_offset(Database, b"clock", b"int")
+cdef Py_ssize_t NOW = field_offset(Database, b"now", b"int")
+cdef Py_ssize_t EXPIRING = field_offset(Database, b"expiring", b"int")
+cdef Py_ssize_t TALLY = field_offset(Database, b"tally", b"Tally")
+cdef Py_ssize_t USAGE = field_offset(Database, b"usage", b"Usage | None")
+cdef Py_ssize_t SIZE = field_offset(Database, b"size", b"int")
+cdef Py_ssize_t FILLED = field_offset(Database, b"filled", b"int")
+cdef Py_ssize_t PLACE = field_offset(Database, b"place", b"array[int]")
+cdef Py_ssize_t LIVE = field_offset(Database, b"live", b"list[int]")
+cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied", b"bytearray")
+
+cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
+cdef Py_ssize_t SMALL_COLLECTION = SMALL
+
+
+cdef bint is_simply_freed(Entry *entry) except -1:
+    """Whether ``Database.discard`` would do no more than delete the entry: it is in no schedule, and not large."""
+    if entry.kind != AS_OBJECT:
+        return entry.kind != AS_TIMED_HASH
+    value = <object>object_of(entry)
+    return isinstance(value, Collection) and len(value) <= SMALL_COLLECTION and not (type(value) is HashValue and value.timed)
+
+
+cdef inline Entry *current_entry(Request *request) noexcept:
+    """Look the key up again: it may have been changed by Python, or as another key of the same request."""
+    return find_entry(<KeyTable>request.table, first_key(request))
+
+
+cdef inline int set_key(Request *request, Word *key) except -1:
+    text = PyBytes_FromStringAndSize(key.text, key.size)
+    Py_INCREF(text)
+    request.key = <PyObject *>text
+    request.slot = slot_of(key.text, key.size)
+    return 0
+
+
+cdef inline uint16_t *places(PyObject *db) noexcept:
+    return (<array>field_get(db, PLACE)).data.as_ushorts
+
+
+cdef int mark_empty(PyObject *db, int slot) except -1:
+    """``Database.emptied``. In a small database, most deletions empty a slot."""
+    cdef list live = <list>field_get(db, LIVE)
+    cdef uint16_t index = places(db)[slot]
+    PyByteArray_AS_STRING(field_get(db, OCCUPIED))[slot] = 0
+    last = live.pop()
+    if <int>last != slot:
+        live[index], places(db)[<int>last] = last, index
+    return 0
+
+
+cdef class Keyspace(Output):
+    """See ``keyspace.pxd``."""
+
+    def __cinit__(self):
+        self.copies = [None] * 256  # all values of ``next_copy``: four times KEYS_MAX
+
+    cdef bint open(self, PyObject *db) except -1:
+        """Select a database. False while eviction is unfinished, so that requests must pass the gates."""
+        self.db = db
+        self.accounting = <PyObject *>(<Tally>field_get(db, TALLY)).accounting
+        self.full = False
+        if (self.pressed or is_near_limit(<Accounting>self.accounting)) and not self.keeps_keys and not self.make_room():
+            return False
+        self.values = field_get(db, VALUES)
+        self.access = field_get(db, ACCESS)
+        self.clock = field_get(db, CLOCK)
+        self.served = PyByteArray_AS_STRING(field_get(db, SERVED))
+        self.now = field_int(db, NOW)
+        self.filled = field_int(db, FILLED)
+        self.usage = field_get(db, USAGE)
+        if self.usage == Py_None:
+            self.usage = NULL
+        elif isinstance(<object>self.usage, Recency) and not (<object>self.usage).stale:
+            self.recent = max(1, min((<object>self.usage).fresh(), STAMP_MAX))
+        else:
+            self.recent = 0
+        return True
+
+    cdef bint make_room(self) except -1:
+        """Evict keys ahead of a run when memory is near the limit, or find that the node is full."""
+        memory = self.engine.keys.memory
+        if counted_bytes(<Accounting>self.accounting) > (<Accounting>self.accounting).limit and memory.refuses_only:
+            self.full = True
+            return True
+        if self.propagation_size:
+            self.flush_propagation()
+        self.called_python = True
+        memory.alarm()
+        self.full = not memory.relieve()
+        return (self.full or not self.pressed) and not self.engine.readiness.is_replica
+
+    # ---- finding keys
+
+    cdef bint locate(self, Request *request) except -1:
+        """Find the entry of a request's first key, without making an object of its value. False if it has expired."""
+        request.table = table_at(self.values, request.slot)
+        cdef Entry *entry = current_entry(request)
+        request.entry = entry
+        request.timed = entry != NULL and entry.expires
+        request.value = NULL if entry == NULL else object_of(entry) if entry.kind == AS_OBJECT else Py_None
+        return not request.timed or expiry_of(entry)[0] >= self.now
+
+    cdef PyObject *keep_alive(self, object value) except NULL:
+        """A borrowed reference that outlives the current handler."""
+        self.next_copy += 1
+        self.copies[self.next_copy] = value
+        self.has_copies = True
+        return <PyObject *>value
+
+    cdef int drop_copies(self) except -1:
+        """No handler is running."""
+        while self.copies[self.next_copy] is not None:
+            self.copies[self.next_copy] = None
+            self.next_copy -= 1
+        self.has_copies = False
+        return 0
+
+    cdef int load(self, Request *request) except -1:
+        """After ``locate``: make an object of an embedded value. It is a copy, to be read only."""
+        if request.value == Py_None:
+            request.value = self.keep_alive(view_value(request.entry))
+        return 0
+
+    cdef bint find(self, Request *request) except -1:
+        """``locate`` and ``load``."""
+        cdef bint alive = self.locate(request)
+        self.load(request)
+        return alive
+
+    cdef int fetch_ahead(self, Request *others, Word *keys, int step, int count) except -1:
+        """Prefetch the second and later keys of a request, and set them in ``others``."""
+        cdef Lookup[KEYS_MAX] lookups
+        cdef int i
+        for i in range(1, count):
+            set_key(&others[i], &keys[i * step])
+            lookups[i - 1].table = table_at(self.values, others[i].slot)
+            lookups[i - 1].key = first_key(&others[i])
+        prefetch_keys(lookups, count - 1)
+        return 0
+
+    cdef bint seek_entry(self, Request *other, Word *key) except -1:
+        """``locate`` for a further key; the caller releases ``other.key``. False if the Python command must take
+        over."""
+        if other.key == NULL:
+            set_key(other, key)
+        if self.writing and self.followed:
+            self.feed_key(other)
+        if not self.served[other.slot] or (self.writing and is_reported(self, other)):
+            return False
+        if is_locked(self, other) or not self.locate(other):
+            return False
+        if self.writing and other.value != NULL and other.value != Py_None and not PyBytes_CheckExact(other.value):
+            weigh_later(<KeyTable>other.table, <bytes>other.key)
+        return True
+
+    cdef bint seek(self, Request *other, Word *key) except -1:
+        """``seek_entry`` and ``load``."""
+        if not self.seek_entry(other, key):
+            return False
+        self.load(other)
+        return True
+
+    # ---- changes
+
+    cdef int put(self, Request *request, object value) except -1:
+        """Store a string in place of ``bytes``, an embedded value or nothing; or any other value at a new key."""
+        cdef Py_ssize_t count = (<KeyTable>request.table).count
+        request.entry = store_embedded(<KeyTable>request.table, first_key(request), value, NULL)
+        if (<KeyTable>request.table).count != count:
+            self.grown(request)
+        if request.entry.kind == AS_OBJECT and type(value) is not bytes:
+            weigh_later(<KeyTable>request.table, <bytes>request.key)
+        return 0
+
+    cdef int embed(self, Request *request, int kind, const void *value, Py_ssize_t size, long long at) except -1:
+        """Like ``put``, for the bytes of an embedded value, with an expiry unless ``at`` is 0. ``request.entry`` must
+        be current."""
+        cdef Entry *old = request.entry
+        cdef int64_t expiry = at
+        if at and self.reports_changes:
+            self.next_event = "expire"
+        if old != NULL and old.kind == kind and kind < AS_OBJECT and value_size_of(old) == size and not at:
+            memcpy(value_of(old), value, size)
+            return 0
+        request.entry = store_bytes(<KeyTable>request.table, first_key(request), kind, value, size, &expiry if at else NULL)
+        if old == NULL:
+            self.grown(request)
+        if at and not request.timed:
+            self.count_expiring(request, 1)
+        return 0
+
+    cdef int count_expiring(self, Request *request, int change) except -1:
+        if change:
+            PyByteArray_AS_STRING(field_get(self.db, VOLATILE))[request.slot] = 1
+            field_add(self.db, EXPIRING, change)
+        return 0
+
+    cdef int grown(self, Request *request) except -1:
+        """Record that the first key is new."""
+        cdef Py_ssize_t count = (<KeyTable>request.table).count
+        field_add(self.db, SIZE, 1)
+        if count > self.filled:
+            self.filled = count
+            field_set(self.db, FILLED, count)
+        if count == 1:  # as SlotTables.grown
+            if field_get(self.db, OCCUPIED) == UNALLOCATED:
+                (<object>self.db).allocate_maps()
+            places(self.db)[request.slot] = len(<list>field_get(self.db, LIVE))
+            (<list>field_get(self.db, LIVE)).append(request.slot)
+            PyByteArray_AS_STRING(field_get(self.db, OCCUPIED))[request.slot] = 1
+        return 0
+
+    cdef int remove(self, Request *request) except -1:
+        """Delete a key that exists."""
+        cdef Entry *entry = current_entry(request)
+        request.entry = NULL
+        if entry == NULL or not is_simply_freed(entry):
+            (<object>self.db).discard(<object>request.key)
+            return 0
+        self.count_expiring(request, -<int>entry.expires)
+        delete_entry(<KeyTable>request.table, first_key(request))
+        field_add(self.db, SIZE, -1)
+        if not (<KeyTable>request.table).count:
+            mark_empty(self.db, request.slot)
+        return 0
+
+    cdef int changed(self, Request *request, long changes) except -1:
+        """Record a change of the first key, and propagate the request verbatim."""
+        used(self, request)
+        field_add(self.db, DIRTY, changes)
+        return self.propagate(request.start, request.end - request.start)
+
+    cdef int feed_key(self, Request *request) except -1:
+        """Record a key that may have changed in the change feed, if its prefix is followed."""
+        cdef bytes key = <bytes>request.key
+        cdef bytes prefix
+        for prefix in self.followed:
+            if len(prefix) <= len(key) and memcmp(<char *>key, <char *>prefix, len(prefix)) == 0:
+                (<object>self.db).feed.changed((<object>self.db).index, key)
+                break
+        return 0
+
+    cdef int add_dirty(self, long changes) except -1:
+        """Add to the dirty counter."""
+        return field_add(self.db, DIRTY, changes)
+
+    cdef int use(self, Request *request) except -1:
+        """Update the LRU or LFU stamp of a key, which may be new."""
+        cdef Entry *entry
+        if self.recent:
+            entry = current_entry(request)
+            if entry != NULL:
+                entry.stamp = self.recent
+        elif request.value == NULL:
+            (<object>self.usage).new(request.slot, <object>request.key)
+        else:
+            (<object>self.usage).used(request.slot, <object>request.key)
+        return 0
+
+    cdef long long expiry(self, Request *request) except? -1:
+        """The expiry time of a key that has one (``timed``)."""
+        return expiry_of(current_entry(request))[0]
+
+    cdef int expire_at(self, Request *request, long long at) except -1:
+        """Set the expiry of a key that exists. This and ``persist`` invalidate ``request.entry``."""
+        cdef int64_t expiry = at
+        if self.reports_changes:
+            self.next_event = "expire"
+        return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), &expiry))
+
+    cdef int persist(self, Request *request) except -1:
+        """Clear the expiry of a key."""
+        return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), NULL))
+
+    cdef int settle(self, Request *request) except -1:
+        """Weigh the object at the first key, which a handler may have changed in place, and ``check_memory``."""
+        cdef Entry *entry = current_entry(request) if (<KeyTable>request.table).objects else NULL
+        if entry != NULL and entry.kind == AS_OBJECT:
+            note_change(<KeyTable>request.table, entry)
+        return self.check_memory()
+
+    cdef int check_memory(self) except -1:
+        """After a request: ``MemoryLimit.check``."""
+        if self.accounting != NULL and is_due(<Accounting>self.accounting):
+            self.engine.keys.memory.check()
+            self.stale |= is_near_limit(<Accounting>self.accounting)
+        return 0

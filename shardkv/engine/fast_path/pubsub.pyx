@@ -1,0 +1,95 @@
+"""Handlers for PUBLISH outside a cluster, and for subscriptions to one channel."""
+
+from cpython.object cimport PyObject
+
+from ...state.session import NAME_BYTES, Session
+from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
+from .core cimport FastPath
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer
+from .requests cimport Request, Word
+from .sessions cimport add_names_bytes
+
+cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels", b"dict[bytes, None]")
+cdef Py_ssize_t PATTERNS = field_offset(Session, b"patterns", b"dict[bytes, None]")
+cdef Py_ssize_t SHARD_CHANNELS = field_offset(Session, b"shard_channels", b"dict[bytes, None]")
+cdef Py_ssize_t USER = field_offset(Session, b"user", b"User | None")
+cdef Py_ssize_t SUBSCRIBED_BYTES = field_offset(Session, b"subscribed_bytes", b"int")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
+cdef long NAME = NAME_BYTES
+
+
+cdef inline bint may_be_sentinels(Word *channel) noexcept:
+    """Whether a channel may be one of ``SENTINEL_CHANNELS``, which not every subscriber hears."""
+    return channel.size > 0 and (channel.text[0] == c"+" or channel.text[0] == c"-")
+
+
+cdef int publish(FastPath fast_path, Request *request) except -1:
+    if fast_path.clustered or (fast_path.whole and may_be_sentinels(&request.word[1])):
+        return FALLBACK
+    cdef bint propagates = fast_path.propagation.has_listeners()
+    if propagates and not fast_path.propagation.takes_messages():
+        return FALLBACK
+    add_reply_integer(fast_path, fast_path.publish(request.word[1].text[: request.word[1].size], request.word[2]))
+    if propagates:
+        if fast_path.propagation_size:
+            fast_path.flush_propagation()
+        fast_path.propagate_words(request.word, 3)
+        fast_path.propagation.message_size = fast_path.propagation_size
+    return DONE
+
+
+cdef int subscribe(FastPath fast_path, Request *request) except -1:
+    if request.count != 2 or fast_path.clustered:
+        return FALLBACK
+    cdef bytes name = request.word[1].text[: request.word[1].size]
+    cdef dict own = <dict>field_get(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact
+    if name not in own:
+        own[name] = None
+        (<dict>subscribers.setdefault(name, {}))[<object>fast_path.session] = None
+        add_names_bytes(fast_path, fast_path.session, SUBSCRIBED_BYTES, NAME + len(name))
+    return confirm(fast_path, request, b"subscribe", 9)
+
+
+cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
+    if request.count != 2 or fast_path.clustered:
+        return FALLBACK
+    cdef bytes name = request.word[1].text[: request.word[1].size]
+    cdef dict own = <dict>field_get(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact, sessions
+    if name in own:
+        del own[name]
+        sessions = subscribers[name]
+        del sessions[<object>fast_path.session]
+        if not sessions:
+            del subscribers[name]
+        add_names_bytes(fast_path, fast_path.session, SUBSCRIBED_BYTES, -NAME - len(name))
+    return confirm(fast_path, request, b"unsubscribe", 11)
+
+
+cdef int confirm(FastPath fast_path, Request *request, const char *verb, size_t size) except -1:
+    """Reply with the number of subscriptions, after the part of ``Session.refresh`` that depends on it."""
+    cdef PyObject *session = fast_path.session
+    cdef Py_ssize_t count = PyDict_GET_SIZE(field_get(session, CHANNELS)) + PyDict_GET_SIZE(field_get(session, PATTERNS))
+    cdef bint restricted = not fast_path.resp3 and (count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)))
+    if not restricted and field_get(session, USER) != Py_None:
+        restricted = not (<object>field_get(session, USER)).unrestricted
+    cdef set subscribed = fast_path.messages.channels.subscribed
+    if count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)):
+        subscribed.add(<object>session)
+    else:
+        subscribed.discard(<object>session)
+    field_set(session, RESTRICTED, restricted)
+    field_set(session, PLAIN, not restricted and field_get(session, TRACKING) == Py_None)
+    add_reply(fast_path, b">3\r\n" if fast_path.resp3 else b"*3\r\n", 4)
+    add_reply_bulk(fast_path, verb, size)
+    add_reply_bulk(fast_path, request.word[1].text, request.word[1].size)
+    return add_reply_integer(fast_path, count)
+
+
+def install(FastPath fast_path):
+    """Register the handlers."""
+    fast_path.add_handler("publish", publish)
+    fast_path.entry_of_command(fast_path.engine.commands.names.table["publish"]).nests = True
+    fast_path.add_handler("subscribe", subscribe)
+    fast_path.add_handler("unsubscribe", unsubscribe)

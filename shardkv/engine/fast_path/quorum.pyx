@@ -1,0 +1,354 @@
+"""``HeldReplies``, ``RecentWrites`` and a replica's acknowledgements without their Python calls, for the compiled rounds.
+
+The state stays in the Python objects, whose methods define the behaviour. ``tests/laws/test_fast_path_quorum.py``
+compares them.
+"""
+
+from collections import deque
+
+cimport cython
+from cpython.array cimport array
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from cpython.object cimport PyObject
+from libc.math cimport INFINITY
+from libc.stdint cimport uint32_t, uint64_t
+from libc.string cimport memcmp, memcpy
+
+from ...cluster.quorum.in_sync import AwaitCopies
+from ...replication.primary import Phase, Replica
+from ...replication.stream import GETACK
+from ...state.replication import key_scopes, pace, recent_writes
+from ...state.replication.held_replies import AT_ONCE, Recipient
+from ...state.replication.pace import Acked
+from ...state.replication.quorum_acks import QuorumAcks
+from ...state.replication.recent_writes import RecentWrites
+from ...state.session import Session
+from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
+from .requests cimport Request, Turn, cut, new_request, new_turn
+
+include "../../values/crc32.pxi"
+
+cdef enum:
+    WORDS = 4096  #: a longer request counts as concerning all keys
+
+cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order", b"AwaitCopies")
+cdef Py_ssize_t HOLDS = field_offset(QuorumAcks, b"holds", b"bool")
+cdef Py_ssize_t WRITTEN = field_offset(QuorumAcks, b"written", b"int")
+cdef Py_ssize_t RELEASED = field_offset(QuorumAcks, b"released", b"int")
+cdef Py_ssize_t AWAITED = field_offset(QuorumAcks, b"_awaited", b"list[Acked]")
+cdef Py_ssize_t BY_COPY = field_offset(QuorumAcks, b"_copies", b"dict[Copy, Acked]")
+cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies", b"tuple[Copy, ...] | None")
+cdef Py_ssize_t UNTIL = field_offset(AwaitCopies, b"until", b"float")
+cdef Py_ssize_t OFFSET = field_offset(Acked, b"offset", b"int")
+cdef Py_ssize_t MOVED = field_offset(Acked, b"moved", b"float")
+cdef Py_ssize_t TARGET = field_offset(Acked, b"target", b"int")
+cdef Py_ssize_t PASSED = field_offset(Acked, b"passed", b"float")
+cdef Py_ssize_t LOOK_AT = field_offset(Acked, b"look_at", b"float")
+cdef Py_ssize_t LOOKS = field_offset(Acked, b"looks", b"int")
+cdef Py_ssize_t SLOW_AT = field_offset(Acked, b"slow_at", b"float")
+cdef Py_ssize_t REFUSAL = field_offset(AwaitCopies, b"refusal", b"str")
+cdef Py_ssize_t HELD = field_offset(Recipient, b"held", b"int")
+cdef Py_ssize_t AWAITS = field_offset(Recipient, b"awaits", b"int")
+cdef Py_ssize_t FLOOR = field_offset(RecentWrites, b"floor", b"int")
+cdef Py_ssize_t TABLE = field_offset(RecentWrites, b"table", b"array[int]")
+cdef Py_ssize_t UNPARSED = field_offset(RecentWrites, b"unparsed", b"deque[tuple[int, bytes]]")
+cdef Py_ssize_t PHASE = field_offset(Replica, b"phase", b"Phase | None")
+cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack", b"bool")
+cdef Py_ssize_t COPY = field_offset(Replica, b"copy", b"tuple[str, str] | None")
+cdef Py_ssize_t HEARD = field_offset(Replica, b"heard", b"int")
+cdef Py_ssize_t ACKED = field_offset(Replica, b"acked", b"int")
+cdef Py_ssize_t AOF_ACKED = field_offset(Replica, b"aof_acked", b"int")
+cdef Py_ssize_t REPLICA = field_offset(Session, b"replica", b"Replica | None")
+cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands", b"int")
+cdef Py_ssize_t LAST_SEEN = field_offset(Session, b"last_seen", b"int")
+cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
+
+cdef object ONLINE = Phase.ONLINE, append = deque.append, pop_first = deque.popleft
+cdef bytes ACK = b"\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n", FACK = b"$4\r\nFACK\r\n", ASKS = GETACK
+cdef object NEVER = INFINITY
+cdef long long NO_WAIT = AT_ONCE
+cdef uint32_t TABLE_SIZE = recent_writes.TABLE_SIZE
+cdef double PACE = pace.PACE, SECOND_LOOK = pace.SECOND_LOOK
+
+
+cdef struct Scope:
+    int first, last, step  #: ``step`` is 0 if the command can concern any key
+
+
+@cython.final
+cdef class Scopes:
+    """What ``key_scopes.py`` says about a command."""
+
+    cdef Scope changed, revealed
+    cdef dict subcommands
+
+    def __init__(self, command):
+        self.changed.first, self.changed.last, self.changed.step = key_scopes.changed_by(command) or (0, 0, 0)
+        self.revealed.first, self.revealed.last, self.revealed.step = key_scopes.revealed_by(command) or (0, 0, 0)
+        self.subcommands = {name: Scopes(each) for name, each in command.subcommands.items()} or None
+
+
+cdef inline double field_time(PyObject *owner, Py_ssize_t offset) noexcept:
+    return <double><object>field_get(owner, offset)
+
+
+cdef inline int pass_by(PyObject *known, long long offset, double now) except -1:
+    """``Acked.pass_by``."""
+    if field_int(known, OFFSET) < offset and field_time(known, PASSED) == INFINITY:
+        field_set(known, TARGET, offset)
+        field_set(known, PASSED, now)
+        field_set(known, LOOK_AT, now + PACE - SECOND_LOOK)
+    return 0
+
+
+cdef int compare(PyObject *known, dict copies, long long written) except -1:
+    """``pace.compare``."""
+    cdef long long offset = field_int(known, OFFSET)
+    cdef double now = field_time(known, MOVED), passed = field_time(known, PASSED)
+    if passed != INFINITY and offset >= field_int(known, TARGET):
+        if now - passed > PACE:
+            field_set(known, SLOW_AT, now)
+        field_set(known, PASSED, NEVER)
+        field_set(known, LOOK_AT, NEVER)
+        field_set(known, LOOKS, 0)
+    for other in copies.values():
+        pass_by(<PyObject *>other, min(offset, written), now)
+        pass_by(known, min(field_int(<PyObject *>other, OFFSET), written), field_time(<PyObject *>other, MOVED))
+    return 0
+
+
+cdef inline const char *after(const char *at, const char *end, bytes text) noexcept:
+    """The end of ``text`` if the input goes on with it, else NULL."""
+    return at + len(text) if at != NULL and end - at >= len(text) and memcmp(at, <char *>text, len(text)) == 0 else NULL
+
+
+cdef const char *after_digits(const char *at, const char *end, long long *number) noexcept:
+    """The end of a line of 1 to 18 digits, else NULL."""
+    cdef const char *start = at
+    number[0] = 0
+    while at < end and at - start < 18 and c"0" <= at[0] <= c"9":
+        number[0] = number[0] * 10 + at[0] - c"0"
+        at += 1
+    return at + 2 if at > start and end - at >= 2 and at[0] == c"\r" and at[1] == c"\n" else NULL
+
+
+cdef const char *after_number(const char *at, const char *end, long long *number) noexcept:
+    """The end of a bulk string of digits, else NULL."""
+    cdef long long length
+    if at == NULL or at == end or at[0] != c"$" or (at + 1 < end and at[1] == c"0"):
+        return NULL
+    cdef const char *start = after_digits(at + 1, end, &length)
+    at = NULL if start == NULL else after_digits(start, end, number)
+    return at if at != NULL and at - start == length + 2 else NULL
+
+
+cdef class FastPathQuorum:
+    """Stands in for one ``HeldReplies``. Times are monotonic seconds."""
+
+    def __cinit__(self):
+        self.words = <Word *>PyMem_Malloc(WORDS * sizeof(Word))
+        if self.words == NULL:
+            raise MemoryError
+
+    def __dealloc__(self):
+        PyMem_Free(self.words)
+
+    def __init__(self, engine, held):
+        self.acks, self.recent, self.queue = held.acks, held.acks.recent, held.queue
+        self.commands = engine.commands.names
+        self.waits, self.failover = engine.replication.acks._waits, engine.replication.failover
+        self.calls = engine.statistics.stats.by_command["replconf"]
+
+    cdef bint holds(self) except -1:
+        """Whether a new reply may have to wait."""
+        return field_get(<PyObject *>self.acks, HOLDS) == Py_True or len(self.queue)
+
+    cdef long long safe(self) noexcept:
+        """``QuorumAcks.safe``."""
+        cdef PyObject *acks = <PyObject *>self.acks
+        cdef list awaited = <list>field_get(acks, AWAITED)
+        if field_get(field_get(acks, ORDER), COPIES) == Py_None:
+            return -1
+        cdef long long lowest = field_int(<PyObject *>awaited[0], OFFSET) if awaited else field_int(acks, WRITTEN)
+        for known in awaited:
+            lowest = min(lowest, field_int(<PyObject *>known, OFFSET))
+        return lowest
+
+    cdef bint release(self, long long offset, double made) except -1:
+        """``QuorumAcks.release``."""
+        cdef PyObject *acks = <PyObject *>self.acks
+        if made >= field_time(field_get(acks, ORDER), UNTIL) or offset > self.safe():
+            return False
+        if offset > field_int(acks, RELEASED):
+            field_set(acks, RELEASED, offset)
+        return True
+
+    cdef double look_at(self) noexcept:
+        """When ``Downstream.check_pace`` is due."""
+        cdef double due = INFINITY
+        if field_get(<PyObject *>self.acks, HOLDS) == Py_True:
+            for known in <list>field_get(<PyObject *>self.acks, AWAITED):
+                due = min(due, field_time(<PyObject *>known, LOOK_AT))
+        return due
+
+    # ---- the keys of requests
+
+    cdef int learn_commands(self) except -1:
+        self.table, self.names, self.scopes = self.commands.table, Names(), {}
+        for spelling, command in self.commands.commands.items():
+            if spelling.islower():
+                self.scopes[spelling] = Scopes(command)
+                self.names.add(spelling, self.scopes[spelling])
+        return 0
+
+    cdef bint find_keys(self, const char *at, const char *end, list keys, long long *table, long long offset) except -1:
+        """``key_scopes.keys_in`` for encoded requests. It adds the revealed keys to ``keys``, or with a ``table`` sets
+        the entries of the changed keys to ``offset``. False if the requests can concern any key."""
+        cdef Turn turn = new_turn()
+        cdef Request request = new_request()
+        cdef Word *words = self.words
+        cdef PyObject *found
+        cdef Scopes scopes
+        cdef Scope scope
+        cdef int place, last
+        if self.commands.table is not self.table:
+            self.learn_commands()
+        turn.at, turn.end, request.word = at, end, words
+        while turn.at < end:
+            if table != NULL and after(turn.at, end, ASKS) != NULL:
+                turn.at += len(ASKS)
+                continue
+            if not cut(&turn, &request, WORDS):
+                return False
+            found = self.names.find(&words[0])
+            scopes = <Scopes>found if found != NULL else self.scopes.get(words[0].text[: words[0].size].lower())
+            if scopes is not None and scopes.subcommands is not None and request.count > 1:
+                scopes = scopes.subcommands.get(words[1].text[: words[1].size].lower())
+            if scopes is None:
+                return False
+            scope = scopes.revealed if table == NULL else scopes.changed
+            if not scope.step:
+                return False
+            place, last = scope.first, request.count + scope.last if scope.last < 0 else min(scope.last, request.count - 1)
+            while place <= last:
+                if table == NULL:
+                    keys.append(words[place].text[: words[place].size])
+                else:
+                    table[compute_crc32(words[place].text, words[place].size) % TABLE_SIZE] = offset
+                place += scope.step
+        return True
+
+    cdef list revealed_by(self, const char *begin, const char *end):
+        """The keys that the replies to these encoded requests can reveal; None if they can reveal any."""
+        cdef list keys = []
+        return keys if self.find_keys(begin, end, keys, NULL, 0) else None
+
+    def keys_revealed_by(self, bytes requests not None):
+        """``revealed_by``, for Python."""
+        return self.revealed_by(requests, <char *>requests + len(requests))
+
+    cdef long long last_write(self, list keys) except -1:
+        """``QuorumAcks.last_write``."""
+        cdef PyObject *recent = <PyObject *>self.recent
+        cdef array entries = <array>field_get(recent, TABLE)
+        cdef bytes data
+        cdef long long offset, safe = self.safe()
+        if not len(entries):
+            return self.acks.last_write(keys)
+        cdef long long *table = entries.data.as_longlongs
+        unparsed = <object>field_get(recent, UNPARSED)
+        while len(unparsed):
+            offset, data = <tuple>pop_first(unparsed)
+            if offset <= safe or not self.find_keys(data, <char *>data + len(data), None, table, offset):
+                field_set(recent, FLOOR, offset)
+        offset = field_int(recent, FLOOR)
+        for data in keys:
+            offset = max(offset, table[compute_crc32(data, len(data)) % TABLE_SIZE])
+        return offset
+
+    # ---- the queue
+
+    cpdef bint may_send(self, double now) except -1:
+        """``HeldReplies.may_send``."""
+        cdef PyObject *acks = <PyObject *>self.acks
+        return not len(self.queue) and (field_get(acks, HOLDS) != Py_True or self.release(field_int(acks, WRITTEN), now))
+
+    cpdef long long awaited_offset(self, object client, list keys, double now) except -2:
+        """``HeldReplies.awaited_offset``."""
+        cdef PyObject *acks = <PyObject *>self.acks
+        cdef bint waits = field_int(<PyObject *>client, HELD) != 0
+        if (keys is not None and not keys) or <str>field_get(field_get(acks, ORDER), REFUSAL):
+            return field_int(<PyObject *>client, AWAITS) if waits else NO_WAIT
+        if keys is None or field_get(acks, HOLDS) != Py_True:
+            return NO_WAIT if not waits and self.may_send(now) else field_int(acks, WRITTEN)
+        cdef long long offset = self.last_write(keys)
+        if waits:
+            return max(offset, field_int(<PyObject *>client, AWAITS))
+        return NO_WAIT if self.release(offset, now) else offset
+
+    cpdef int keep(self, object client, bytes data, long long offset, double now) except -1:
+        """``HeldReplies.keep``."""
+        cdef Py_ssize_t size = len(self.queue), at = size
+        cdef tuple before = None
+        field_add(<PyObject *>client, HELD, len(data))
+        field_set(<PyObject *>client, AWAITS, offset)
+        while at:
+            before = self.queue[at - 1]
+            if <long long>before[0] <= offset:
+                break
+            at -= 1
+        if at and <long long>before[0] == offset and <double>before[1] == now:
+            (<list>before[2]).append((client, data))
+        elif at == size:
+            append(self.queue, (offset, now, [(client, data)]))
+        else:
+            self.queue.insert(at, (offset, now, [(client, data)]))
+        return 0
+
+    cpdef list next_due(self):
+        """One step of ``HeldReplies.due``: the oldest replies if they are safe, else None. The caller subtracts each
+        from its client's ``held``."""
+        if not len(self.queue):
+            return None
+        cdef tuple first = self.queue[0]
+        return (<tuple>pop_first(self.queue))[2] if self.release(first[0], first[1]) else None
+
+    cpdef bint take_acks(self, object session, bytes data, long long now_ms, double now) except -1:
+        """``Acknowledgements.take`` for the input of a copy's link. False, and nothing is changed, unless that consists
+        of acknowledgements and only held replies wait for them."""
+        cdef PyObject *replica = field_get(<PyObject *>session, REPLICA)
+        cdef const char *at = data
+        cdef const char *end = at + len(data)
+        cdef long long offset = 0, fsynced = 0, number = 0, count = 0
+        cdef bint has_fack
+        if replica == Py_None or field_get(<PyObject *>self.acks, HOLDS) != Py_True or self.waits or self.failover.waiting:
+            return False
+        if field_get(replica, PHASE) != <PyObject *>ONLINE or field_get(replica, START_ON_ACK) == Py_True:
+            return False
+        known = (<dict>field_get(<PyObject *>self.acks, BY_COPY)).get(<object>field_get(replica, COPY))
+        while known is not None and end - at > 2 and at[0] == c"*" and (at[1] == c"3" or at[1] == c"5"):
+            has_fack = at[1] == c"5"
+            at = after_number(after(at + 2, end, ACK), end, &number)
+            offset, count = max(offset, number), count + 1
+            if has_fack:
+                at = after_number(after(at, end, FACK), end, &number)
+                fsynced = max(fsynced, number)
+            if at == NULL:
+                return False
+        if at != end or not count:
+            return False
+        heard = <object>now_ms
+        field_set(replica, HEARD, heard)
+        field_set(<PyObject *>session, LAST_SEEN, heard)
+        if offset > field_int(replica, ACKED):
+            field_set(replica, ACKED, offset)
+        if fsynced > field_int(replica, AOF_ACKED):
+            field_set(replica, AOF_ACKED, fsynced)
+        if offset > field_int(<PyObject *>known, OFFSET):
+            field_set(<PyObject *>known, OFFSET, offset)
+            field_set(<PyObject *>known, MOVED, now)
+            compare(<PyObject *>known, <dict>field_get(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN))
+        field_add(<PyObject *>session, COMMANDS, count)
+        field_set(<PyObject *>session, LAST_COMMAND, "replconf")
+        self.calls.calls += count
+        return True

@@ -1,0 +1,141 @@
+"""Parsed requests, and the table of command names."""
+
+from cpython.object cimport PyObject
+from libc.stdint cimport uint64_t
+from libc.string cimport memset
+
+from ...keyspace.table.compact cimport Entry
+
+
+cdef enum:
+    #: The longest incomplete request that is kept for the next read; Python's parser buffers longer ones.
+    KEPT_MOST = 16 * 1024
+
+
+cdef struct Word:
+    const char *text
+    Py_ssize_t size
+
+
+cdef struct Request:
+    PyObject *known  #: the CommandEntry of its command; NULL: Python continues from here
+    Word *word  #: the command name and arguments
+    int count  #: of words
+    int turn  #: the index of its client's Turn
+    int slot  #: of its first key
+    bint timed  #: the first key has an expiry time, which has not passed
+    const char *start
+    const char *end
+    PyObject *key  #: the first key, or NULL
+    PyObject *table  #: the KeyTable of its slot
+    Entry *entry  #: of the first key, or NULL; valid until the key is changed
+    PyObject *value  #: at the first key, or NULL; in an entry handler None stands for an embedded value
+
+
+cdef struct Turn:
+    PyObject *session
+    PyObject *owner  #: the connection, which is passed to the host
+    const char *begin
+    const char *at  #: how far its input is parsed
+    const char *end
+    size_t first  #: its replies in the fast path's output
+    size_t last
+    long answered
+    bint over  #: Python has taken over
+    bint spilled  #: replies are in session.out, so later ones must go there too
+    bint keeps  #: an incomplete request may be kept for the next read
+    bint cut_short  #: the last request is incomplete
+    const char *rest  #: its start, if it is kept
+    bint wrote  #: it has changed something that was propagated
+
+
+cdef struct Name:
+    uint64_t[3] text  #: in lower case
+    PyObject *known
+
+
+cdef class Names:
+    """A case-insensitive hash table of command names."""
+
+    cdef Name *table
+    cdef int count
+
+    cdef int add(self, bytes text, object known) except -1
+    cdef PyObject *find(self, Word *name) noexcept
+
+
+cdef bint cut(Turn *turn, Request *request, int room) noexcept
+
+
+cdef inline void clear_requests(Request *requests, Py_ssize_t count) noexcept:
+    """Make requests without words or key. Every local array begins so, as far as it is used."""
+    memset(requests, 0, count * sizeof(Request))
+
+
+cdef inline Request new_request() noexcept:
+    """The start value of a local ``Request`` that is no copy of another."""
+    cdef Request[1] made
+    clear_requests(made, 1)
+    return made[0]
+
+
+cdef inline Turn new_turn() noexcept:
+    """The start value of a local ``Turn`` that is no copy of another."""
+    cdef Turn[1] made
+    memset(made, 0, sizeof(Turn))
+    return made[0]
+
+
+cdef inline Word word(const char *text, Py_ssize_t size) noexcept:
+    cdef Word made
+    made.text = text
+    made.size = size
+    return made
+
+
+cdef inline bint integer(Word *word, long long *value) noexcept:
+    """Reads a 64-bit integer in its canonical form that has at most 18 digits; others are for Python."""
+    cdef const char *at = word.text
+    cdef Py_ssize_t size = word.size
+    cdef long long number = 0
+    cdef bint minus = size > 0 and at[0] == c"-"
+    if minus:
+        at += 1
+        size -= 1
+    if size < 1 or size > 18 or (at[0] == c"0" and (size > 1 or minus)):
+        return False
+    while size:
+        if at[0] < c"0" or at[0] > c"9":
+            return False
+        number = number * 10 + at[0] - c"0"
+        at += 1
+        size -= 1
+    value[0] = -number if minus else number
+    return True
+
+
+cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
+    """Write a number in decimal; returns the position after it."""
+    cdef char *end = at + 1
+    cdef unsigned long long rest = number
+    while rest >= 10:
+        rest //= 10
+        end += 1
+    at = end
+    while True:
+        at -= 1
+        at[0] = <char>(48 + number % 10)
+        number //= 10
+        if not number:
+            return end
+
+
+cdef inline bint is_word(Word *word, const char *upper, Py_ssize_t size) noexcept:
+    """Compare a word with ``upper``, which consists of capital letters, ignoring case."""
+    cdef Py_ssize_t i
+    if word.size != size:
+        return False
+    for i in range(size):
+        if (word.text[i] & ~0x20) != upper[i]:
+            return False
+    return True

@@ -1,0 +1,106 @@
+"""Handlers of SSCAN, HSCAN and ZSCAN, without MATCH."""
+
+from cpython.mem cimport PyMem_Free
+from libc.stdint cimport uint8_t, uint64_t
+
+from ...resp.numbers import format_double
+from ...values.compact_buckets cimport CompactBuckets, Element, float_of, key_of, value_of
+from ...values.pack_format cimport (
+    AS_HASH, AS_RECORD, AS_SET, AS_TIMED_HASH, AS_ZSET, PACK_END, element_score, next_element, pack_first, skip_elements,
+)
+from .core cimport FastPath
+from .elements cimport MANY, Held, add_reply_element, add_reply_rows, add_reply_text, count_of, hold, is_large
+from .keyspace cimport hit
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_number, digits
+from .requests cimport Request, integer, is_word
+
+cdef enum:
+    DEFAULT_COUNT = 10
+
+
+cdef int add_reply_digits(FastPath fast_path, unsigned long long number) except -1:
+    cdef char[24] text
+    return add_reply_bulk(fast_path, text, digits(text, number) - text)
+
+
+cdef int add_reply_score(FastPath fast_path, double score, bint skiplist) except -1:
+    if 0 < score < 1e15 and score == <long long>score:
+        return add_reply_digits(fast_path, <long long>score)
+    cdef bytes text = b"%.17g" % score if skiplist else format_double(score)
+    return add_reply_bulk(fast_path, text, len(text))
+
+
+cdef int begin_page(FastPath fast_path, int family, unsigned long long cursor, Py_ssize_t rows) except -1:
+    add_reply(fast_path, b"*2\r\n", 4)
+    add_reply_digits(fast_path, cursor)
+    return add_reply_number(fast_path, c"*", rows if family == AS_SET else 2 * rows)
+
+
+cdef int add_reply_page(
+    FastPath fast_path, int family, CompactBuckets held, uint64_t cursor, Py_ssize_t count
+) except -1:
+    cdef Py_ssize_t size, place
+    cdef Element **found = held.gather(&cursor, count, &size)
+    try:
+        begin_page(fast_path, family, cursor, size)
+        for place in range(size):
+            add_reply_text(fast_path, key_of(found[place]))
+            if family == AS_HASH:
+                add_reply_text(fast_path, value_of(found[place]))
+            elif family == AS_ZSET:
+                add_reply_score(fast_path, float_of(found[place]), True)
+    finally:
+        PyMem_Free(found)
+    return DONE
+
+
+cdef int add_reply_whole(FastPath fast_path, int family, Held *held) except -1:
+    begin_page(fast_path, family, 0, count_of(held))
+    if family != AS_ZSET:
+        return add_reply_rows(fast_path, held, True, family == AS_HASH)
+    cdef uint8_t *at = pack_first(held.small.start)
+    while at[0] != PACK_END:
+        add_reply_element(fast_path, at)
+        add_reply_score(fast_path, element_score(next_element(at)), False)
+        at = skip_elements(at, 2)
+    return DONE
+
+
+cdef int scan(FastPath fast_path, Request *request, int family) except -1:
+    cdef Held held
+    cdef long long cursor, count = DEFAULT_COUNT
+    if request.count != 3:
+        if request.count != 5 or not is_word(&request.word[3], b"COUNT", 5) or not integer(&request.word[4], &count):
+            return FALLBACK
+    if not integer(&request.word[2], &cursor) or cursor < 0 or not 0 < count <= MANY:
+        return FALLBACK
+    if request.value == NULL or not hold(request, family, &held) or held.kind == AS_TIMED_HASH:
+        return FALLBACK
+    if is_large(&held):
+        if family == AS_HASH and (<object>held.value).timed:
+            return FALLBACK
+        add_reply_page(fast_path, family, <CompactBuckets>held.data, cursor, count)
+    elif held.kind == AS_RECORD and (cursor or count < count_of(&held)):
+        return FALLBACK
+    else:
+        add_reply_whole(fast_path, family, &held)
+    return hit(fast_path, request)
+
+
+cdef int sscan(FastPath fast_path, Request *request) except -1:
+    return scan(fast_path, request, AS_SET)
+
+
+cdef int hscan(FastPath fast_path, Request *request) except -1:
+    return scan(fast_path, request, AS_HASH)
+
+
+cdef int zscan(FastPath fast_path, Request *request) except -1:
+    return scan(fast_path, request, AS_ZSET)
+
+
+def install(FastPath fast_path):
+    """Register the handlers."""
+    fast_path.add_entry_handler("sscan", sscan)
+    fast_path.add_entry_handler("hscan", hscan)
+    fast_path.add_entry_handler("zscan", zscan)

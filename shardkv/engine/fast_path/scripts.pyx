@@ -1,0 +1,368 @@
+"""Starts cached scripts and functions through Lua's C API: ``Scripts._run`` and ``Sandbox.run`` without their overhead.
+
+A ``Launcher`` replaces the command's function rather than being a handler, so timing, the slow log and propagation are
+unchanged. The script runs in ``execute`` of ``sandbox.lua``, under the same limits as any other.
+
+Lua raises errors by ``longjmp``. So whatever allocates in Lua is in a ``nogil`` function below a protected call; the
+rest only reads Lua's stack.
+"""
+
+cimport cython
+from cpython.object cimport PyObject, PyTypeObject
+from libc.limits cimport LLONG_MIN
+from libc.string cimport memcmp
+
+from ...keyspace.database import Database
+from ...keyspace.hash_slots cimport slot_of
+from ...resp.replies import OK
+from ...scripting.cache import Script
+from ...scripting.functions import Function
+from ...scripting.shebang import ScriptFlags
+from ...state.call import Call
+from ...state.scripting.running import Running, RunningFunction
+from ...state.session import Session
+from .borrowed cimport field_get, field_offset, field_set
+from .core cimport CommandEntry, FastPath
+from .inside cimport ANY_SLOT, FastPathNestedCalls
+from .lua cimport *
+from .requests cimport Word, integer, word
+
+cdef extern from "Python.h":
+    object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
+    PyObject *item_of "PyList_GET_ITEM"(PyObject *, Py_ssize_t) noexcept nogil
+    const char *text_of "PyBytes_AS_STRING"(PyObject *) noexcept nogil
+    Py_ssize_t size_of "PyBytes_GET_SIZE"(PyObject *) noexcept nogil
+
+cdef enum:
+    MAX_DEPTH = 4  #: of the arrays that are converted here; each takes two of Lua's 20 guaranteed stack slots
+    MAX_ARRAY_BYTES = 64 * 1024  #: larger ones are encoded in Lua, where memory and time are limited
+    ELEMENT_BYTES = 64
+    LITTLE_GARBAGE = 16 * 1024  #: kilobytes (``host.COLLECT_ABOVE``)
+
+cdef enum:  # indexes in Lua's registry; ``sandbox.lua`` sets the first three, and -5
+    EXECUTE = -1
+    FINISH = -2
+    HANDLES = -3
+    START = -4
+
+cdef enum Source:
+    BY_BODY, BY_SHA, BY_NAME
+
+cdef struct Launch:
+    double handle
+    PyObject *words  #: the list of the whole request
+    int keys, count
+
+cdef int NO_WRITES = ScriptFlags.NO_WRITES, NO_CLUSTER = ScriptFlags.NO_CLUSTER, COMPATIBLE = ScriptFlags.COMPATIBLE
+cdef int ALLOW_OOM = ScriptFlags.ALLOW_OOM
+cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_KEYS
+cdef object NOT_SIMPLE = object()
+cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
+
+cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
+cdef Py_ssize_t DB = field_offset(Call, b"db", b"Database")
+cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects", b"Effects | None")
+cdef Py_ssize_t SCRIPT_RESP3 = field_offset(Call, b"script_resp3", b"bool | None")
+cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
+cdef Py_ssize_t SCRIPT_DEBUG = field_offset(Session, b"script_debug", b"str")
+cdef Py_ssize_t KEPT = field_offset(Script, b"kept", b"bool")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t SETTLED = field_offset(Script, b"settled", b"bool | None")
+cdef Py_ssize_t[16] RUNNING_FIELDS = [
+    field_offset(Running, b"name", b"str"),
+    field_offset(Running, b"words", b"list[bytes]"),
+    field_offset(Running, b"session", b"Session"),
+    field_offset(Running, b"started", b"float"),
+    field_offset(Running, b"flags", b"ScriptFlags"),
+    field_offset(Running, b"read_only", b"bool"),
+    field_offset(Running, b"free", b"bool"),
+    field_offset(Running, b"direct", b"bool"),
+    field_offset(Running, b"wrote", b"bool"),
+    field_offset(Running, b"slot", b"int | None"),
+    field_offset(Running, b"starved", b"bool"),
+    field_offset(Running, b"killed", b"bool"),
+    field_offset(Running, b"library", b"Library | None"),
+    field_offset(Running, b"patient", b"bool"),
+    field_offset(Running, b"journal", b"Journal | None"),
+    field_offset(Running, b"strayed", b"bool"),
+]
+
+
+cdef inline object field(object owner, Py_ssize_t offset):
+    return <object>field_get(<PyObject *>owner, offset)
+
+
+# ---- below a protected call
+
+cdef void push_table(lua_State *L, PyObject *words, int first, int count) noexcept nogil:
+    cdef PyObject *text
+    cdef int i
+    lua_createtable(L, count, 0)
+    for i in range(count):
+        text = item_of(words, first + i)
+        lua_pushlstring(L, text_of(text), size_of(text))
+        lua_rawseti(L, -2, i + 1)
+
+
+cdef int start(lua_State *L) noexcept nogil:
+    """Run a ``Launch``. Returns to Lua whether the script succeeded, and its result or error."""
+    cdef Launch *launch = <Launch *>lua_touserdata(L, 1)
+    lua_rawgeti(L, REGISTRY, HANDLES)
+    lua_rawgeti(L, REGISTRY, EXECUTE)
+    lua_pushnumber(L, launch.handle)
+    lua_rawget(L, 2)
+    push_table(L, launch.words, 3, launch.keys)
+    push_table(L, launch.words, 3 + launch.keys, launch.count - launch.keys)
+    lua_call(L, 3, 2)
+    return 2
+
+
+cdef int register_start(lua_State *L) noexcept nogil:
+    lua_pushcclosure(L, start, 0)
+    lua_rawseti(L, REGISTRY, START)
+    return 0
+
+
+# ---- reading results
+
+cdef bytes string_at(lua_State *L, int index):
+    cdef size_t size
+    cdef const char *text = lua_tolstring(L, index, &size)
+    return text[:size]
+
+
+cdef bint has_letters(lua_State *L, int index, const char *pair) noexcept:
+    if lua_type(L, index) != LUA_STRING or lua_objlen(L, index) != 2:
+        return False
+    return memcmp(lua_tolstring(L, index, NULL), pair, 2) == 0
+
+
+cdef object simple_reply(lua_State *L, object api, int depth, Py_ssize_t *budget):
+    """The reply for the value on top of the stack. After NOT_SIMPLE, the caller has to reset the stack."""
+    cdef int kind = lua_type(L, -1)
+    cdef double number
+    if kind == LUA_STRING:
+        budget[0] -= lua_objlen(L, -1)
+        return string_at(L, -1) if depth == 0 or budget[0] >= 0 else NOT_SIMPLE
+    if kind == LUA_NUMBER:
+        number = lua_tonumber(L, -1)
+        return <long long>number if <double>LLONG_MIN <= number < -<double>LLONG_MIN else LLONG_MIN
+    if kind == LUA_NIL:
+        return None
+    if kind == LUA_BOOLEAN and not api.resp3:
+        return 1 if lua_toboolean(L, -1) else None
+    if kind != LUA_TABLE or depth == MAX_DEPTH:
+        return NOT_SIMPLE
+    cdef list items = []
+    lua_pushnil(L)
+    while lua_next(L, -2):
+        if has_letters(L, -2, b"ok") and has_letters(L, -1, b"OK"):
+            lua_settop(L, -2)
+            return NOT_SIMPLE if lua_next(L, -2) else OK
+        # To find a table's end, lua_next walks all its empty slots. So nested tables must be few.
+        budget[0] -= MAX_ARRAY_BYTES // 8 if lua_type(L, -1) == LUA_TABLE else ELEMENT_BYTES
+        if budget[0] < 0 or lua_type(L, -2) != LUA_NUMBER or lua_tonumber(L, -2) != len(items) + 1:
+            return NOT_SIMPLE
+        item = simple_reply(L, api, depth + 1, budget)
+        if item is NOT_SIMPLE:
+            return item
+        items.append(item)
+        lua_settop(L, -2)
+    return items
+
+
+cdef tuple results_above(lua_State *L, int base):
+    """What ``finish`` returned: strings, True, and None for false and nil."""
+    cdef list results = []
+    cdef int index
+    for index in range(base + 1, lua_gettop(L) + 1):
+        if lua_type(L, index) == LUA_STRING:
+            results.append(string_at(L, index))
+        else:
+            results.append(True if lua_toboolean(L, index) else None)
+    return tuple(results)
+
+
+@cython.final
+cdef class Launcher:
+    """The function of one script command, for sessions of the fast path on a calm or full node. Errors are left to
+    ``plain``."""
+
+    cdef FastPath fast_path
+    cdef Source source
+    cdef bint read_only
+    cdef object plain, scripts, calls, config, readiness, stopwatch, sandbox, api
+    cdef Py_ssize_t name_at, flags_at, handle_at  #: fields of a Script or Function
+    cdef object store, mark_used, could_take_over
+    cdef dict cached
+    cdef FastPathNestedCalls inside
+
+    def __init__(self, FastPath fast_path, plain, Source source, bint read_only):
+        self.fast_path, self.plain, self.source, self.read_only = fast_path, plain, source, read_only
+        engine = fast_path.engine
+        self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
+        self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
+        self.could_take_over = engine.sharding.could_take_over
+        if source == BY_NAME:
+            self.name_at = field_offset(Function, b"name", b"bytes")
+            self.flags_at = field_offset(Function, b"flags", b"ScriptFlags")
+            self.handle_at = field_offset(Function, b"handle", b"int")
+        else:
+            self.name_at = field_offset(Script, b"name", b"str")
+            self.flags_at = field_offset(Script, b"flags", b"ScriptFlags")
+            self.handle_at = field_offset(Script, b"handle", b"int")
+        self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
+        self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
+
+    def run(self, ctx, list words):
+        cdef Launch launch
+        launch.words = <PyObject *>words
+        script = self.find(words[1])
+        if script is None or (self.inside is None and not self.connect()) or not self.parse(words, &launch):
+            return self.fall_back(ctx, words)
+        session, declared = field(ctx, SESSION), field(script, self.flags_at)
+        cdef int flags = declared
+        self.fast_path.route_for(<PyObject *>session)
+        launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
+        if (
+            not launch.handle
+            or not (self.readiness.calm or (self.fast_path.full and self.fast_path.calm and self.fast_path.slot_counts is None and not self.fast_path.routing))
+            or self.readiness.is_replica
+            or field(session, SCRIPT_DEBUG)
+            or (flags & NO_CLUSTER and self.fast_path.clustered)
+            or (self.read_only and not flags & (COMPATIBLE | NO_WRITES))
+            or self.sandbox.limit != self.config.lua_memory_limit
+        ):
+            return self.fall_back(ctx, words)
+        name = field(script, self.name_at)
+        if self.source == BY_NAME:
+            name = (<bytes>name).decode()
+        selected = field(field(ctx, DB), INDEX)
+        field_set(<PyObject *>ctx, EFFECTS, [])
+        field_set(<PyObject *>ctx, SCRIPT_RESP3, False)
+        settled = self.source != BY_NAME and field(script, SETTLED) is True
+        settled = settled and not ctx.inside and self.could_take_over(session, words)
+        run = self.begin(name, words, session, declared, [] if settled else None, &launch)
+        try:
+            reply = self.execute(&launch, name, session)
+        finally:
+            self.calls.running = None
+            field_set(<PyObject *>ctx, SCRIPT_RESP3, None)
+            self.inside.journal = None
+            self.inside.end()
+            if not self.fast_path.calm:
+                self.scripts.overtime.end()
+            self.fast_path.propagation.restore_audience()
+            if field(field(ctx, DB), INDEX) is not selected:
+                ctx.db = session.db = ctx.database(selected)
+        if settled and run.strayed:
+            self.fast_path.called_python = True
+            return self.scripts.hand_over(ctx, script, run)
+        return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply
+
+    cdef object fall_back(self, ctx, list words):
+        self.fast_path.called_python = True
+        return self.plain(ctx, words)
+
+    cdef object find(self, name):
+        if self.source == BY_NAME:
+            functions = <dict>self.store.registry.functions
+            return functions.get(name) or functions.get(name.lower())
+        script = self.cached.get(name)
+        if script is not None and not field(script, KEPT):
+            self.mark_used(script)
+        return script
+
+    cdef bint connect(self) except -1:
+        """Attach to the interpreter, which exists once a script does. False if its C API is not available."""
+        self.sandbox = self.scripts._for_functions if self.source == BY_NAME else self.scripts._for_eval
+        self.api = self.sandbox.api
+        cdef FastPathNestedCalls inside = self.sandbox.compiled_calls
+        if inside is None or inside.fast_path is not self.fast_path or inside.call.state == NULL:
+            return False
+        if not lua_symbols(inside.library):
+            return False
+        if lua_cpcall(inside.call.state, register_start, NULL):
+            lua_settop(inside.call.state, -2)
+            return False
+        self.inside = inside
+        return True
+
+    cdef bint parse(self, list words, Launch *launch) except -1:
+        """Whether the key count is valid, and Lua has room for the keys and arguments."""
+        cdef Word count = word(<bytes>words[2], len(<bytes>words[2]))
+        cdef long long keys
+        cdef double needed = 1024.0 * (lua_gc(self.inside.call.state, GC_COUNT, 0) + 1)
+        cdef int i
+        launch.count = len(words) - 3
+        if not integer(&count, &keys) or not 0 <= keys <= launch.count:
+            return False
+        launch.keys = <int>keys
+        for i in range(launch.count):
+            needed += 2 * size_of(item_of(launch.words, i + 3)) + ELEMENT_BYTES
+        return needed <= self.inside.call.ceiling
+
+    cdef object begin(self, name, words, session, declared, list journal, Launch *launch):
+        """Returns the ``Running``."""
+        cdef int i, flags = declared, slot = ANY_SLOT
+        if self.fast_path.clustered and launch.keys:
+            slot = slot_of(text_of(item_of(launch.words, 3)), size_of(item_of(launch.words, 3)))
+        cdef bint read_only = self.read_only or flags & NO_WRITES != 0
+        cdef bint starved = self.fast_path.full and not flags & ALLOW_OOM
+        cdef bint free = not starved and not self.fast_path.routing and not field(session, RESTRICTED)
+        cdef bint anywhere = journal is None and (not self.fast_path.routing or flags & CROSSES_SLOTS != 0)
+        cdef bint direct = anywhere or slot != ANY_SLOT
+        run = PyType_GenericAlloc(<PyTypeObject *>(FUNCTION_RUN if self.source == BY_NAME else SCRIPT_RUN), 0)
+        cdef tuple fields = (  # in the order of their declaration
+            name, words, session, self.stopwatch(), declared, read_only, free, direct, False,
+            None if slot == ANY_SLOT else slot, starved, False, None, False, journal, False,
+        )
+        for i in range(len(fields)):
+            field_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
+        self.calls.running, self.calls.interpreter = run, self.sandbox
+        self.api.resp3 = False
+        self.inside.begin(run, direct, read_only, starved)
+        if not anywhere:
+            self.inside.only_slot = slot
+        self.inside.journal = journal
+        return run
+
+    cdef object execute(self, Launch *launch, name, session):
+        """Returns what ``Sandbox.run`` does, or a list."""
+        cdef lua_State *L = self.inside.call.state
+        cdef int base = lua_gettop(L)
+        cdef Py_ssize_t budget = MAX_ARRAY_BYTES
+        try:
+            lua_rawgeti(L, REGISTRY, START)
+            lua_pushlightuserdata(L, launch)
+            if lua_pcall(L, 1, 2, 0):
+                return self.aborted(L)
+            if lua_toboolean(L, base + 1):
+                reply = simple_reply(L, self.api, 0, &budget)
+                if reply is not NOT_SIMPLE:
+                    if lua_type(L, -1) == LUA_TABLE and lua_gc(L, GC_COUNT, 0) > LITTLE_GARBAGE:
+                        self.sandbox.collect_if_needed()
+                    return reply
+                lua_settop(L, base + 2)
+            lua_rawgeti(L, REGISTRY, FINISH)
+            lua_insert(L, base + 1)
+            lua_pushboolean(L, session.resp3 is True)
+            if lua_pcall(L, 3, ALL_RESULTS, 0):
+                return self.aborted(L)
+            results = results_above(L, base)
+        finally:
+            lua_settop(L, base)
+        return self.sandbox.outcome(name, results)
+
+    cdef object aborted(self, lua_State *L):
+        message = string_at(L, -1) if lua_type(L, -1) == LUA_STRING else b"unknown error"
+        return self.sandbox.aborted(message.decode("utf-8", "surrogateescape"))
+
+
+def install(FastPath fast_path):
+    """Put launchers in front of the script commands."""
+    cdef CommandEntry known
+    for name, source in (("eval", BY_BODY), ("evalsha", BY_SHA), ("fcall", BY_NAME)):
+        for suffix in ("", "_ro"):
+            known = fast_path.entry_of_command(fast_path.engine.commands.names.table[name + suffix])
+            known.run = Launcher(fast_path, known.run, source, bool(suffix)).run

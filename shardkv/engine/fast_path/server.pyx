@@ -1,0 +1,254 @@
+"""Handlers for commands without keys that report the state of the server or the connection."""
+
+from cpython.object cimport PyObject
+from libc.string cimport strlen
+
+from ...resp.sizes import request_size
+from ...state.call import Call
+from ...state.clients.client_info import client_line, flags_of
+from ...state.session import FEW_NAMES_BYTES, SESSION_BYTES, Session
+from .borrowed cimport Py_None, Py_True, field_get, field_int, field_offset, field_set
+from .core cimport CommandEntry, FastPath
+from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, digits
+from .requests cimport Request, Word, integer
+from .streams.entries cimport lead
+
+cdef extern from "Python.h":
+    bint PyUnicode_IS_ASCII(object) noexcept
+    void *PyUnicode_DATA(object) noexcept
+
+cdef enum:
+    FLAG_FIELDS = 10
+    SIZE_FIELDS = 3
+
+cdef struct ClientSlots:
+    Py_ssize_t id, address, local_address, fd, name, created, last_seen, channels, patterns, shard_channels, watching, queue
+    Py_ssize_t query_pending, unsent, unsent_peak, waiting_bytes, last_command, user, resp3, library_name, library_version
+    Py_ssize_t tracking, out
+
+cdef ClientSlots CLIENT
+CLIENT.id = field_offset(Session, b"id", b"int")
+CLIENT.address = field_offset(Session, b"address", b"str")
+CLIENT.local_address = field_offset(Session, b"local_address", b"str")
+CLIENT.fd = field_offset(Session, b"fd", b"int")
+CLIENT.name = field_offset(Session, b"name", b"bytes")
+CLIENT.created = field_offset(Session, b"created", b"int")
+CLIENT.last_seen = field_offset(Session, b"last_seen", b"int")
+CLIENT.channels = field_offset(Session, b"channels", b"dict[bytes, None]")
+CLIENT.patterns = field_offset(Session, b"patterns", b"dict[bytes, None]")
+CLIENT.shard_channels = field_offset(Session, b"shard_channels", b"dict[bytes, None]")
+CLIENT.watching = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
+CLIENT.queue = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+CLIENT.query_pending = field_offset(Session, b"query_pending", b"int")
+CLIENT.unsent = field_offset(Session, b"unsent", b"int")
+CLIENT.unsent_peak = field_offset(Session, b"unsent_peak", b"int")
+CLIENT.waiting_bytes = field_offset(Session, b"waiting_bytes", b"int")
+CLIENT.last_command = field_offset(Session, b"last_command", b"str")
+CLIENT.user = field_offset(Session, b"user", b"User | None")
+CLIENT.resp3 = field_offset(Session, b"resp3", b"bool")
+CLIENT.library_name = field_offset(Session, b"library_name", b"bytes")
+CLIENT.library_version = field_offset(Session, b"library_version", b"bytes")
+CLIENT.tracking = field_offset(Session, b"tracking", b"Tracking | None")
+CLIENT.out = field_offset(Session, b"out", b"list[bytes]")
+#: What gives a client a letter in ``flags_of``, apart from waiting and subscriptions.
+cdef Py_ssize_t[FLAG_FIELDS] FLAGGED = [
+    field_offset(Session, b"is_replica", b"bool"),
+    field_offset(Session, b"is_primary", b"bool"),
+    field_offset(Session, b"postponed", b"bool"),
+    field_offset(Session, b"watch_broken", b"bool"),
+    field_offset(Session, b"close_after_reply", b"bool"),
+    field_offset(Session, b"unix_socket", b"bool"),
+    field_offset(Session, b"readonly", b"bool"),
+    field_offset(Session, b"no_evict", b"bool"),
+    field_offset(Session, b"no_touch", b"bool"),
+    field_offset(Session, b"imports", b"bool"),
+]
+#: The parts of ``Session.names_bytes``.
+cdef Py_ssize_t[SIZE_FIELDS] SIZES = [
+    field_offset(Session, b"subscribed_bytes", b"int"),
+    field_offset(Session, b"watched_bytes", b"int"),
+    field_offset(Session, b"fieldsets_bytes", b"int"),
+]
+cdef long BARE_SESSION = SESSION_BYTES, FEW_NAMES = FEW_NAMES_BYTES
+cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
+cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
+cdef Py_ssize_t CALL_DB = field_offset(Call, b"db", b"Database")
+cdef Py_ssize_t IN_SCRIPT = field_offset(Call, b"in_script", b"bool")
+
+
+cdef inline bytes encoded(str text):
+    return text.encode("utf-8", "surrogateescape")
+
+
+cdef int time(FastPath fast_path, Request *request) except -1:
+    cdef char[24] text
+    cdef unsigned long long now = fast_path.engine.world.microseconds()
+    add_reply(fast_path, b"*2\r\n", 4)
+    add_reply_bulk(fast_path, text, digits(text, now // 1000000) - text)
+    return add_reply_bulk(fast_path, text, digits(text, now % 1000000) - text)
+
+
+cdef int dbsize(FastPath fast_path, Request *request) except -1:
+    return FALLBACK if fast_path.routing else add_reply_integer(fast_path, (<object>fast_path.db).shown)
+
+
+cdef int select(FastPath fast_path, Request *request) except -1:
+    """Of a database that has been used before."""
+    cdef long long index
+    cdef list databases = <list>fast_path.databases
+    if not integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
+        return FALLBACK
+    if field_get(<PyObject *>fast_path.context, IN_SCRIPT) == Py_True:
+        return FALLBACK
+    if index and (fast_path.clustered or fast_path.whole) and not fast_path.applying_stream:
+        return FALLBACK
+    field_set(fast_path.session, DB, databases[index])
+    field_set(<PyObject *>fast_path.context, CALL_DB, databases[index])
+    fast_path.stale = True
+    return add_reply(fast_path, b"+OK\r\n", 5)
+
+
+cdef int client_id(FastPath fast_path, Request *request) except -1:
+    return add_reply_integer(fast_path, (<object>fast_path.session).id)
+
+
+cdef int add_number(FastPath fast_path, const char *name, long long number) except -1:
+    cdef char[24] text
+    add_reply(fast_path, name, strlen(name))
+    if number < 0:
+        add_reply(fast_path, b"-", 1)
+    return add_reply(fast_path, text, digits(text, max(number, -number)) - text)
+
+
+cdef int add_text(FastPath fast_path, const char *name, object text) except -1:
+    add_reply(fast_path, name, strlen(name))
+    if type(text) is str and PyUnicode_IS_ASCII(text):
+        return add_reply(fast_path, <char *>PyUnicode_DATA(text), len(<str>text))
+    cdef bytes data = text if type(text) is bytes else encoded(text)
+    return add_reply(fast_path, data, len(data))
+
+
+cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *request, long long now) except -1:
+    """``client_line`` for the usual connection: no output is pending, and it has no transaction or tracking."""
+    cdef bint asks = session == fast_path.session
+    cdef long long arguments = request.word[0].size + request.word[1].size if asks else 0
+    cdef long long pending = field_int(session, CLIENT.query_pending), names = 0
+    cdef bint has_flags = False
+    cdef int i
+    if field_get(session, CLIENT.queue) != Py_None or field_get(session, CLIENT.tracking) != Py_None:
+        return False
+    if <list>field_get(session, CLIENT.out) or field_int(session, CLIENT.unsent) or field_get(session, CLIENT.user) == Py_None:
+        return False
+    for i in range(FLAG_FIELDS):
+        has_flags |= field_get(session, FLAGGED[i]) == Py_True
+    for i in range(SIZE_FIELDS):
+        names += field_int(session, SIZES[i])
+    add_number(fast_path, b"id=", field_int(session, CLIENT.id))
+    add_text(fast_path, b" addr=", <object>field_get(session, CLIENT.address))
+    add_text(fast_path, b" laddr=", <object>field_get(session, CLIENT.local_address))
+    add_number(fast_path, b" fd=", field_int(session, CLIENT.fd))
+    add_text(fast_path, b" name=", <object>field_get(session, CLIENT.name))
+    add_number(fast_path, b" age=", floor_seconds(now - field_int(session, CLIENT.created)))
+    add_number(fast_path, b" idle=", 0 if asks else floor_seconds(now - field_int(session, CLIENT.last_seen)))
+    blocked = <object>field_get(session, BLOCKED)
+    if has_flags or (blocked is not None and (names or blocked.pinning)):
+        add_text(fast_path, b" flags=", flags_of(<object>session))
+    else:
+        add_text(fast_path, b" flags=", "b" if blocked is not None else "P" if field_int(session, SIZES[0]) else "N")
+    add_number(fast_path, b" db=", (<object>field_get(session, DB)).index)
+    add_number(fast_path, b" sub=", len(<dict>field_get(session, CLIENT.channels)))
+    add_number(fast_path, b" psub=", len(<dict>field_get(session, CLIENT.patterns)))
+    add_number(fast_path, b" ssub=", len(<dict>field_get(session, CLIENT.shard_channels)))
+    add_number(fast_path, b" multi=-1 watch=", len(<dict>field_get(session, CLIENT.watching)))
+    add_number(fast_path, b" qbuf=", pending + (request_size(fast_path.words_of(request)) if asks else 0))
+    add_number(fast_path, b" qbuf-free=0 argv-mem=", arguments)
+    add_number(fast_path, b" multi-mem=0 rbs=0 rbp=", field_int(session, CLIENT.unsent_peak))
+    pending += field_int(session, CLIENT.waiting_bytes) + (names if names > FEW_NAMES else 0)
+    add_number(fast_path, b" obl=0 oll=0 omem=0 tot-mem=", BARE_SESSION + pending + arguments)
+    add_text(
+        fast_path,
+        b" events=r cmd=",
+        (<CommandEntry>request.known).name if asks else <object>field_get(session, CLIENT.last_command),
+    )
+    add_text(fast_path, b" user=", (<object>field_get(session, CLIENT.user)).name)
+    add_number(fast_path, b" redir=-1 resp=", 2 + (field_get(session, CLIENT.resp3) == Py_True))
+    add_text(fast_path, b" lib-name=", <object>field_get(session, CLIENT.library_name))
+    add_text(fast_path, b" lib-ver=", <object>field_get(session, CLIENT.library_version))
+    return add_reply(fast_path, b"\n", 1)
+
+
+cdef inline long long floor_seconds(long long milliseconds) noexcept:
+    return (milliseconds - (999 if milliseconds < 0 else 0)) // 1000
+
+
+cdef int add_reply_clients(FastPath fast_path, Request *request, sessions) except -1:
+    cdef size_t before = fast_path.size
+    cdef long long now = fast_path.context.now
+    if fast_path.resp3:
+        add_reply(fast_path, b"txt:", 4)
+    for session in sessions:
+        if add_client_line(fast_path, <PyObject *>session, request, now):
+            continue
+        if <PyObject *>session == fast_path.session:
+            fast_path.size = before
+            return FALLBACK
+        fast_path.context.session = <object>fast_path.session
+        add_text(fast_path, b"", client_line(fast_path.context, session) + b"\n")
+    lead(fast_path, before, c"=" if fast_path.resp3 else c"$", fast_path.size - before)
+    return add_reply(fast_path, b"\r\n", 2)
+
+
+cdef int client_info(FastPath fast_path, Request *request) except -1:
+    return add_reply_clients(fast_path, request, (<object>fast_path.session,))
+
+
+cdef int client_list(FastPath fast_path, Request *request) except -1:
+    """Without filters."""
+    if request.count != 2 or (fast_path.routing and (<CommandEntry>request.known).command.routed):
+        return FALLBACK
+    return add_reply_clients(fast_path, request, fast_path.engine.clients.sessions.values())
+
+
+cdef int command_count(FastPath fast_path, Request *request) except -1:
+    return add_reply_integer(fast_path, len(fast_path.engine.commands.names.table.top))
+
+
+cdef int config_get(FastPath fast_path, Request *request) except -1:
+    """One option, by its name in lower case."""
+    cdef Word *name = &request.word[2]
+    config = fast_path.engine.config
+    option = config.names.get(name.text[: name.size].decode("latin-1"))
+    if request.count != 3 or option is None or option.file_only or option.name == "cluster-enabled":
+        return FALLBACK
+    cdef bytes value = encoded(config.shown(option))
+    add_reply(fast_path, b"%1\r\n" if fast_path.resp3 else b"*2\r\n", 4)
+    add_reply_bulk(fast_path, name.text, name.size)
+    return add_reply_bulk(fast_path, value, len(value))
+
+
+cdef int wait(FastPath fast_path, Request *request) except -1:
+    """WAIT that does not block, since enough replicas have acknowledged the client's writes."""
+    cdef long long wanted, timeout, reached
+    if not integer(&request.word[1], &wanted) or not integer(&request.word[2], &timeout) or timeout < 0:
+        return FALLBACK
+    replication = fast_path.engine.replication
+    # ``propagated``: the session's offset is not final yet
+    if fast_path.routing or fast_path.propagated or replication.is_replica:
+        return FALLBACK
+    reached = replication.acks.reached(<object>fast_path.session)
+    return reached >= wanted and add_reply_integer(fast_path, reached)
+
+
+def install(FastPath fast_path):
+    """Register the handlers."""
+    fast_path.add_handler("time", time)
+    fast_path.add_handler("dbsize", dbsize)
+    fast_path.add_handler("select", select)
+    for name in ("select", "echo"):
+        fast_path.entry_of_command(fast_path.engine.commands.names.table[name]).nests = True
+    fast_path.add_handler("client|id", client_id)
+    fast_path.add_handler("client|info", client_info)
+    fast_path.add_handler("client|list", client_list)
+    fast_path.add_handler("command|count", command_count)
+    fast_path.add_handler("config|get", config_get)
+    fast_path.add_handler("wait", wait)

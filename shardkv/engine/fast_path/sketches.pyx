@@ -1,0 +1,231 @@
+"""Fast-path handlers for HyperLogLogs (``values.hyperloglog``). A change of the encoding is left to the Python
+commands."""
+
+from cpython.bytearray cimport PyByteArray_CheckExact
+from libc.math cimport floor
+from libc.stdint cimport uint8_t, uint64_t
+from libc.string cimport memcmp, memcpy, memmove, memset
+
+from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT
+from ...values.hyperloglog import new_sketch
+from ...values.kernels cimport register_of
+from .core cimport FastPath
+from .keyspace cimport hit, is_reported, miss, used
+from .output cimport FALLBACK, add_reply_integer
+from .parts cimport reach
+from .requests cimport Request
+
+cdef enum:
+    HEADER = 16
+    COUNT_AT = 8  #: the cached count; its highest bit marks it as stale
+    REGISTERS = 16384
+    DENSE = HEADER + 12288  #: bytes; a register has six bits, the lowest first
+    RANK_BITS = 50
+    VALUE_MAX = 32  #: of a sparse register
+    JOINED = 5  #: opcodes that are checked for merging after a change
+    SPARSE_MAX = 4096  #: bytes that are edited here
+    GROWTH_MAX = 4  #: bytes by which one register can make them grow
+
+cdef bytes EMPTY = bytes(new_sketch())
+
+
+cdef struct Sketch:
+    uint8_t *text
+    Py_ssize_t size
+    bint is_sparse
+    bint is_mutable  #: it is a ``bytearray``
+
+
+cdef bint open_sketch(Request *request, Sketch *sketch) except -1:
+    sketch.is_mutable = request.entry.kind == AS_OBJECT and PyByteArray_CheckExact(<object>request.value)
+    if not reach(request, <char **>&sketch.text, &sketch.size):
+        return False
+    if sketch.size < HEADER or memcmp(sketch.text, b"HYLL", 4) != 0:
+        return False
+    sketch.is_sparse = sketch.text[4] == 1
+    return sketch.is_sparse or (sketch.text[4] == 0 and sketch.size == DENSE)
+
+
+cdef bint make_editable(Sketch *sketch, uint8_t *buffer) noexcept:
+    """A dense one is changed in place, a sparse one in a buffer of SPARSE_MAX bytes."""
+    if not sketch.is_sparse:
+        return sketch.is_mutable
+    if sketch.is_mutable or sketch.size > SPARSE_MAX:
+        return False
+    sketch.text = <uint8_t *>memcpy(buffer, sketch.text, sketch.size)
+    return True
+
+
+cdef int store(FastPath fast_path, Request *request, Sketch *sketch) except -1:
+    return fast_path.embed(request, AS_TEXT, sketch.text, sketch.size, 0) if sketch.is_sparse else 0
+
+
+# ---- registers
+
+cdef inline int dense_register(uint8_t *text, int index) noexcept:
+    cdef uint8_t *at = text + <int>HEADER + (index * 6 >> 3)
+    cdef int shift = index * 6 & 7
+    return (at[0] | at[<int>(shift > 2)] << 8) >> shift & 63  # the last register ends in the last byte
+
+
+cdef bint raise_dense(uint8_t *text, int index, int rank) noexcept:
+    cdef uint8_t *at = text + <int>HEADER + (index * 6 >> 3)
+    cdef int shift = index * 6 & 7, old = dense_register(text, index)
+    if old < rank:
+        at[0] ^= <uint8_t>((old ^ rank) << shift)
+        at[<int>(shift > 2)] ^= <uint8_t>((old ^ rank) << shift >> 8)
+    return old < rank
+
+
+cdef inline int opcode_size(uint8_t *at) noexcept:
+    return 2 if at[0] & 0xC0 == 0x40 else 1
+
+
+cdef inline int span_of(uint8_t *at) noexcept:
+    return (at[0] & 3 if at[0] & 0x80 else (at[0] & 0x3F) << 8 | at[1] if at[0] & 0x40 else at[0]) + 1
+
+
+cdef inline int value_in(uint8_t *at) noexcept:
+    return (at[0] >> 2 & 31) + 1 if at[0] & 0x80 else 0
+
+
+cdef uint8_t *write_run(uint8_t *at, int value, int length) noexcept:
+    if not length:
+        return at
+    if not value and length > 64:
+        at[0] = 0x40 | (length - 1) >> 8
+        at += 1
+    at[0] = <uint8_t>(0x80 | (value - 1) << 2 | length - 1 if value else length - 1)
+    return at + 1
+
+
+cdef int raise_sparse(Sketch *sketch, int index, int rank, Py_ssize_t limit) noexcept:
+    """``SparseWriter.raise_to``; -1 if it is corrupt or has to become dense."""
+    cdef uint8_t *at = sketch.text + <int>HEADER
+    cdef uint8_t *end = sketch.text + sketch.size
+    cdef uint8_t *before = at
+    cdef uint8_t[GROWTH_MAX + 1] made
+    while at < end and at + opcode_size(at) <= end and index >= span_of(at):
+        index -= span_of(at)
+        before, at = at, at + opcode_size(at)
+    if at == end or at + opcode_size(at) > end or rank > VALUE_MAX:
+        return -1
+    cdef int value = value_in(at), old = opcode_size(at)
+    if value >= rank:
+        return False
+    cdef int size = write_run(write_run(write_run(made, value, index), rank, 1), value, span_of(at) - index - 1) - made
+    if size > old and sketch.size + size - old > limit:
+        return -1
+    memmove(at + size, at + old, end - at - old)
+    memcpy(at, made, size)
+    end += size - old
+    at = before
+    for _ in range(JOINED):
+        if at + 1 >= end:
+            break
+        if at[0] & 0x80 and at[0] | 3 == at[1] | 3 and span_of(at) + span_of(at + 1) <= 4:
+            at[0] += span_of(at + 1)
+            end -= 1
+            memmove(at + 1, at + 2, end - at - 1)
+        else:
+            at += opcode_size(at)
+    sketch.size = end - sketch.text
+    return True
+
+
+cdef int pfadd(FastPath fast_path, Request *request) except -1:
+    cdef uint8_t[SPARSE_MAX] buffer
+    cdef Sketch sketch = Sketch(EMPTY, len(EMPTY), True, False)
+    cdef int i, index, rank, raised, changes = request.value == NULL
+    if request.value != NULL and not open_sketch(request, &sketch):
+        return FALLBACK
+    cdef bint is_editable = make_editable(&sketch, buffer)
+    if sketch.is_sparse and not is_editable:
+        return FALLBACK
+    for i in range(2, request.count):
+        index = register_of(request.word[i].text, request.word[i].size, &rank)
+        if sketch.is_sparse:
+            raised = raise_sparse(&sketch, index, rank, min(fast_path.sparse_most, <long>SPARSE_MAX))
+        elif is_editable:
+            raised = raise_dense(sketch.text, index, rank)
+        else:
+            raised = -<int>(dense_register(sketch.text, index) < rank)
+        if raised < 0:
+            return FALLBACK
+        changes += raised
+    if changes:
+        sketch.text[<int>HEADER - 1] |= 0x80
+        store(fast_path, request, &sketch)
+        fast_path.changed(request, changes)
+    else:
+        used(fast_path, request)
+    return add_reply_integer(fast_path, changes > 0)
+
+
+# ---- counting
+
+cdef bint count_ranks(Sketch *sketch, int *counts) noexcept:
+    """How many registers have each value. False if it is corrupt."""
+    cdef uint8_t *at = sketch.text + <int>HEADER
+    cdef uint8_t *end = sketch.text + sketch.size
+    cdef int index, left = REGISTERS
+    memset(counts, 0, 64 * sizeof(int))
+    if not sketch.is_sparse:
+        for index in range(REGISTERS):
+            counts[dense_register(sketch.text, index)] += 1
+        return True
+    while left > 0 and at < end and at + opcode_size(at) <= end:
+        counts[value_in(at)] += span_of(at)
+        left -= span_of(at)
+        at += opcode_size(at)
+    return not left and at == end
+
+
+cdef uint64_t estimate(int *counts) noexcept:
+    """``hyperloglog.cardinality`` where no register is full, operation by operation."""
+    cdef double total = 0, share = counts[0] / <double>REGISTERS, sigma = share, before = -1, weight = 1
+    cdef int rank
+    if share == 1:
+        return 0
+    for rank in range(RANK_BITS, 0, -1):
+        total = (total + counts[rank]) * 0.5
+    while sigma != before:
+        share *= share
+        before = sigma
+        sigma += share * weight
+        weight += weight
+    total = 0.721347520444481703680 * <double>REGISTERS * <double>REGISTERS / (total + <double>REGISTERS * sigma)
+    return <uint64_t>floor(total) + (total - floor(total) >= 0.5)
+
+
+cdef int pfcount(FastPath fast_path, Request *request) except -1:
+    """Of one key. A stale count is written to the string, and that is propagated."""
+    cdef uint8_t[SPARSE_MAX] buffer
+    cdef int[64] counts
+    cdef Sketch sketch
+    cdef uint64_t count
+    if request.count != 2:
+        return FALLBACK
+    if request.value == NULL:
+        return miss(fast_path) and add_reply_integer(fast_path, 0)
+    if not open_sketch(request, &sketch):
+        return FALLBACK
+    memcpy(&count, sketch.text + <int>COUNT_AT, 8)
+    if count >> 63:
+        if is_reported(fast_path, request) or fast_path.followed or not make_editable(&sketch, buffer):
+            return FALLBACK
+        if not count_ranks(&sketch, counts) or counts[<int>RANK_BITS + 1] or not counts[0] + counts[1] + counts[2]:
+            return FALLBACK  # the estimate has more cases for very large counts
+        count = estimate(counts)
+        memcpy(sketch.text + <int>COUNT_AT, &count, 8)
+        store(fast_path, request, &sketch)
+        fast_path.add_dirty(1)
+        fast_path.propagate(request.start, request.end - request.start)
+    hit(fast_path, request)
+    return add_reply_integer(fast_path, count)
+
+
+def install(FastPath fast_path):
+    """Register the handlers."""
+    fast_path.add_entry_handler("pfadd", pfadd)
+    fast_path.add_entry_handler("pfcount", pfcount)

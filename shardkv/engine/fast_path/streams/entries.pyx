@@ -1,0 +1,373 @@
+"""Stream IDs, and entries read in place from packed nodes (``values.stream_nodes``)."""
+
+from cpython.object cimport PyObject
+from libc.string cimport memcpy, memmove
+
+from ....values.movable_bytes cimport MovableBytes
+from ....values.stream_nodes import Node
+from ....values.streams import StreamValue
+from ..borrowed cimport (
+    PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
+    Py_None, field_add, field_get, field_int, field_offset, field_set,
+)
+from ..core cimport FastPath
+from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, digits, room
+from ..requests cimport Word, integer, word
+
+
+STREAM = <PyObject *>StreamValue
+NODES = field_offset(StreamValue, b"nodes", b"list[Node]")
+GROUPS = field_offset(StreamValue, b"groups", b"dict[bytes, Group]")
+PRODUCERS = field_offset(StreamValue, b"producers", b"Producers | None")
+HELD = field_offset(StreamValue, b"_held", b"int")
+TOP = field_offset(StreamValue, b"_top", b"int | None")
+LENGTH = field_offset(StreamValue, b"length", b"int")
+LAST_ID = field_offset(StreamValue, b"last_id", b"int")
+FIRST_ID = field_offset(StreamValue, b"first_id", b"int")
+MAX_DELETED = field_offset(StreamValue, b"max_deleted_id", b"int")
+ADDED = field_offset(StreamValue, b"entries_added", b"int")
+RADIX = field_offset(StreamValue, b"_radix", b"int | None")
+
+NODE.first = field_offset(Node, b"first", b"int")
+NODE.last = field_offset(Node, b"last", b"int")
+NODE.fields = field_offset(Node, b"fields", b"tuple[bytes, ...]")
+NODE.count = field_offset(Node, b"count", b"int")
+NODE.deleted = field_offset(Node, b"deleted", b"int")
+NODE.data = field_offset(Node, b"data", b"bytes | Buffer")
+NODE.size = field_offset(Node, b"size", b"int")
+
+
+# ---- ids
+
+
+cdef object shown_id(Id id):
+    cdef char[48] text
+    return text[: write_id(text, id) - text]
+
+
+cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept:
+    """Reads an id in its canonical form; ``sequence`` completes one of milliseconds only. Others are for Python."""
+    cdef Word part
+    cdef long long number
+    cdef Py_ssize_t i = 0
+    while i < text.size and text.text[i] != c"-":
+        i += 1
+    part = word(text.text, i)
+    if not i or not integer(&part, &number):
+        return False
+    id.ms = number
+    id.seq = sequence
+    if i == text.size:
+        return True
+    part = word(text.text + i + 1, text.size - i - 1)
+    if not integer(&part, &number) or number < 0:
+        return False
+    id.seq = number
+    return True
+
+
+cdef bint parse_end(Word *text, Id *id, bint last) noexcept:
+    """Reads one end of an interval: an id, ``-`` or ``+``."""
+    if text.size == 1 and (text.text[0] == c"-" or text.text[0] == c"+"):
+        id.ms = id.seq = 0 if text.text[0] == c"-" else <unsigned long long>-1
+        return True
+    return parse_id(text, id, <unsigned long long>-1 if last else 0)
+
+
+# ---- entries as they are packed: [milliseconds, sequence, [field, ...] unless they are the node's, value, ...]
+
+
+cdef struct Entry:
+    Id id
+    const unsigned char *own  #: its own fields, NULL: the node's
+    const unsigned char *values
+    long count  #: of fields, and of values
+
+
+cdef inline const unsigned char *read_number(const unsigned char *at, unsigned long long *number) noexcept nogil:
+    cdef int size, i
+    cdef unsigned long long value = 0
+    if at[0] < 0x80:
+        number[0] = at[0]
+        return at + 1
+    size = 1 << (at[0] - 0xCC)
+    for i in range(1, size + 1):
+        value = value << 8 | at[i]
+    number[0] = value
+    return at + 1 + size
+
+
+cdef inline const unsigned char *read_text(const unsigned char *at, Word *text) noexcept nogil:
+    if at[0] == 0xC4:
+        text.size = at[1]
+        at += 2
+    elif at[0] == 0xC5:
+        text.size = at[1] << 8 | at[2]
+        at += 3
+    else:
+        text.size = <Py_ssize_t>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
+        at += 5
+    text.text = <const char *>at
+    return at + text.size
+
+
+cdef inline const unsigned char *read_array(const unsigned char *at, long *count) noexcept nogil:
+    """The position of the first element; NULL if no array begins here."""
+    if (at[0] & 0xF0) == 0x90:
+        count[0] = at[0] & 15
+        return at + 1
+    if at[0] == 0xDC:
+        count[0] = at[1] << 8 | at[2]
+        return at + 3
+    if at[0] == 0xDD:
+        count[0] = <long>at[1] << 24 | at[2] << 16 | at[3] << 8 | at[4]
+        return at + 5
+    return NULL
+
+
+cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *entry) noexcept nogil:
+    """Reads an entry of a node that begins with ``first``, and returns the position after it."""
+    cdef Word text
+    cdef long i, own
+    cdef const unsigned char *fields
+    at = read_array(at, &entry.count)
+    at = read_number(at, &entry.id.ms)
+    at = read_number(at, &entry.id.seq)
+    entry.id.ms += first.ms
+    entry.count -= 2
+    entry.own = NULL
+    if entry.count:
+        fields = read_array(at, &own)
+        if fields != NULL:
+            entry.own = fields
+            entry.count -= 1
+            at = fields
+            for i in range(own):
+                at = read_text(at, &text)
+    entry.values = at
+    for i in range(entry.count):
+        at = read_text(at, &text)
+    return at
+
+
+cdef int add_reply_entry(FastPath fast_path, PyObject *fields, Entry *entry) except -1:
+    """``[id, [field, value, ...]]``; ``fields`` are the node's."""
+    cdef const unsigned char *own = entry.own
+    cdef const unsigned char *at = entry.values
+    cdef Word text
+    cdef PyObject *field
+    cdef long i
+    add_reply(fast_path, b"*2\r\n", 4)
+    add_reply_id(fast_path, entry.id)
+    add_reply_number(fast_path, c"*", 2 * entry.count)
+    for i in range(entry.count):
+        if own != NULL:
+            own = read_text(own, &text)
+            add_reply_bulk(fast_path, text.text, text.size)
+        else:
+            field = PyTuple_GET_ITEM(fields, i)
+            add_reply_bulk(fast_path, PyBytes_AS_STRING(field), PyBytes_GET_SIZE(field))
+        at = read_text(at, &text)
+        add_reply_bulk(fast_path, text.text, text.size)
+    return DONE
+
+
+cdef inline const unsigned char *packed(PyObject *node) noexcept:
+    """The entries of a node, NULL while it is kept in Redis's form."""
+    cdef PyObject *data = field_get(node, NODE.data)
+    return <const unsigned char *>(<MovableBytes>data).block if type(<object>data) is MovableBytes else NULL
+
+
+cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2:
+    """The offset and the ID of an entry that a node has; -1 while that is kept in Redis's form."""
+    cdef const unsigned char *at = packed(node)
+    cdef Entry entry
+    cdef Id first
+    if at == NULL:
+        return -1
+    read_id(field_get(node, NODE.first), &first)
+    for _ in range(index):
+        at = read_entry(at, first, &entry)
+    read_entry(at, first, &entry)
+    id[0] = entry.id
+    return at - packed(node)
+
+
+cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
+    """The index of the last node that starts at or before an ID; 0 if there is none."""
+    cdef Py_ssize_t low = 0, high = PyList_GET_SIZE(nodes), middle
+    cdef Id first
+    middle = high - 1  # the newest entries are asked for most
+    while high - low > 1:
+        read_id(field_get(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
+        if below(id, first):
+            high = middle
+        else:
+            low = middle
+        middle = (low + high) >> 1
+    return low
+
+
+cdef int read_top(PyObject *held, Id *id) except -1:
+    """``StreamValue.top_id``."""
+    top = <object>field_get(held, TOP) if field_get(held, TOP) != Py_None else (<object>held).top_id
+    return read_id(<PyObject *>top, id)
+
+
+cdef int look_up(PyObject *held, Id id, Found *found) except -1:
+    cdef PyObject *nodes = field_get(held, NODES)
+    cdef Entry entry
+    cdef Id first
+    if not PyList_GET_SIZE(nodes):
+        return ABSENT
+    found.node = node_of(nodes, id)
+    cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
+    cdef const unsigned char *start = packed(node)
+    if start == NULL:
+        return UNREADABLE
+    read_id(field_get(node, NODE.first), &first)
+    found.end = 0
+    for _ in range(field_int(node, NODE.count)):
+        found.begin, found.end = found.end, read_entry(start + found.end, first, &entry) - start
+        if not below(entry.id, id):
+            return ABSENT if below(id, entry.id) else PRESENT
+    return ABSENT
+
+
+cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1:
+    """Delete consecutive entries of a node, which are in these bytes."""
+    cdef long left = field_int(node, NODE.count) - count, deleted = field_int(node, NODE.deleted)
+    (<MovableBytes?><object>field_get(node, NODE.data)).cut(begin, end)
+    field_set(node, NODE.count, left)
+    field_set(node, NODE.deleted, deleted + count)
+    field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))
+    field_add(held, HELD, begin - end)
+    return field_add(held, LENGTH, -count)
+
+
+cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
+    """``StreamValue.delete`` of one entry, after ``look_up``. Returns 1."""
+    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
+    cdef Id other
+    cut_entries(held, node, found.begin, found.end, 1)
+    if not field_int(node, NODE.count):
+        del (<list>nodes)[found.node]
+        field_set(held, RADIX, None)
+    read_id(field_get(held, MAX_DELETED), &other)
+    if below(other, id):
+        field_set(held, MAX_DELETED, make_id(id))
+    if not field_int(held, LENGTH):
+        field_set(held, TOP, 0)
+        field_set(held, FIRST_ID, 0)
+        return 1
+    if field_get(held, TOP) != Py_None:
+        read_id(field_get(held, TOP), &other)
+        if not below(id, other):
+            field_set(held, TOP, None)
+    read_id(field_get(held, FIRST_ID), &other)
+    if not below(other, id):
+        node = PyList_GET_ITEM(nodes, 0)
+        if field_int(node, NODE.count) and find_entry(node, 0, &other) >= 0:
+            field_set(held, FIRST_ID, make_id(other))
+        else:
+            (<object>held)._settle()
+    return 1
+
+
+cdef long add_reply_forwards(FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found) except -2:
+    """Write up to ``most`` entries from ``start`` to ``end``, without a header.
+
+    Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
+    is NULL.
+    """
+    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *node
+    cdef Py_ssize_t place
+    cdef long i, count = 0
+    cdef Entry entry
+    cdef Id first
+    cdef const unsigned char *at
+    if not PyList_GET_SIZE(nodes) or not most:
+        return 0
+    for place in range(node_of(nodes, start), PyList_GET_SIZE(nodes)):
+        node = PyList_GET_ITEM(nodes, place)
+        read_id(field_get(node, NODE.first), &first)
+        if below(end, first):
+            break
+        at = packed(node)
+        if at == NULL:
+            return -1
+        for i in range(field_int(node, NODE.count)):
+            at = read_entry(at, first, &entry)
+            if below(entry.id, start):
+                continue
+            if below(end, entry.id):
+                return count
+            if count == MANY:
+                return -1
+            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry)
+            if found != NULL:
+                found[count] = entry.id
+            count += 1
+            if count == most:
+                return count
+    return count
+
+
+cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id end, long most) except -2:
+    """The same, the last ones first."""
+    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *node
+    cdef Py_ssize_t place
+    cdef long i, size, count = 0
+    cdef Entry entry
+    cdef Id first
+    cdef const unsigned char *at
+    cdef const unsigned char *places[MANY]
+    if not PyList_GET_SIZE(nodes) or not most:
+        return 0
+    place = node_of(nodes, end)
+    while place >= 0:
+        node = PyList_GET_ITEM(nodes, place)
+        read_id(field_get(node, NODE.last), &first)
+        if below(first, start):
+            break
+        read_id(field_get(node, NODE.first), &first)
+        at = packed(node)
+        size = field_int(node, NODE.count)
+        if at == NULL or size > MANY:
+            return -1
+        for i in range(size):
+            places[i] = at
+            at = read_entry(at, first, &entry)
+        for i in range(size - 1, -1, -1):
+            read_entry(places[i], first, &entry)
+            if below(end, entry.id):
+                continue
+            if below(entry.id, start):
+                return count
+            if count == MANY:
+                return -1
+            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry)
+            count += 1
+            if count == most:
+                return count
+        place -= 1
+    return count
+
+
+cdef int lead(FastPath fast_path, size_t before, char sign, long count) except -1:
+    """Put a header in front of what was written since ``before``."""
+    cdef char[32] text
+    cdef size_t size, written = fast_path.size - before
+    text[0] = sign
+    size = digits(text + 1, count) - text
+    text[size] = c"\r"
+    text[size + 1] = c"\n"
+    size += 2
+    room(fast_path, size)
+    memmove(fast_path.out + before + size, fast_path.out + before, written)
+    memcpy(fast_path.out + before, text, size)
+    fast_path.size += size
+    return DONE

@@ -1,0 +1,181 @@
+# The pending entries of a group, as ``values/stream_groups.py`` keeps them; part of groups.pyx.
+
+cdef struct Walk:  #: through a SortedList of IDs, which must not change meanwhile
+    PyObject *parts
+    Py_ssize_t part, at
+
+
+cdef PyObject *group_of(PyObject *held, Word *name) except? NULL:
+    """A group of a stream, NULL if there is none of this name."""
+    cdef object text = text_of(name)
+    return PyDict_GetItemWithError(field_get(held, GROUPS), <PyObject *>text)
+
+
+cdef PyObject *consumer_of(PyObject *group, Word *name) except? NULL:
+    cdef object text = text_of(name)
+    return PyDict_GetItemWithError(field_get(group, GROUP.consumers), <PyObject *>text)
+
+
+cdef int add_last(object ids, object id, Id place) except -1:
+    """``SortedList.add``, cheap for an id above all others."""
+    cdef Id greatest
+    cdef list lists = ids._lists
+    cdef list greatests = ids._maxes
+    cdef list part
+    if greatests:
+        read_id(PyList_GET_ITEM(<PyObject *>greatests, PyList_GET_SIZE(<PyObject *>greatests) - 1), &greatest)
+        part = <list>PyList_GET_ITEM(<PyObject *>lists, PyList_GET_SIZE(<PyObject *>lists) - 1)
+        if ids._index or len(part) >= PART_MOST or not below(greatest, place):
+            ids.add(id)
+            return 0
+        part.append(id)
+        greatests[len(greatests) - 1] = id
+    else:
+        lists.append([id])
+        greatests.append(id)
+    ids._len += 1
+    return 0
+
+
+cdef Py_ssize_t place_of(list ids, Id id) except -1:
+    """The index of the first ID that is not smaller."""
+    cdef Py_ssize_t low = 0, high = len(ids), middle
+    cdef Id found
+    while low < high:
+        middle = (low + high) >> 1
+        read_id(PyList_GET_ITEM(<PyObject *>ids, middle), &found)
+        if below(found, id):
+            low = middle + 1
+        else:
+            high = middle
+    return low
+
+
+cdef int take_out(object ids, object id, Id place) except -1:
+    """``SortedList.remove``, cheap where no parts are to be merged."""
+    cdef list lists = ids._lists
+    cdef list greatests = ids._maxes
+    cdef list part
+    cdef Py_ssize_t which = place_of(greatests, place), at
+    part = <list>PyList_GET_ITEM(<PyObject *>lists, which)
+    if ids._index or (len(part) <= PART_FEWEST + 1 and len(lists) > 1):
+        ids.remove(id)
+        return 0
+    if len(part) == 1:
+        lists.clear()
+        greatests.clear()
+        ids._len = 0
+        return 0
+    at = place_of(part, place)
+    del part[at]
+    if at == len(part):
+        greatests[which] = part[at - 1]
+    ids._len -= 1
+    return 0
+
+
+cdef int begin_walk(Walk *walk, PyObject *ids, Id start) except -1:
+    cdef list parts = (<object>ids)._lists
+    walk.parts, walk.part = <PyObject *>parts, place_of((<object>ids)._maxes, start)
+    walk.at = place_of(parts[walk.part], start) if walk.part < len(parts) else 0
+    return 0
+
+
+cdef PyObject *walk_on(Walk *walk, Id *place) except? NULL:
+    """The next ID, also in ``place``; NULL at the end."""
+    if walk.part == PyList_GET_SIZE(walk.parts):
+        return NULL
+    cdef PyObject *part = PyList_GET_ITEM(walk.parts, walk.part)
+    cdef PyObject *id = PyList_GET_ITEM(part, walk.at)
+    walk.at += 1
+    if walk.at == PyList_GET_SIZE(part):
+        walk.part, walk.at = walk.part + 1, 0
+    read_id(id, place)
+    return id
+
+
+cdef PyObject *make_pending(PyObject *group, PyObject *consumer, object id, Id place, object time) except NULL:
+    """``Group.deliver``."""
+    cdef PyObject *pending = field_get(group, GROUP.pending)
+    if field_get(group, GROUP.by_time) != Py_None or PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
+        delivery = (<object>group).deliver(id, <object>consumer, time)
+        return <PyObject *>delivery
+    delivery = PyType_GenericAlloc(DELIVERY, 0)
+    field_set(<PyObject *>delivery, OWNER, <object>consumer)
+    field_set(<PyObject *>delivery, TIME, time)
+    field_set(<PyObject *>delivery, COUNT, ONE)
+    PyDict_SetItem(pending, <PyObject *>id, <PyObject *>delivery)
+    add_last(<object>field_get(group, GROUP.ids), id, place)
+    add_last(<object>field_get(consumer, CONSUMER.ids), id, place)
+    return <PyObject *>delivery
+
+
+cdef int disown(PyObject *group, PyObject *delivery, object id, Id place) except -1:
+    """Take a pending entry from its consumer, or from the released ones."""
+    if field_get(delivery, OWNER) != <PyObject *>UNOWNED:
+        return take_out(<object>field_get(field_get(delivery, OWNER), CONSUMER.ids), id, place)
+    del (<object>field_get(group, GROUP.released))[id]
+    return 0
+
+
+cdef bint forget(PyObject *group, Id place) except -1:
+    """``Group.forget``."""
+    id = make_id(place)
+    delivery = (<dict>field_get(group, GROUP.pending)).pop(id, None)
+    if delivery is None:
+        return False
+    take_out(<object>field_get(group, GROUP.ids), id, place)
+    disown(group, <PyObject *>delivery, id, place)
+    return True
+
+
+cdef inline bint is_idle(PyObject *delivery, long long least_idle, long long now) noexcept:
+    """``Delivery.is_idle``."""
+    return not least_idle or now - field_int(delivery, TIME) >= least_idle or field_get(delivery, OWNER) == <PyObject *>UNOWNED
+
+
+cdef inline int count_again(PyObject *delivery) except -1:
+    return field_add(delivery, COUNT, 1) if <object>field_get(delivery, COUNT) < MAX_DELIVERIES else 0
+
+
+# ---- replication
+
+cdef object shown_field(PyObject *owner, Py_ssize_t field):
+    """A number in decimal."""
+    cdef char[24] text
+    cdef long long number = field_int(owner, field)
+    return text[: digits(text, number) - text] if number >= 0 else b"%d" % number
+
+
+cdef object shown_position(PyObject *group):
+    cdef Id last
+    read_id(field_get(group, GROUP.last_id), &last)
+    return shown_id(last)
+
+
+cdef list claim_words(Word *key, Word *group_name, PyObject *group, object shown, PyObject *delivery):
+    """As in ``commands/streams/claims.py``, like the next."""
+    return [
+        b"XCLAIM", text_of(key), text_of(group_name), <object>field_get(field_get(delivery, OWNER), CONSUMER.name), b"0", shown,
+        b"TIME", shown_field(delivery, TIME), b"RETRYCOUNT", shown_field(delivery, COUNT), b"FORCE", b"JUSTID",
+        b"LASTID", shown_position(group),
+    ]
+
+
+cdef list position_words(Word *key, Word *group_name, PyObject *group):
+    return [
+        b"XGROUP", b"SETID", text_of(key), text_of(group_name), shown_position(group),
+        b"ENTRIESREAD", shown_field(group, GROUP.entries_read),
+    ]
+
+
+cdef int propagate_effects(FastPath fast_path, Request *request, list effects) except -1:
+    """Send these requests to the AOF and the replicas, instead of the running one."""
+    if fast_path.propagation_size:
+        fast_path.flush_propagation()
+    for words in effects:
+        fast_path.propagation.add(<object>fast_path.db, words)
+    if not is_nested(request):  # otherwise they go with the other writes of the enclosing command
+        fast_path.propagation.flush()
+        fast_path.propagated = True
+    return 0

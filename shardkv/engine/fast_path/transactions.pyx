@@ -1,0 +1,210 @@
+"""Transactions on the fast path: WATCH, MULTI, what is queued, and EXEC."""
+
+cimport cython
+from cpython.object cimport PyObject, PyTypeObject
+from libc.string cimport memcpy
+
+from ...state.call import Call
+from ...state.session import NAME_BYTES, Session
+from ...resp.replies import Encoded
+from ...commands import TABLE
+from ...errors import ReplyError
+from ...keyspace.database import Database
+from ...keyspace.hash_slots cimport slot_of
+from ...keyspace.table.compact cimport Entry, Key, KeyTable, expiry_of, find_entry
+from .borrowed cimport (
+    Py_None, Py_True, PyByteArray_AS_STRING, PyBytes_AS_STRING, allocate_bytes, field_get, field_int, field_offset, field_set,
+)
+from .core cimport TAKES_MEMORY, CommandEntry, FastPath
+from .inside cimport FastPathNestedCalls
+from .keyspace cimport VALUES, table_at
+from .output cimport FALLBACK, add_reply, digits
+from .requests cimport Request, Turn
+from .sessions cimport add_names_bytes
+
+cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
+cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
+cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
+cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
+cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes", b"int")
+cdef Py_ssize_t WATCHING = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
+cdef Py_ssize_t WATCHED_BYTES = field_offset(Session, b"watched_bytes", b"int")
+cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
+cdef Py_ssize_t NOW = field_offset(Database, b"now", b"int")
+cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
+
+cdef object EXEC = TABLE["exec"], ENCODED = Encoded
+cdef object CLIENT_CACHING = TABLE["client|caching"], CLIENT_REPLY = TABLE["client|reply"]
+cdef long NAME = NAME_BYTES
+
+
+cdef int watch(FastPath fast_path, Request *request) except -1:
+    """``Watches.add`` for one key, which has not expired."""
+    cdef dict watching = <dict>field_get(fast_path.session, WATCHING)
+    if request.count != 2 or fast_path.routing or not fast_path.engine.observers.observed.declared:
+        return FALLBACK
+    key = <object>request.key
+    place = (<object>field_get(fast_path.db, INDEX), key)
+    if place not in watching:
+        watching[place] = False
+        (<dict>(<dict>fast_path.watches._by_key).setdefault(place, {}))[<object>fast_path.session] = None
+        fast_path.observed[key] = fast_path.observed.get(key, 0) + 1
+        add_names_bytes(fast_path, fast_path.session, WATCHED_BYTES, NAME + request.word[1].size)
+    return add_reply(fast_path, b"+OK\r\n", 5)
+
+
+cdef int remove_watches(FastPath fast_path, PyObject *session) except -1:
+    """``Watches.remove``."""
+    cdef dict watching = <dict>field_get(session, WATCHING), by_key = fast_path.watches._by_key, sessions
+    for place in watching:
+        sessions = by_key[place]
+        del sessions[<object>session]
+        if not sessions:
+            del by_key[place]
+        key = (<tuple>place)[1]
+        if left := fast_path.observed.pop(key) - 1:
+            fast_path.observed[key] = left
+    watching.clear()
+    return add_names_bytes(fast_path, session, WATCHED_BYTES, -field_int(session, WATCHED_BYTES))
+
+
+cdef int multi(FastPath fast_path, Request *request) except -1:
+    """Start queueing."""
+    if field_get(fast_path.session, QUEUE) != Py_None:
+        return FALLBACK
+    field_set(fast_path.session, QUEUE, [])
+    field_set(fast_path.session, PLAIN, False)
+    field_set(fast_path.session, ON_FAST_PATH, False)
+    fast_path.stale = True
+    return add_reply(fast_path, b"+OK\r\n", 5)
+
+
+cdef int queue_up(FastPath fast_path, Turn *turn, Request *request) except -1:
+    """Queue a request of a client in MULTI, if no gate could reject it. Other requests go through the gates."""
+    cdef CommandEntry known = <CommandEntry>request.known
+    cdef list words = fast_path.words_of(request)
+    cdef int i
+    if turn.answered:
+        fast_path.sync(turn)  # their last command is not the client's
+    if fast_path.slot_counts is not None or (
+        fast_path.pressed and (known.traits & TAKES_MEMORY or not fast_path.engine.keys.memory.refuses_only)
+    ):
+        return fast_path.perform(turn, words)
+    fast_path.served = PyByteArray_AS_STRING(field_get(field_get(turn.session, DB), SERVED))
+    if not known.fewest <= request.count <= known.most or not fast_path.permits(turn.session, known, request):
+        return fast_path.perform(turn, words)
+    if known.queueable and (
+        fast_path.served_here(request, known, words)
+        or fast_path.engine.commands.routes.queues_anywhere(<object>turn.session, known.command)
+    ):
+        (<list>field_get(turn.session, QUEUE)).append((known.command, words))
+        for i in range(request.count):
+            fast_path.queued += request.word[i].size
+        field_set(turn.session, LAST_COMMAND, known.name)
+        return add_reply(fast_path, b"+QUEUED\r\n", 9)
+    if (
+        known.command is EXEC
+        and not fast_path.routing
+        and not affects_next_request(<list>field_get(turn.session, QUEUE))
+    ):
+        fast_path.queued = 0  # it is not kept
+        fast_path.ended = <object>field_get(turn.session, QUEUE)
+        try:
+            return fast_path.invoke(turn, known, words)
+        finally:
+            fast_path.ended = None
+    return fast_path.perform(turn, words)
+
+
+cdef bint affects_next_request(list queue) except -1:
+    """Whether a transaction sets a switch that ``Processor.perform`` has to end afterwards."""
+    for each in queue:
+        if (<tuple>each)[0] is CLIENT_CACHING or (<tuple>each)[0] is CLIENT_REPLY:
+            return True
+    return False
+
+
+cdef object encoded_array(list replies, Py_ssize_t size):
+    """An array of encoded replies that have ``size`` bytes in all."""
+    cdef char[24] head
+    cdef Py_ssize_t length = digits(head + 1, len(replies)) + 2 - head
+    head[0], head[length - 2], head[length - 1] = c"*", c"\r", c"\n"
+    made = allocate_bytes(<PyTypeObject *>ENCODED, length + size)
+    cdef char *at = PyBytes_AS_STRING(<PyObject *>made)
+    memcpy(at, head, length)
+    for reply in replies:
+        at, length = at + length, len(<bytes>reply)
+        memcpy(at, <char *><bytes>reply, length)
+    return made
+
+
+@cython.final
+cdef class Executor:
+    """The function of EXEC: ``Transactions.execute`` for a transaction that ``queue_up`` has found intact."""
+
+    cdef FastPath fast_path
+    cdef FastPathNestedCalls inside
+    cdef object plain, transactions, run_queued
+
+    def __init__(self, FastPath fast_path, plain):
+        self.fast_path, self.inside, self.plain = fast_path, FastPathNestedCalls(fast_path), plain
+        self.transactions = fast_path.engine.clients.transactions
+        self.run_queued = self.transactions.run_queued
+
+    def run(self, ctx, words):
+        cdef object client = <object>field_get(<PyObject *>ctx, SESSION), queue = self.fast_path.ended
+        cdef PyObject *session = <PyObject *>client
+        if queue is None:
+            return self.plain(ctx, words)
+        if self.fast_path.applying_stream:
+            return self.apply(client, queue)
+        if <dict>field_get(session, WATCHING):
+            if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
+                return self.plain(ctx, words)
+            remove_watches(self.fast_path, session)
+        field_set(session, QUEUE, None)
+        field_set(session, QUEUE_BYTES, 0)
+        field_set(session, ON_FAST_PATH, True)
+        field_set(session, PLAIN, field_get(session, RESTRICTED) != Py_True and field_get(session, TRACKING) == Py_None)
+        cdef list replies = self.inside.execute(client, queue, self.run_queued)
+        cdef Py_ssize_t size = 0
+        for reply in replies:
+            size += len(<bytes>reply)
+        if size >= self.fast_path.large_reply:
+            return list(map(ENCODED, replies))  # COMMANDLOG measures each reply
+        return encoded_array(replies, size)
+
+    cdef object apply(self, client, list queue):
+        """A primary's transaction. Only errors matter: they show that the data have diverged."""
+        cdef list replies = self.inside.execute(client, queue, self.run_queued)
+        cdef bytes reply
+        self.fast_path.failure = [
+            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace")) for reply in replies if (<char *>reply)[0] == c"-"
+        ]
+
+    cdef bint may_have_expired(self, PyObject *session) except -1:
+        """Whether a watched key has expired, or is in another database."""
+        cdef PyObject *db = field_get(session, DB)
+        cdef Entry *entry
+        cdef bytes key
+        for index, key in <dict>field_get(session, WATCHING):
+            if index != <object>field_get(db, INDEX):
+                return True
+            table = <KeyTable>table_at(field_get(db, VALUES), slot_of(key, len(key)))
+            entry = find_entry(table, Key(key, len(key)))
+            if entry != NULL and entry.expires and expiry_of(entry)[0] < field_int(db, NOW):
+                return True
+        return False
+
+
+def install(FastPath fast_path):
+    """Register the transaction handlers."""
+    cdef CommandEntry known = fast_path.entry_of_command(EXEC)
+    known.run = Executor(fast_path, known.run).run
+    fast_path.add_entry_handler("watch", watch)
+    fast_path.add_handler("multi", multi)
+    fast_path.queue_up = queue_up

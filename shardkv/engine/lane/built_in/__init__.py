@@ -1,1 +1,0 @@
-"""Paths of the lane for the built-in modules, one file for a folder of ``shardkv.types``."""

@@ -1,1 +1,0 @@
-"""Paths of the lane for streams."""

@@ -1,0 +1,69 @@
+"""Every compiled handler answers an ordinary request itself: one that always declined would pass all comparisons."""
+
+import sys
+
+import pytest
+
+from tests.support.engine_client import EngineClient, FastPathClient
+
+from .handler_requests import REQUESTS, fill
+
+#: Their compiled versions replace the command's function instead of being handlers.
+LAUNCHERS = {"eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"}
+
+
+def command_of(kv, words):
+    table = kv.engine.commands.names.table
+    return table.get(f"{words[0]}|{words[1]}".lower() if words[1:] else "") or table[words[0].lower()]
+
+
+def calls_the_python_function(kv, words, may_fail=False):
+    code, calls = command_of(kv, words).run.__code__, []
+    sys.setprofile(lambda frame, event, _: calls.append(event) if frame.f_code is code else None)
+    try:
+        reply = kv.raw(*words)
+    finally:
+        sys.setprofile(None)
+    assert may_fail or not reply.startswith(b"-"), reply
+    return bool(calls)
+
+
+def test_every_path_has_a_request_here():
+    kv = FastPathClient()
+    assert {command_of(kv, words).name for words in REQUESTS} == kv.fast_path.handlers() | LAUNCHERS
+
+
+@pytest.mark.parametrize("words", REQUESTS, ids=lambda words: " ".join(map(str, words[:2])))
+def test_the_path_answers_without_the_python_function(words):
+    kv = FastPathClient()
+    if words[:2] == ["OBJECT", "FREQ"]:
+        kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+    fill(kv, large=any(str(word).startswith("large-") for word in words))
+    assert not calls_the_python_function(kv, words)
+
+
+@pytest.mark.parametrize(
+    ("state", "spared"),
+    [
+        ("CONFIG SET maxmemory 1", "LPOP list"),
+        ("CONFIG SET min-replicas-to-write 1", "ECHO a"),
+        ("CLIENT PAUSE 1000 WRITE", "ECHO a"),
+    ],
+)
+def test_a_state_that_refuses_some_commands_leaves_the_others_to_their_paths(state, spared):
+    kv = FastPathClient()
+    fill(kv, large=False)
+    kv(*state.split())
+    kv.engine.replication.downstream.check_min_replicas()
+    assert not calls_the_python_function(kv, ["GET", "text"])
+    assert not calls_the_python_function(kv, spared.split())
+    kv.pipeline(["SET", "text", "changed"])
+    assert kv.other()("GET", "text") == "hello"
+
+
+def test_without_the_fast_path_every_request_calls_its_python_function():
+    kv = EngineClient()
+    for words in REQUESTS:
+        kv.wait(1000)  # ends a wait
+        kv.raw("RESET")
+        assert calls_the_python_function(kv, words, may_fail=True), words

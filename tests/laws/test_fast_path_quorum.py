@@ -1,0 +1,151 @@
+"""The compiled rule for releasing replies, and its reading of acknowledgements, equal those that the simulator runs."""
+
+from __future__ import annotations
+
+from math import inf
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from shardkv.cluster.quorum.in_sync import AwaitCopies, Copy
+from shardkv.engine.fast_path.quorum import FastPathQuorum
+from shardkv.resp.parser import RequestParser
+from shardkv.resp.request_bytes import pack_request
+from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, Recipient
+from shardkv.state.replication.key_scopes import keys_in, revealed_by
+from tests.support.engine_client import EngineClient
+
+COPIES = [Copy(name, "1") for name in "abc"]
+small = st.integers(0, 6)
+orders = st.builds(
+    AwaitCopies,
+    st.none() | st.lists(st.sampled_from(COPIES), unique=True).map(tuple),
+    st.just(0),
+    st.just(inf) | st.integers(0, 30).map(float),
+    st.sampled_from(["", "", "", "no majority"]),
+    st.sampled_from([False, False, False, True]),
+)
+numbers = st.integers(0, 12).map(b"%d".__mod__) | st.sampled_from([b"", b"-1", b"007", b"1x", b"9" * 18, b"9" * 19])
+acks = st.builds(lambda offset, rest: pack_request((b"REPLCONF", b"ACK", offset, *rest)), numbers, st.one_of(
+    st.just(()), st.tuples(st.sampled_from([b"FACK", b"FACK", b"FACK", b"COPY"]), numbers)
+))  # fmt: skip
+inputs = st.builds(lambda parts, cut: b"".join(parts)[: cut or None], st.lists(acks, max_size=3), st.integers(-3, 0))
+
+
+def encoded(*lines):
+    """Up to three of these requests, encoded."""
+    chosen = st.lists(st.sampled_from(lines), min_size=1, max_size=3)
+    return chosen.map(lambda some: b"".join(pack_request(tuple(line.encode().split())) for line in some))
+
+
+writes = encoded(
+    *("SET a 1", "set b a", "MSET c a d b", "DEL b c", "ZUNIONSTORE d 1 c", "XGROUP CREATE a g 0", "JSON.SET b $ 1"),
+    *("SELECT 1", "MULTI", "PUBLISH a b", "REPLCONF GETACK *", "REPLCONF ACK 0", "FLUSHALL", "TS.ADD a 1 1", "UNKNOWN"),
+)
+requests = encoded(
+    *("GET a", "get b", "HGET c a", "MGET c d", "OBJECT ENCODING d", "SINTERCARD 2 a b", "GET", "PING", "CLIENT ID"),
+    *("SET a 1", "DBSIZE", "OBJECT", "OBJECT UNKNOWN a", "TS.GET a"),
+)
+steps = st.one_of(
+    st.tuples(st.just("order"), orders),
+    st.tuples(st.just("wait"), small | st.sampled_from([0.005, 0.019, 0.03])),
+    st.tuples(st.just("write"), writes),
+    st.tuples(st.just("reply"), st.tuples(st.integers(0, 2), requests)),
+    st.tuples(st.just("ack"), st.tuples(st.integers(0, 2), inputs)),
+)
+
+
+class Primary:
+    """An engine with three replicas."""
+
+    def __init__(self, compiled):
+        self.client = EngineClient()
+        self.engine = engine = self.client.engine
+        self.acks, self.now, self.sent = engine.replication.quorum_acks, 0.0, []
+        self.held = HeldReplies(self.acks)
+        self.fast_path = FastPathQuorum(engine, self.held) if compiled else None
+        engine.time.stopwatch = lambda: self.now
+        self.clients, self.replies = [Recipient() for _ in range(3)], 0
+        self.links = [engine.clients.open(address="10.0.0.1:1") for _ in COPIES]
+        for session, copy in zip(self.links, COPIES, strict=True):
+            replica = engine.replication.downstream.introduce(session)
+            replica.copy = tuple(copy)
+            engine.replication.primary.attach_online(replica, 0, 0)
+
+    def take(self, link, data, is_plain):
+        session = self.links[link]
+        if self.fast_path is not None and self.fast_path.take_acks(session, data, self.engine.time.now, self.now):
+            assert is_plain
+        elif is_plain:
+            self.engine.replication.acks.take(session, RequestParser().feed(data), 0)
+
+    def reply(self, number, data):
+        gate, client = self.fast_path or self.held, self.clients[number]
+        if self.fast_path is None:
+            keys = keys_in(RequestParser().feed(data), self.engine.commands.look_up, revealed_by)
+        else:
+            keys = self.fast_path.keys_revealed_by(data)
+        self.replies += 1
+        offset = gate.awaited_offset(client, keys, self.now)
+        if offset == AT_ONCE:
+            self.sent.append((number, self.replies))
+        else:
+            gate.keep(client, b"%d" % self.replies, offset, self.now)
+
+    def due(self):
+        if self.fast_path is None:
+            yield from self.held.due()
+            return
+        for replies in iter(self.fast_path.next_due, None):
+            for client, data in replies:
+                client.held -= len(data)
+                yield client, data
+
+    def step(self, what, value):
+        if what == "order":
+            self.held.abandoned_by(value, self.now, list)
+            self.acks.obey(value)
+        elif what == "write":
+            self.acks.wrote(self.acks.written + 1, value)
+        elif what == "wait":
+            self.now += value
+            self.acks.look(self.now)
+        elif what == "ack":
+            self.take(*value, is_plain=are_acknowledgements(value[1]))
+        else:
+            self.reply(*value)
+        self.sent += [(self.clients.index(client), int(data)) for client, data in self.due()]
+
+    def state(self):
+        replicas = [
+            (each.replica.acked, each.replica.aof_acked, each.replica.heard, each.commands) for each in self.links
+        ]
+        queue = [(offset, made, [data for _, data in replies]) for offset, made, replies in self.held.queue]
+        clients = [(client.held, client.awaits) for client in self.clients]
+        return self.sent, queue, clients, self.acks.released, self.acks.safe, self.acks._copies, replicas
+
+
+def are_acknowledgements(data):
+    parser = RequestParser()
+    requests = parser.feed(data)
+    return parser.settled and all(b"COPY" not in words and all(map(bytes.isdigit, words[2::2])) for words in requests)
+
+
+@given(st.lists(steps, max_size=40))
+def test_both_release_the_same_replies_at_the_same_moments_and_each_client_gets_its_own_in_order(history):
+    plain, compiled = Primary(compiled=False), Primary(compiled=True)
+    for step in [("order", AwaitCopies(tuple(COPIES[:2]), 0, inf)), *history]:
+        plain.step(*step)
+        compiled.step(*step)
+        assert compiled.state() == plain.state()
+    for client in range(3):
+        replies = [reply for number, reply in plain.sent if number == client]
+        assert replies == sorted(replies)
+
+
+def test_the_usual_acknowledgement_is_read_in_compiled_code():
+    primary = Primary(compiled=True)
+    primary.step("order", AwaitCopies((COPIES[0],), 1, inf))
+    data = pack_request((b"REPLCONF", b"ACK", b"7")) + pack_request((b"REPLCONF", b"ACK", b"9", b"FACK", b"7"))
+    assert primary.fast_path.take_acks(primary.links[0], data, 0, 0.0)
+    assert (primary.acks.safe, primary.links[0].replica.aof_acked) == (9, 7)
