@@ -263,7 +263,7 @@ class EngineHost:
             client = self.clients.get(session)
             if client is None:
                 continue
-            if session.blocked is not None or not engine.readiness.calm:
+            if session.blocked is not None or not engine.readiness.skips_checks:
                 self._timeouts.track(session)
             if session.out:
                 client.unread.append(b"".join(session.out))
@@ -295,7 +295,11 @@ class EngineHost:
 
     def _pass_time(self) -> None:
         engine, now = self.engine, self.clock.milliseconds
-        if now == self._passed_at == engine.time.now and engine.keys.memory.deadline is None and engine.readiness.calm:
+        if (
+            now == self._passed_at == engine.time.now
+            and engine.keys.memory.deadline is None
+            and engine.readiness.skips_checks
+        ):
             return
         deadline = engine.deadline
         if deadline is not None and now >= deadline:

@@ -38,7 +38,7 @@ class Promises:
                 # If they are two nodes, it is not known which of them has the promise.
                 self._by_shard[shard] = Promise("" if known else noted.leader, noted.term, until)
 
-    def objection(self, shard: str, node: NodeId, now: float) -> str:
+    def reason_to_refuse(self, shard: str, node: NodeId, now: float) -> str:
         """Why this node cannot back ``node`` now; empty if it can."""
         promise = self._by_shard.get(shard)
         if promise is None or promise.node == node or now >= promise.until:
@@ -47,7 +47,7 @@ class Promises:
 
     def give(self, shard: str, node: NodeId, epoch: int, now: float, seconds: float) -> None:
         """Promise to back a node. The caller must have checked that no other promise stands in the way."""
-        assert not self.objection(shard, node, now)
+        assert not self.reason_to_refuse(shard, node, now)
         earlier = self._by_shard.get(shard)
         self._by_shard[shard] = Promise(node, epoch, max(now + seconds, earlier.until if earlier else now))
 

@@ -133,7 +133,8 @@ class Command:
     roams: SharedField[bool] = False  #: keys it expires are propagated one by one, not in a transaction
     routed: bool = False  #: in a cluster, it may belong to another node
     pinned: bool = False  #: its keys have to be served here: it is neither forwarded nor part of a transaction
-    queueable: bool = False  #: in MULTI no gate can object to queueing it, for a plain client on a calm node
+    #: in MULTI no gate can object to queueing it, for a plain client on a node that skips checks
+    queueable: bool = False
 
     def __post_init__(self) -> None:
         words = 1 if self.parent is None else 2

@@ -1,7 +1,7 @@
 """The engine turns parsed requests into replies. It does no I/O and reads no clock.
 
 ``run`` takes a client's batch of requests and passes each to ``perform`` (``processor.py``). The requests of a *plain*
-session on a *calm* node go straight to ``state/dispatch.py``, because no gate could refuse them.
+session on a node that skips checks go straight to ``state/dispatch.py``, because no gate could refuse them.
 """
 
 from __future__ import annotations
@@ -138,10 +138,10 @@ class Engine:
                     at = self.replication.acks.take(session, requests, at)
             if at == end:
                 return
-            if session.plain and self.readiness.calm:
+            if session.plain and self.readiness.skips_checks:
                 at = self._run_ungated(session, requests, at)
                 continue
-            if session.queue is not None and self.readiness.calm:
+            if session.queue is not None and self.readiness.skips_checks:
                 at = self.clients.transactions.enqueue(session, requests, at)
                 if at == end:
                     continue
@@ -153,9 +153,10 @@ class Engine:
                 self.statistics.slot_counts.measure(self.perform, session, words)
 
     def _run_ungated(self, session: Session, requests: list[list[bytes]], at: int) -> int:
-        """Run requests from index ``at`` while the session stays plain and the node calm. Returns the next index."""
+        """Run requests from index ``at`` while the session stays plain and the node skips checks. Returns the next
+        index."""
         out, instruments = session.out, self.statistics.instruments
-        while at < len(requests) and session.plain and self.readiness.calm:
+        while at < len(requests) and session.plain and self.readiness.skips_checks:
             words = requests[at]
             at += 1
             command = self.commands.names.commands.get(words[0])

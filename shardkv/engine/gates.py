@@ -1,8 +1,8 @@
 """The checks before a command runs, in Redis's order (processCommand).
 
 A gate returns None to let a request pass, or else its answer: a ``ReplyError``, ``POSTPONED`` or ``QUEUED``. A *plain*
-session on a *calm* node is only routed. So a new gate's condition must also raise an ``Objection``, or be part
-of ``Session.refresh``.
+session on a node that skips checks is only routed. So a new gate's condition must also add a ``CheckReason``, or be
+part of ``Session.refresh``.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def check(ctx: Context, session: Session, command: Command, words: list[bytes]) 
     """None if a request may run; otherwise the answer of the first gate that stops it."""
     if not command.fewest <= len(words) <= command.most:
         return command.arity_error()
-    if session.plain and ctx.readiness.calm:
+    if session.plain and ctx.readiness.skips_checks:
         needs_route = ctx.sharding.routing and command.routed
         return ctx.commands.route(session, command, words) if needs_route else None
     for gate in gates_of(command):

@@ -247,7 +247,7 @@ class ModulesPort(Protocol):
 class DataPlane(Protocol):
     """The compiled fast path, which caches some of the state in C fields."""
 
-    calm: bool
+    skips_checks: bool
     pressed: bool  #: ``MemoryLimit.pressed``
     begun: int  #: ``BatchTime.horizon``
 

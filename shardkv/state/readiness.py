@@ -1,7 +1,7 @@
 """Whether the node can serve requests without checking them.
 
-A part that may have to refuse, delay or inspect requests raises an objection, and withdraws it afterwards. The node is
-*calm* while there is none, and then plain sessions skip the gates.
+A part that may have to refuse, delay or inspect requests adds a ``CheckReason``, and removes it afterwards. While there
+is no such reason, plain sessions skip the gates.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ READ_ONLY: Final = "READONLY You can't write against a read only replica."
 NO_REPLICAS: Final = "NOREPLICAS Not enough good replicas to write."
 
 
-class Objection(IntEnum):
+class CheckReason(IntEnum):
     """A reason why requests must pass the gates."""
 
     LOADING = auto()
@@ -44,31 +44,31 @@ class Objection(IntEnum):
     LOCKED_SHARD = auto()  #: one of them has locked all keys
 
 
-#: Objections that the fast path takes care of itself.
-_KEPT_BY_FAST_PATH: Final = frozenset({Objection.SLOT_STATS, Objection.LOCKED_KEYS, Objection.MAXMEMORY})
-#: Objections that concern only writes, on a primary. A pause may be one of them.
+#: Reasons for checks that the fast path takes care of itself.
+_KEPT_BY_FAST_PATH: Final = frozenset({CheckReason.SLOT_STATS, CheckReason.LOCKED_KEYS, CheckReason.MAXMEMORY})
+#: Reasons for checks that concern only writes, on a primary. A pause may be one of them.
 _AGAINST_WRITES: Final = frozenset(
-    {Objection.DISK_FAULT, Objection.MIN_REPLICAS, Objection.KEYS_IN_TRANSIT, Objection.PAUSED}
+    {CheckReason.DISK_FAULT, CheckReason.MIN_REPLICAS, CheckReason.KEYS_IN_TRANSIT, CheckReason.PAUSED}
 )
-#: Objections that do not affect reads on a replica.
+#: Reasons for checks that do not affect reads on a replica.
 _HARMLESS_TO_READS: Final = {
-    Objection.SLOT_STATS,
-    Objection.LOCKED_KEYS,
-    Objection.REPLICA,
-    Objection.MIN_REPLICAS,
-    Objection.NO_QUORUM,
-    Objection.LOCKED_SHARD,
+    CheckReason.SLOT_STATS,
+    CheckReason.LOCKED_KEYS,
+    CheckReason.REPLICA,
+    CheckReason.MIN_REPLICAS,
+    CheckReason.NO_QUORUM,
+    CheckReason.LOCKED_SHARD,
 }
 
 
 class Readiness:
-    """The current objections, and the node-wide conditions behind them."""
+    """The current reasons for checks, and the node-wide conditions behind them."""
 
     def __init__(self, config: Config, world: World) -> None:
         self._config = config
         self._world = world
-        self.objections: set[Objection] = set()
-        self.calm = True
+        self.check_reasons: set[CheckReason] = set()
+        self.skips_checks = True
         self.fast_path: DataPlane | None = None
         self.is_replica = False  #: this node is a replica
         self.loading = False
@@ -81,15 +81,15 @@ class Readiness:
         self.pausing = Pause()
         self.on_unpause: Callable[[], None] = lambda: None  #: called when the last pause ends
 
-    def object_if(self, objection: Objection, applies: bool) -> None:
-        """Raise an objection if it applies, and withdraw it otherwise."""
-        if applies == (objection in self.objections):
+    def require_checks(self, reason: CheckReason, applies: bool) -> None:
+        """Add a reason for checks if it applies, and remove it otherwise."""
+        if applies == (reason in self.check_reasons):
             return
-        self.objections ^= {objection}
-        self.calm = not self.objections
-        if objection is Objection.LOCKED_KEYS:
+        self.check_reasons ^= {reason}
+        self.skips_checks = not self.check_reasons
+        if reason is CheckReason.LOCKED_KEYS:
             return  # the fast path looks at the locks themselves
-        if objection is not Objection.MAXMEMORY or self.is_replica:
+        if reason is not CheckReason.MAXMEMORY or self.is_replica:
             self.update_fast_path()
         elif self.fast_path is not None:
             self.fast_path.pressed = applies  # a cache at its limit comes here after every few writes
@@ -102,44 +102,44 @@ class Readiness:
     @property
     def opens_fast_path(self) -> bool:
         """Whether the fast path may run requests without the gates."""
-        return self.objections <= _KEPT_BY_FAST_PATH
+        return self.check_reasons <= _KEPT_BY_FAST_PATH
 
     @property
     def refuses_only_writes(self) -> bool:
         """Whether the fast path may run every request but those that can write."""
-        others = self.objections - _KEPT_BY_FAST_PATH
+        others = self.check_reasons - _KEPT_BY_FAST_PATH
         return bool(others) and others <= _AGAINST_WRITES and (self.pausing.until is None or self.pausing.writes_only)
 
     @property
     def serves_replica_reads(self) -> bool:
         """Whether this is a replica on which no gate could refuse a read."""
-        return self.is_replica and self.objections <= _HARMLESS_TO_READS
+        return self.is_replica and self.check_reasons <= _HARMLESS_TO_READS
 
     @property
-    def calm_but_busy(self) -> bool:
-        """Whether the only objection is a script that has exceeded its time limit."""
-        return self.objections - {Objection.MAXMEMORY} == {Objection.BUSY_SCRIPT}
+    def checks_only_for_busy(self) -> bool:
+        """Whether the only reason for checks is a script that has exceeded its time limit."""
+        return self.check_reasons - {CheckReason.MAXMEMORY} == {CheckReason.BUSY_SCRIPT}
 
     def set_loading(self, progress: LoadProgress | None) -> None:
         """Start loading, or finish it with None."""
         self.progress = progress
         self.loading = progress is not None
-        self.object_if(Objection.LOADING, self.loading)
+        self.require_checks(CheckReason.LOADING, self.loading)
 
     def set_replica(self, is_replica: bool) -> None:
         """Become a replica or a primary."""
         self.is_replica = is_replica
-        self.object_if(Objection.REPLICA, is_replica)
+        self.require_checks(CheckReason.REPLICA, is_replica)
 
     def set_busy(self, error: ReplyError | None) -> None:
         """Refuse other clients with this error while a script runs; None ends that."""
         self.busy = error
-        self.object_if(Objection.BUSY_SCRIPT, error is not None)
+        self.require_checks(CheckReason.BUSY_SCRIPT, error is not None)
 
     def check_disk(self) -> None:
         """Call after a snapshot or an AOF write has failed or recovered."""
         self.disk_fault = self.snapshots.refusal(self._config) or self.aof.refusal
-        self.object_if(Objection.DISK_FAULT, self.disk_fault is not None)
+        self.require_checks(CheckReason.DISK_FAULT, self.disk_fault is not None)
 
     def write_refusal(self) -> ReplyError | None:
         """The error for a write by a script or stepped command that passed the gates earlier, or None."""
@@ -152,14 +152,14 @@ class Readiness:
     @property
     def lacks_replicas(self) -> bool:
         """Whether this is a primary with fewer good replicas than ``min-replicas-to-write``."""
-        return Objection.MIN_REPLICAS in self.objections and not self.is_replica
+        return CheckReason.MIN_REPLICAS in self.check_reasons and not self.is_replica
 
     # ---- pauses
 
     def pause(self, until: int, writes_only: bool, reason: Reason = Reason.CLIENT) -> None:
         """Postpone commands until a time. A longer or stricter pause stays in force."""
         self.pausing.begin(until, writes_only, reason)
-        self.object_if(Objection.PAUSED, True)
+        self.require_checks(CheckReason.PAUSED, True)
         self.update_fast_path()  # the pause may have become stricter
 
     def unpause(self, reason: Reason = Reason.CLIENT) -> None:
@@ -172,7 +172,7 @@ class Readiness:
             self._release(self.pausing.time_out(now))
 
     def _release(self, sessions: list[Session]) -> None:
-        self.object_if(Objection.PAUSED, self.pausing.until is not None)
+        self.require_checks(CheckReason.PAUSED, self.pausing.until is not None)
         self.update_fast_path()
         for session in sessions:
             self._world.wake(session)

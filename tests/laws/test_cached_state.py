@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from shardkv.engine.fast_path import make_fast_path
-from shardkv.state.readiness import Objection
+from shardkv.state.readiness import CheckReason
 from tests.support import wire
 from tests.support.engine_client import EngineClient
 
@@ -46,7 +46,8 @@ _BLANKS = {0: "\n", 1: " "}  #: inside a word
 
 
 def history(seed: int) -> Iterator[tuple[int, str]]:
-    """Requests, each with the number of its client. Only a few switches are used, so that the node is often calm."""
+    """Requests, each with the number of its client. Only a few switches are used, so that the node often skips
+    checks."""
     rng = Random(seed)
     switches = rng.sample(SWITCHES, 5)
     for _ in range(300):
@@ -59,7 +60,7 @@ def transcript(seed: int, way: str) -> Iterator[object]:
     clients, stream = [kv, kv.other(), kv.other()], kv.propagated()
     clients[2].send("PSUBSCRIBE", "*")
     fast_path = make_fast_path(kv.engine, None, lambda: 0.0) if way == "fast_path" else None
-    kv.engine.readiness.object_if(Objection.NO_QUORUM, way == "gates")  # without a cluster it refuses nothing
+    kv.engine.readiness.require_checks(CheckReason.NO_QUORUM, way == "gates")  # without a cluster it refuses nothing
     for number, request in history(seed):
         client, words = clients[number], [word.translate(_BLANKS).encode() for word in request.split()]
         if fast_path is None or fast_path.feed(client.session, wire.request(*words)):

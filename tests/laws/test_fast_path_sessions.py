@@ -94,7 +94,7 @@ def test_commands_renamed_to_unusual_names_find_their_keys() -> None:
 def test_a_path_enters_the_slow_log_if_its_threshold_is_low() -> None:
     kv = FastPathClient()
     kv("CONFIG", "SET", "slowlog-log-slower-than", 100)
-    assert kv.engine.readiness.calm
+    assert kv.engine.readiness.skips_checks
     kv("SET", "a", 1)
     assert kv("SLOWLOG", "LEN") == 0
     kv.engine.time.stopwatch = map((0.0002).__mul__, count(1000)).__next__

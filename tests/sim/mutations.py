@@ -59,7 +59,7 @@ def let_anybody_lead(patch: pytest.MonkeyPatch) -> None:
     """A copy leads that is not in the set."""
     for module in (durability, comparison):
         patch.setattr(module, "is_member", lambda core: True)
-    patch.setattr(election, "objection", lambda *_: "")
+    patch.setattr(election, "reason_to_refuse", lambda *_: "")
     refusal = durability._refusal
     patch.setattr(durability, "_refusal", lambda *told: "" if "not in sync" in refusal(*told) else refusal(*told))
 

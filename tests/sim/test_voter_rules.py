@@ -255,7 +255,7 @@ def disable(module, name, result):
 
 
 RULES = {
-    forced_failover_beside_a_live_primary: disable(Promises, "objection", ""),
+    forced_failover_beside_a_live_primary: disable(Promises, "reason_to_refuse", ""),
     voters_restart_during_a_lease: forget_promises_at_restart,
     replaced_primary_meets_a_voter_whose_view_is_old: disable(leases, "_is_outdated", False),
     primary_returns_before_the_vote: disable(election, "_backs_another", ""),

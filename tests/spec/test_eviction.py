@@ -427,7 +427,7 @@ def test_keys_that_are_there_when_the_policy_is_set_are_stamped_step_by_step(
     assert all(kv.db.values[key_slot(key)].stamp(key) for key in kv.db)
 
 
-def test_a_limit_raises_no_objection_before_all_keys_have_stamps_and_holds_afterwards(kv, monkeypatch):
+def test_a_limit_requires_no_checks_before_all_keys_have_stamps_and_holds_afterwards(kv, monkeypatch):
     monkeypatch.setattr(maxmemory, "FIRST_STAMPS", 0)
     monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 0)  # one slot a step
     fill(kv, 500)

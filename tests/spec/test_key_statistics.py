@@ -14,7 +14,7 @@ def test_hotkeys_counts_each_request_once_until_its_duration_ends() -> None:
     kv.pipeline(*[("SET", "a", 1)] * 20, ("MULTI",), ("SET", "b", 1), ("EXEC",), ("GET", "c"))
     kv.wait(1500)
     kv.pipeline(("SET", "a", 1))
-    assert kv.engine.readiness.calm
+    assert kv.engine.readiness.skips_checks
     (found,) = kv("HOTKEYS", "GET")
     assert found["by-net-bytes"] == ["a", 20 * 32, "b", 32]
     assert (found["by-cpu-time-us"][0], found["tracking-active"], found["collection-duration-ms"]) == ("a", 0, 1000)

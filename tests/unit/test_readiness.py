@@ -1,4 +1,4 @@
-"""Each part raises and withdraws its own objection, and the node is calm while there is none."""
+"""Each part adds and removes its own reason for checks, and the node skips them while there is none."""
 
 from __future__ import annotations
 
@@ -6,32 +6,32 @@ from itertools import permutations
 
 import pytest
 
-from shardkv.state.readiness import Objection
+from shardkv.state.readiness import CheckReason
 from tests.support.engine_client import EngineClient
 
-#: The requests that raise and withdraw each objection.
+#: The requests that add and remove each reason for checks.
 CAUSES = {
-    Objection.PAUSED: ("CLIENT PAUSE 1000 WRITE", "CLIENT UNPAUSE"),
-    Objection.MONITORED: ("MONITOR", "RESET"),
-    Objection.INSTRUMENTED: ("CONFIG SET slowlog-log-slower-than 0", "CONFIG SET slowlog-log-slower-than 10000"),
-    Objection.MAXMEMORY: ("CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"),
-    Objection.REPLICA: ("REPLICAOF primary.invalid 1", "REPLICAOF NO ONE"),
+    CheckReason.PAUSED: ("CLIENT PAUSE 1000 WRITE", "CLIENT UNPAUSE"),
+    CheckReason.MONITORED: ("MONITOR", "RESET"),
+    CheckReason.INSTRUMENTED: ("CONFIG SET slowlog-log-slower-than 0", "CONFIG SET slowlog-log-slower-than 10000"),
+    CheckReason.MAXMEMORY: ("CONFIG SET maxmemory 1", "CONFIG SET maxmemory 0"),
+    CheckReason.REPLICA: ("REPLICAOF primary.invalid 1", "REPLICAOF NO ONE"),
 }
 
 
-@pytest.mark.parametrize(("first", "second"), list(permutations(CAUSES, 2)), ids=lambda objection: objection.name)
-def test_withdrawing_one_objection_leaves_the_other(first: Objection, second: Objection) -> None:
+@pytest.mark.parametrize(("first", "second"), list(permutations(CAUSES, 2)), ids=lambda reason: reason.name)
+def test_removing_one_reason_leaves_the_other(first: CheckReason, second: CheckReason) -> None:
     kv = EngineClient()
     kv("CONFIG", "SET", "replica-ignore-maxmemory", "no")
     readiness, clients = kv.engine.readiness, {first: kv.other(), second: kv.other()}
-    for objection, step, left in (
+    for reason, step, left in (
         (first, 0, {first}),
         (second, 0, {first, second}),
         (first, 1, {second}),
         (second, 1, set()),
     ):
-        clients[objection].send(*CAUSES[objection][step].split())
-        assert (readiness.objections, readiness.calm) == (left, not left)
+        clients[reason].send(*CAUSES[reason][step].split())
+        assert (readiness.check_reasons, readiness.skips_checks) == (left, not left)
 
 
 def test_a_stale_replica_stops_objecting_when_it_is_promoted() -> None:
@@ -39,9 +39,9 @@ def test_a_stale_replica_stops_objecting_when_it_is_promoted() -> None:
     kv("REPLICAOF", "primary.invalid", 1)
     assert kv.engine.readiness.serves_replica_reads
     kv("CONFIG", "SET", "replica-serve-stale-data", "no")
-    assert kv.engine.readiness.objections == {Objection.REPLICA, Objection.STALE}
+    assert kv.engine.readiness.check_reasons == {CheckReason.REPLICA, CheckReason.STALE}
     kv("REPLICAOF", "NO", "ONE")
-    assert kv.engine.readiness.calm
+    assert kv.engine.readiness.skips_checks
 
 
 @pytest.mark.parametrize("request_", ["WATCH a", "BLPOP a 0", "CLIENT TRACKING ON"])

@@ -415,7 +415,7 @@ class SlotJobs:
         if view.me.is_replica or job.slots & ~view.me.slots:
             raise JobFault("The slots are no longer this node's")
 
-    async def _await_calm(self, job: SlotJob) -> None:
+    async def _await_quiet(self, job: SlotJob) -> None:
         """Wait until the slots have no locks, while new ones wait, and until no replica may be taking them over."""
         readiness, locks, claim = self._engine.readiness, self._engine.sharding.locks, Claim({}, job.slots)
         until = trio.current_time() + ANSWER_SECONDS
@@ -440,7 +440,7 @@ class SlotJobs:
     async def _hand_over(self, job: SlotJob, target: _Peer) -> None:
         """Pause writes, send the last changes and transfer ownership."""
         engine, slots = self._engine, slots_of(job.slots)
-        await self._await_calm(job)
+        await self._await_quiet(job)
         self._still_mine(job)
         began = trio.current_time()
         job.advance("failover-paused")

@@ -238,7 +238,7 @@ class Handshake:
         self._theirs = theirs
         mine, acceptor = self._mine_packed, self._role is Role.ACCEPTOR
         reply = frame(mine) if acceptor else b""
-        why = self._objection(theirs)
+        why = self._reason_to_refuse(theirs)
         if why is not None:
             self.fault = why[0]
             return reply + _refusal(why[1])
@@ -252,7 +252,7 @@ class Handshake:
             reply += frame(SETUP.pack(Proofs(tuple(self._derive(key, "proof", self._role) for key in self._passwords))))
         return reply
 
-    def _objection(self, theirs: Hello) -> tuple[str, str] | None:
+    def _reason_to_refuse(self, theirs: Hello) -> tuple[str, str] | None:
         """Why this Hello is refused, as texts for the local and the peer's log. None if it is accepted."""
         mine = self._mine
         if len(theirs.nonce) != NONCE_SIZE or theirs.nonce == mine.nonce or len(theirs.capabilities) > CAPABILITIES_MAX:

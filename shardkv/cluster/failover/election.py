@@ -33,7 +33,7 @@ from ..effects import Follow
 from ..gossip import ping_without_gossip
 from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
 from ..peers import Peer
-from ..quorum.durability import evidence, guarding_set, may_stand, objection
+from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
 from ..slot_claims import announce
 from ..voters.ballots import ballot_refusal, cast_vote
 from .state import Candidacy
@@ -309,11 +309,11 @@ def _refusal(core: Core, candidate: NodeId, header: Header, forced: bool) -> str
     for owner in view.nodes.values():
         if owner.slots & claimed and owner.config_epoch > header.config_epoch:
             return f"it claims slots that {owner.id} has under a greater epoch"
-    return objection(core, node)
+    return reason_to_refuse(core, node)
 
 
 def _backs_another(core: Core, primary: Node, candidate: NodeId) -> str:
-    return core.promises.objection(primary.shard_id, candidate, core.now)
+    return core.promises.reason_to_refuse(primary.shard_id, candidate, core.now)
 
 
 def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:

@@ -81,7 +81,7 @@ def may_stand(core: Core) -> bool:
     return core.now < core.election.called_until and core.view.in_sync[core.view.me.shard_id].names(core.view.myself)
 
 
-def objection(core: Core, candidate: Node) -> str:
+def reason_to_refuse(core: Core, candidate: Node) -> str:
     """Why a replica could not lead its shard and so should not be elected; empty if no reason is known."""
     primary = core.view.nodes.get(candidate.primary or "", candidate)
     noted = core.view.in_sync.get(primary.shard_id)
@@ -128,7 +128,7 @@ def _note(core: Core, shard: str, leader: NodeId, request: SyncRequest) -> bool:
     noted = core.view.in_sync.get(shard) or InSync(*ballot)
     if request.number:
         since = (*ballot, request.number)
-        if ballot < noted.ballot or since < noted.since or core.promises.objection(shard, leader, core.now):
+        if ballot < noted.ballot or since < noted.since or core.promises.reason_to_refuse(shard, leader, core.now):
             return False
         core.view = core.view.noting(shard, InSync(*ballot, request.copies, since))
         core.back(shard, leader, request.header.config_epoch, request.lease)
@@ -149,7 +149,7 @@ def _refusal(core: Core, shard: str, noted: InSync, leader: NodeId, request: Syn
     fit = request.copies == noted.copies or any(copy in noted.copies for copy in request.copies if copy.node == leader)
     if not fit and not request.forced:
         return f"its copy is not in sync as of epoch {noted.since[0]}, change {noted.since[2]}"
-    return core.promises.objection(shard, leader, core.now)
+    return core.promises.reason_to_refuse(shard, leader, core.now)
 
 
 def learn(core: Core, shard: str, known: InSync) -> None:

@@ -122,7 +122,7 @@ def _grant(core: Core, primary: Node, epoch: int, seconds: float) -> bool:
     """Record a lease for this node, unless another one is backed or has replaced it."""
     shard = primary.shard_id
     holder = core.view.holders.get(shard)
-    if not primary.owns_slots or core.promises.objection(shard, primary.id, core.now):
+    if not primary.owns_slots or core.promises.reason_to_refuse(shard, primary.id, core.now):
         return False
     if holder is not None and holder.node != primary.id and _is_outdated(holder, epoch):
         return False

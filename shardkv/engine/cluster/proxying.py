@@ -102,9 +102,9 @@ class Proxying:
         if way is Way.HERE or way is Way.REDIRECT:
             return routes.admit(session, command, words) if refusal is POSTPONED else refusal
         for gate in (in_subscriber_mode, not_from_replicas, not_monitoring, not_paused):
-            objection = gate(ctx, session, command, words)
-            if objection is not None:
-                return objection
+            reason_to_refuse = gate(ctx, session, command, words)
+            if reason_to_refuse is not None:
+                return reason_to_refuse
         try:
             return self._take(way, session, command, words, None if refusal is POSTPONED else refusal)
         except ReplyError as error:
@@ -249,7 +249,7 @@ class Proxying:
                 break
             command = ctx.commands.look_up(words)
             slot = self._only_slot(command, words)
-            if command is None or slot < 0 or not ctx.readiness.calm:
+            if command is None or slot < 0 or not ctx.readiness.skips_checks:
                 break
             if groups and ordered and slot not in groups:
                 break

@@ -59,7 +59,7 @@ ctypedef int (*Forward)(FastPath fast_path, Turn *turn, Request *request) except
 cdef class FastPath(Keyspace):
     # ---- the engine
     cdef Ahead ahead
-    cdef public bint calm
+    cdef public bint skips_checks
     cdef bint refuses_writes  #: ``Readiness.refuses_only_writes``
     cdef object readable_slots  #: ``ReplicaReads.slots_for`` while this is a replica that may serve reads, else None
     cdef public long long begun  #: the time of the engine's batch; 0 while it applies a primary's stream or an AOF

@@ -6,7 +6,7 @@ from ...state.session import Session
 from ..engine import Engine
 
 class FastPath:
-    calm: bool
+    skips_checks: bool
     pressed: bool
     begun: int
     def __init__(self, engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> None: ...

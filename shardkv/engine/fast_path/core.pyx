@@ -246,7 +246,7 @@ cdef class FastPath(Keyspace):
     def configure(self):
         """Copy the engine's current state and options."""
         engine = self.engine
-        self.calm, self.refuses_writes = engine.readiness.opens_fast_path, engine.readiness.refuses_only_writes
+        self.skips_checks, self.refuses_writes = engine.readiness.opens_fast_path, engine.readiness.refuses_only_writes
         self.pressed = engine.keys.memory.pressed
         self.readable_slots = engine.sharding.replica_reads.slots_for if engine.sharding.replica_reads.open else None
         self.routing = engine.sharding.routing
@@ -433,7 +433,7 @@ cdef class FastPath(Keyspace):
     cpdef bint accepts(self, object session) noexcept:
         """Whether the fast path can run any of this session's requests now."""
         if field_get(<PyObject *>session, SESSION.on_fast_path) == Py_True:
-            return self.calm or self.refuses_writes or self.readable_slots is not None
+            return self.skips_checks or self.refuses_writes or self.readable_slots is not None
         return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
 
     cdef int route_for(self, PyObject *session) except -1:
@@ -467,7 +467,7 @@ cdef class FastPath(Keyspace):
                 self.gated = NOT_A_READ
             if self.refuses_writes:
                 self.gated |= MAY_WRITE
-            elif not self.calm:
+            elif not self.skips_checks:
                 if self.readable_slots is not None:
                     slots = self.readable_slots(<object>session)
                 if slots is None:
@@ -491,7 +491,7 @@ cdef class FastPath(Keyspace):
     cdef bint queueing(self, PyObject *session) noexcept:
         """Whether a client is in MULTI, and no gate could reject what it queues."""
         return (
-            self.calm
+            self.skips_checks
             and field_get(session, SESSION.queue) != Py_None
             and field_get(session, SESSION.queues_on_fast_path) == Py_True
             and field_get(session, SESSION.queue_broken) != Py_True

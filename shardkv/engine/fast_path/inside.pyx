@@ -96,14 +96,14 @@ cdef class FastPathNestedCalls:
             self.fast_path.flush_propagation()
         self.fast_path.stale = True
         turn.session = <PyObject *>session
-        cdef bint calm = self.fast_path.calm
-        if not calm and self.run is not None:
-            self.fast_path.calm = self.engine.readiness.calm_but_busy  # BUSY is for the other clients
+        cdef bint skips_checks = self.fast_path.skips_checks
+        if not skips_checks and self.run is not None:
+            self.fast_path.skips_checks = self.engine.readiness.checks_only_for_busy  # BUSY is for the other clients
         self.fast_path.keeps_keys = True
         try:
             self.call.stale = not self.fast_path.enter(&turn)
         finally:
-            self.fast_path.calm, self.fast_path.keeps_keys = calm, False
+            self.fast_path.skips_checks, self.fast_path.keeps_keys = skips_checks, False
         return not self.call.stale
 
     cdef int answer(self, Word *words, int count, bint resp3) except -1:

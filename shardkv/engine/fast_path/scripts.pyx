@@ -185,8 +185,8 @@ cdef tuple results_above(lua_State *L, int base):
 
 @cython.final
 cdef class Launcher:
-    """The function of one script command, for sessions of the fast path on a calm or full node. Errors are left to
-    ``plain``."""
+    """The function of one script command, for sessions of the fast path on a skips_checks or full node. Errors are left
+    to ``plain``."""
 
     cdef FastPath fast_path
     cdef Source source
@@ -226,7 +226,7 @@ cdef class Launcher:
         launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
         if (
             not launch.handle
-            or not (self.readiness.calm or (self.fast_path.full and self.fast_path.calm and self.fast_path.slot_counts is None and not self.fast_path.routing))
+            or not (self.readiness.skips_checks or (self.fast_path.full and self.fast_path.skips_checks and self.fast_path.slot_counts is None and not self.fast_path.routing))
             or self.readiness.is_replica
             or field(session, SCRIPT_DEBUG)
             or (flags & NO_CLUSTER and self.fast_path.clustered)
@@ -250,7 +250,7 @@ cdef class Launcher:
             field_set(<PyObject *>ctx, SCRIPT_RESP3, None)
             self.inside.journal = None
             self.inside.end()
-            if not self.fast_path.calm:
+            if not self.fast_path.skips_checks:
                 self.scripts.overtime.end()
             self.fast_path.propagation.restore_audience()
             if field(field(ctx, DB), INDEX) is not selected:

@@ -65,7 +65,7 @@ class Transactions:
         self._sharding.unwatch(session)
 
     def enqueue(self, session: Session, requests: list[list[bytes]], at: int) -> int:
-        """On a calm node, queue requests from index ``at`` that need no gates. Returns the next index."""
+        """On a node that skips checks, queue requests from index ``at`` that need no gates. Returns the next index."""
         queue = session.queue
         if queue is None or session.queue_broken or session.watch_broken:
             return at

@@ -1,8 +1,8 @@
 """Enforces ``maxmemory``.
 
 The memory of all keys is always counted (``keyspace/table/tally_pure.py``), and ``footprint.py`` adds the rest. LRU and
-LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit raises an objection, so ``relieve``
-evicts keys before the next request. If it cannot, only the requests that need memory leave the fast path.
+LFU policies record accesses (``keyspace/key_usage.py``). Exceeding the limit makes requests pass the gates, so
+``relieve`` evicts keys before the next request. If it cannot, only the requests that need memory leave the fast path.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from ...keyspace.key_usage import Frequency, Modification, Recency, Usage
 from ...keyspace.lazy_free import allowance
 from ..batch_time import BatchTime
 from ..observers.interests import Interest, Interests
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from .databases import Databases
 from .eviction import Evicting
 from .footprint import Footprint
@@ -170,7 +170,7 @@ class MemoryLimit:
         """Have the next request pass the gates."""
         if not self.pressed:
             self.pressed = True
-            self._readiness.object_if(Objection.MAXMEMORY, True)
+            self._readiness.require_checks(CheckReason.MAXMEMORY, True)
 
     # ---- eviction
 
@@ -218,7 +218,7 @@ class MemoryLimit:
         if self._exceeded_since is not None:
             self._exceeded_seconds += self._time.stopwatch() - self._exceeded_since
             self._exceeded_since = None
-        self._readiness.object_if(Objection.MAXMEMORY, False)
+        self._readiness.require_checks(CheckReason.MAXMEMORY, False)
 
     # ---- time
 

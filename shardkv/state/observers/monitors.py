@@ -10,7 +10,7 @@ from ...declaration.spec import Command
 from ...observation.monitor_line import line
 from ..batch_time import BatchTime
 from ..call import Call
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..session import STEPS, Session
 from .push_messages import Messages
 
@@ -30,14 +30,14 @@ class Monitors:
         session.monitoring = True
         session.refresh()
         self.sessions[session.id] = session
-        self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
+        self._readiness.require_checks(CheckReason.MONITORED, bool(self.sessions))
 
     def remove(self, session: Session) -> None:
         """Stop sending requests to a client."""
         if self.sessions.pop(session.id, None) is not None:
             session.monitoring = False
             session.refresh()
-            self._readiness.object_if(Objection.MONITORED, bool(self.sessions))
+            self._readiness.require_checks(CheckReason.MONITORED, bool(self.sessions))
 
     def show(self, session: Session, command: Command, words: Sequence[bytes], *, leaves: bool = False) -> None:
         """Send a request to the monitors, unless it is an administrative command. Those of the endpoint port see one

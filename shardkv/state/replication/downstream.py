@@ -20,7 +20,7 @@ from ..batch_time import BatchTime
 from ..client_pause import FOREVER, Reason
 from ..clients.sessions import Sessions
 from ..command_lookup import Names
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..session import Session
 from ..sharding.sharding import Sharding
 from ..statistics.stats import Stats
@@ -146,7 +146,7 @@ class Downstream:
         config = self._config
         wanted = config.min_replicas_to_write if config.min_replicas_max_lag else 0
         enough = not wanted or self.good_replicas() >= wanted
-        self._readiness.object_if(Objection.MIN_REPLICAS, not enough)
+        self._readiness.require_checks(CheckReason.MIN_REPLICAS, not enough)
 
     def good_replicas(self) -> int:
         """With quorum durability, how many replicas have every acknowledged write; otherwise, how many lag little."""
@@ -161,7 +161,7 @@ class Downstream:
         self.quorum_acks.obey(order)
         if order.copies and order.copies != before.copies:
             self.ask()
-        self._readiness.object_if(Objection.NO_QUORUM, bool(order.refusal))
+        self._readiness.require_checks(CheckReason.NO_QUORUM, bool(order.refusal))
         self.check_min_replicas()
         if order.gathering and not before.gathering:
             self._readiness.pause(FOREVER, True, Reason.REPLICAS)

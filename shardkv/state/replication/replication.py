@@ -28,7 +28,7 @@ from ..clients.clients import Clients
 from ..clients.sessions import Sessions
 from ..keys.keys import Keys
 from ..observers.blocking import BlockedClients
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..session import Session
 from ..sharding.sharding import Sharding
 from ..statistics.stats import Stats
@@ -107,7 +107,7 @@ class Replication:
 
     def configure(self) -> None:
         """Call after the role, the link's state or ``replica-serve-stale-data`` has changed."""
-        self._readiness.object_if(Objection.STALE, self.stale and not self._config.replica_serve_stale_data)
+        self._readiness.require_checks(CheckReason.STALE, self.stale and not self._config.replica_serve_stale_data)
         self._keys.memory.configure()
 
     def _unpaused(self) -> None:

@@ -53,7 +53,7 @@ class ScriptChecks:
         self._routes = routes
         self._replication = replication
         self.everything_allowed = False  #: DEBUG SET-DISABLE-DENY-SCRIPTS
-        #: enough for a plain session on a calm node
+        #: enough for a plain session on a node that skips checks
         self.minimal: tuple[Check, ...] = (self.allowed_here, self.read_only)
         self.all: tuple[Check, ...] = (
             self.allowed_here,
@@ -97,7 +97,7 @@ class ScriptChecks:
 
     def gated(self, run: Running, command: Command, words: list[bytes]) -> ReplyError | None:
         """Refuse a write on a read-only replica, after a disk error or with too few replicas."""
-        if self._readiness.calm or not command.is_write or run.session.is_primary:
+        if self._readiness.skips_checks or not command.is_write or run.session.is_primary:
             return None
         return self._readiness.write_refusal()
 

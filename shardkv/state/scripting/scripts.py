@@ -266,9 +266,9 @@ class Scripts:
             run.slot = key_slot(run.words[3])
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
-        calm = session.on_fast_path and not session.readonly and self._readiness.calm
+        skips_checks = session.on_fast_path and not session.readonly and self._readiness.skips_checks
         routed = self._sharding.routes(session)
-        run.free = calm and not routed and not session.restricted
+        run.free = skips_checks and not routed and not session.restricted
         run.direct = session.on_fast_path and run.journal is None and (not routed or bool(run.flags & _ANY_SLOT))
         run.starved = self._memory.starved and not session.is_primary and not run.flags & ScriptFlags.ALLOW_OOM
         ctx.effects = []

@@ -17,7 +17,7 @@ from typing import Final
 
 from ...extensions import SharedField
 from ...keyspace.slots import key_slot
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..session import Session
 from ..world import World
 
@@ -139,9 +139,9 @@ class Locks:
         self.changed = True
 
     def publish(self) -> None:
-        """Raise or withdraw the objections. Call it before the next request runs."""
-        self._readiness.object_if(Objection.LOCKED_KEYS, bool(self.holds or self.keys))
-        self._readiness.object_if(Objection.LOCKED_SHARD, self.whole is not None)
+        """Add or remove the reasons for checks. Call it before the next request runs."""
+        self._readiness.require_checks(CheckReason.LOCKED_KEYS, bool(self.holds or self.keys))
+        self._readiness.require_checks(CheckReason.LOCKED_SHARD, self.whole is not None)
 
     # ---- queries
 

@@ -1,6 +1,6 @@
 """Which reads a replica may serve without the gates.
 
-A replica is never *calm*, because a gate has to refuse writes. While it holds its primary's data and may serve them,
+A replica never skips checks, because a gate has to refuse writes. While it holds its primary's data and may serve them,
 the fast path answers its reads. In a cluster that applies to the replica port, and after READONLY to the shard's slots.
 """
 

@@ -96,7 +96,8 @@ class Routes:
         return POSTPONED if self.writes_migrating(session, command, words) else None
 
     def queues_anywhere(self, session: Session, command: Command) -> bool:
-        """Whether a calm node may queue a command whatever its keys are, since its EXEC may span shards."""
+        """Whether a node that skips checks may queue a command whatever its keys are, since its EXEC may span
+        shards."""
         ordinary = (
             command.first == 1 and command.queueable and not command.pinned and command.reach is not Reach.ONE_SLOT
         )

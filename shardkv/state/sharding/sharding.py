@@ -13,7 +13,7 @@ from ...keyspace.slots import SLOT_COUNT, key_slot
 from ..batch_time import BatchTime
 from ..mode import Mode
 from ..ports import ClusterPort, ForwarderPort, TransactionsPort
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..scripting.running import Journal
 from ..session import Session
 from ..world import World
@@ -74,7 +74,7 @@ class Sharding:
     def configure(self) -> None:
         """Call after the node has joined a cluster, or a migration has started or ended."""
         self.replica_reads.clustered = self.cluster is not None
-        self._readiness.object_if(Objection.KEYS_IN_TRANSIT, self.migrating_keys.guarded)
+        self._readiness.require_checks(CheckReason.KEYS_IN_TRANSIT, self.migrating_keys.guarded)
         routing = self.cluster is not None or bool(self.migrating_keys)
         whole = self._serves_all and not self._moves_slots and not self.migrating_keys
         split = self.whole and not whole
@@ -127,7 +127,7 @@ class Sharding:
     @property
     def monitored(self) -> bool:
         """Whether this node has a MONITOR client."""
-        return Objection.MONITORED in self._readiness.objections
+        return CheckReason.MONITORED in self._readiness.check_reasons
 
     def can_ask_primary(self, session: Session) -> bool:
         """Whether this is a replica in a cluster that is up, and the client has not come by the replica port."""
@@ -167,9 +167,9 @@ class Sharding:
         return is_free and self.served[key_slot(words[3])] == 1 and sum(map(len, words)) < _TAKEN_OVER_BYTES_MAX
 
     @property
-    def calm(self) -> bool:
+    def skips_checks(self) -> bool:
         """See ``Readiness``."""
-        return self._readiness.calm
+        return self._readiness.skips_checks
 
     def gave_map(self, session: Session) -> None:
         """A client has fetched the slot map, so it probably routes its own requests."""

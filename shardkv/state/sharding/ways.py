@@ -111,7 +111,12 @@ def way_of(
 def _begins_here(sharding: Sharding, store: ScriptStore, session: Session, command: Command, words: Words) -> bool:
     """Whether a script runs as an ordinary one until it needs a transaction."""
     script = _script_of(store, command, words) if command.runs_script else None
-    return script is not None and script.settled is True and sharding.calm and sharding.could_take_over(session, words)
+    return (
+        script is not None
+        and script.settled is True
+        and sharding.skips_checks
+        and sharding.could_take_over(session, words)
+    )
 
 
 def _way_on_endpoint(session: Session, command: Command) -> Way:

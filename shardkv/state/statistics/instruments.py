@@ -2,7 +2,8 @@
 
 On the hot path they cost two comparisons: the duration with ``slow``, and the reply's size with ``large_reply``. The
 fast path times short commands in groups, unless a threshold is below ``EXACT_SECONDS``; one below ``ALONE_SECONDS``
-raises an objection. A large request takes several reads, and its client is not plain until it is complete (``expect``).
+raises a reason for checks. A large request takes several reads, and its client is not plain until it is complete
+(``expect``).
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ from ...resp.sizes import request_size
 from ..batch_time import BatchTime
 from ..call import Call
 from ..command_lookup import Names
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..session import Blocked, Session
 from ..world import World
 from .hot_key_tracker import HotKeyTracker
@@ -123,7 +124,7 @@ class Instruments:
         self.tracks = config.latency_tracking
         if self.hot_keys.active:
             self.slow = self.large_reply = 0.0
-        self._readiness.object_if(Objection.INSTRUMENTED, self.slow < ALONE_SECONDS or self.weighs_each)
+        self._readiness.require_checks(CheckReason.INSTRUMENTED, self.slow < ALONE_SECONDS or self.weighs_each)
         self._readiness.update_fast_path()
 
     def _count_for_keys(self, command: Command, words: Sequence[bytes], amount: float, *, net: bool) -> None:

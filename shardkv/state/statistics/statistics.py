@@ -8,7 +8,7 @@ from ...config import Config
 from ..batch_time import BatchTime
 from ..command_lookup import Names
 from ..observers.push_messages import Messages
-from ..readiness import Objection, Readiness
+from ..readiness import CheckReason, Readiness
 from ..sharding.sharding import Sharding
 from .instruments import Instruments
 from .slot_counts import SlotCounts
@@ -48,4 +48,4 @@ class Statistics:
         self.instruments.configure()
         counted = self._sharding.cluster is not None and bool(self._config.cluster_slot_stats_enabled)
         self.slot_counts = (self.slot_counts or self._new_slot_counts()) if counted else None
-        self._readiness.object_if(Objection.SLOT_STATS, counted)
+        self._readiness.require_checks(CheckReason.SLOT_STATS, counted)

@@ -14,7 +14,7 @@ cdef object REPLCONF = b"REPLCONF", ACK = b"ACK", FACK = b"FACK"
 
 
 cdef bint read_primary(Rounds rounds) except -1:
-    """``ReplicaClient._take_in`` on a replica without objections. False if that has to go on."""
+    """``ReplicaClient._take_in`` on a replica without reasons for checks. False if that has to go on."""
     held = rounds.upstream  # ``failed`` may end the following
     cdef PyObject *upstream = <PyObject *>held
     if (
@@ -64,7 +64,7 @@ cdef bytes receive_stream(Rounds rounds):
 
 cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
     """``Replication.acknowledge``. One that cannot be sent is superseded by the next."""
-    if not write_aof(rounds) or rounds.fast_path.readable_slots is None:  # a fault of the disk is an objection
+    if not write_aof(rounds) or rounds.fast_path.readable_slots is None:  # a fault of the disk is a reason for checks
         rounds.fast_path.called_python = True
         rounds.replication.acknowledge(offset)
         return 0

@@ -145,7 +145,7 @@ class Participant:
         self._ledger.hold(hold, wish.keys, wish.whole)
         if isinstance(wish, LockSlot):
             locks.fence(wish.id)
-        refusal = ctx.readiness.write_refusal() if wish.logged and not ctx.readiness.calm else None
+        refusal = ctx.readiness.write_refusal() if wish.logged and not ctx.readiness.skips_checks else None
         absent: list[bytes] = []
         reserved: list[bytes] = []
         if wish.waiter:

@@ -73,7 +73,9 @@ class Scripts:
         if transaction.slot != transaction.home or request.is_exec or len(request.commands) != 1:
             return False
         is_free = (
-            host.writable and host.ctx.readiness.calm and not (host.locks.holds or host.locks.queue or host.locks.keys)
+            host.writable
+            and host.ctx.readiness.skips_checks
+            and not (host.locks.holds or host.locks.queue or host.locks.keys)
         )
         return is_free and self._pools[request.commands[0][0].startswith("fcall")].has_idle
 

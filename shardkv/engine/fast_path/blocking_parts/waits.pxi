@@ -115,7 +115,7 @@ cdef class Waits:
 
     cdef inline bint is_usual(self, session, blocked, CommandEntry known) except -1:
         cdef FastPath fast_path = self.fast_path
-        if not known.delegates or fast_path.applying_stream or fast_path.timed or not fast_path.readiness.calm:
+        if not known.delegates or fast_path.applying_stream or fast_path.timed or not fast_path.readiness.skips_checks:
             return False
         return not (blocked.elsewhere or session.reply_off or session.no_touch)
 

@@ -77,8 +77,9 @@ cdef object AUTH = TABLE["auth"], HELLO = TABLE["hello"]
 
 
 cdef bint is_new(FastPath fast_path, PyObject *session) noexcept:
-    """Whether a client has to log in, and has sent nothing yet. No gate stops its AUTH or HELLO on a calm node."""
-    if not fast_path.calm or fast_path.timed or field_int(session, SESSION.commands):
+    """Whether a client has to log in, and has sent nothing yet. No gate stops its AUTH or HELLO on a node that skips
+    checks."""
+    if not fast_path.skips_checks or fast_path.timed or field_int(session, SESSION.commands):
         return False
     client = <object>session
     return not (client.authenticated or client.close_after_reply or client.closed) and client.last_command == "NULL"
