@@ -1,4 +1,4 @@
-"""Small forms in blocks of their own."""
+"""Listpack encodings in blocks of their own."""
 
 from libc.stdint cimport uint8_t, uint64_t, uintptr_t
 

@@ -13,7 +13,7 @@ cdef enum:
 
 
 cdef int hold(Small small, int kind, const uint8_t *start) except -1:
-    """Replace the contents by a copy of a valid small form, or with ``start`` NULL by an empty one."""
+    """Replace the contents by a copy of a valid listpack encoding, or with ``start`` NULL by an empty one."""
     cdef Py_ssize_t size = small_size(kind, start) if start != NULL else INTSET_HEADER if kind == AS_INTSET else EMPTY_PACK
     cdef uint8_t *block = <uint8_t *>allocate_block(NULL, size)
     if block == NULL:
@@ -28,7 +28,7 @@ cdef int hold(Small small, int kind, const uint8_t *start) except -1:
 
 
 cdef Small copy_of(int kind, const uint8_t *start):
-    """An object with a copy of a valid small form, or with ``start`` NULL an empty one."""
+    """An object with a copy of a valid listpack encoding, or with ``start`` NULL an empty one."""
     cdef Small made = IntSet.__new__(IntSet) if kind == AS_INTSET else Pack.__new__(Pack)
     hold(made, kind, start)
     return made
@@ -135,8 +135,8 @@ cdef bint has_valid_times(uint8_t *pack) noexcept:
 
 
 cdef bint is_valid(int kind, uint8_t *start, Py_ssize_t size, Py_ssize_t most, Py_ssize_t longest) except -1:
-    """Whether bytes from outside are a small form that may be used as it is: one with 1 to ``most`` rows and, unless it
-    is a list or an intset, no member, field or value above ``longest`` bytes."""
+    """Whether bytes from outside are a listpack encoding that may be used as it is: one with 1 to ``most`` rows and,
+    unless it is a list or an intset, no member, field or value above ``longest`` bytes."""
     if not (is_intset(start, size) if kind == AS_INTSET else is_listpack(start, size)):
         return False
     if not 0 < small_rows(kind, start) <= most:

@@ -101,7 +101,8 @@ class SetValue(Collection):
 
     @staticmethod
     def is_large(count: int, longest: int, _total: int, limits: SetLimits) -> bool:
-        """Whether ``of`` gives the large form to so many members of these sizes, unless it begins with an intset."""
+        """Whether ``of`` gives the normal encoding to so many members of these sizes, unless it begins with an
+        intset."""
         return not _fits(count, longest, limits)
 
     # ---- reading
@@ -145,7 +146,7 @@ class SetValue(Collection):
             self.enlarge()
 
     def enlarge(self) -> None:
-        """Change from a small form to the large one."""
+        """Change from a listpack encoding to the large one."""
         self._data = Elements(dict.fromkeys(self._data, True))
 
     def add(self, member: bytes, limits: SetLimits) -> bool:

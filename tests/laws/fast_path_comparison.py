@@ -218,7 +218,7 @@ def split(db: Database, slot: int) -> None:
 
 
 def state(kv: EngineClient) -> Any:
-    """All that can be told of a database: values with their form, expiry times, access times, counts. Changes are
+    """All that can be told of a database: values with their encoding, expiry times, access times, counts. Changes are
     counted for all databases together: a script's may be accounted where it began, or where it made them."""
     db = kv.db
     held = {name: (content(value), db.expiry(name), db.access[key_slot(name)]) for name, value in db.items()}
@@ -226,7 +226,7 @@ def state(kv: EngineClient) -> Any:
 
 
 def content(value: Any) -> Any:
-    """A value, the form that it is held in, and what it says of itself."""
+    """A value, the encoding that it is held in, and what it says of itself."""
     if isinstance(value, bytes | int | bytearray | None):
         return type(value), value
     value.check()

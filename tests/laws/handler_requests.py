@@ -88,7 +88,7 @@ INDEPENDENT = [
 
 
 def fill(kv, large=True):
-    """Store the keys that the requests name, in the forms that their handlers handle."""
+    """Store the keys that the requests name, in the encodings that their handlers handle."""
     for request in _parse(_DATA):
         kv(*request)
     if large:

@@ -1,4 +1,5 @@
-"""The fast path equals the Python commands while values cross the limits of their small forms, embedded or not."""
+"""The fast path equals the Python commands while values cross the limits of their listpack encodings, embedded or
+not."""
 
 from __future__ import annotations
 

@@ -122,7 +122,7 @@ TEMPLATES = {
 
 
 def population(rng: Random) -> list[list[bytes]]:
-    """Requests that create each type in each of its forms."""
+    """Requests that create each type in each of its encodings."""
 
     def repeated(pattern: str, count: int) -> str:
         return " ".join(pattern.format(n=n, x=rng.uniform(-85, 85), d=rng.randrange(100)) for n in range(count))

@@ -1,4 +1,5 @@
-"""The compiled small forms behave like the plain ones, have Redis's bytes, and take nothing invalid from outside."""
+"""The compiled listpack encodings behave like the plain ones, have Redis's bytes, and take nothing invalid from
+outside."""
 
 from __future__ import annotations
 

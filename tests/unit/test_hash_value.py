@@ -1,4 +1,4 @@
-"""The hash value against a plain dict, through all of its forms."""
+"""The hash value against a plain dict, through all of its encodings."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ TestHashMachine = HashMachine.TestCase
 TestHashMachine.settings = settings(max_examples=25, stateful_step_count=30, deadline=None)
 
 
-def test_a_table_with_few_fields_keeps_the_small_form() -> None:
+def test_a_table_with_few_fields_keeps_the_listpack_encoding() -> None:
     held = HashValue.of([b"a", b"x" * 11], Limits())
     assert (held.encoding, held.rests) == ("hashtable", True)
     held.update([b"b", b"x" * 9000], Limits())

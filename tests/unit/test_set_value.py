@@ -1,4 +1,4 @@
-"""The set value against a plain dict, through all of its forms."""
+"""The set value against a plain dict, through all of its encodings."""
 
 from __future__ import annotations
 

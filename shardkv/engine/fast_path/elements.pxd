@@ -1,4 +1,4 @@
-"""A list, set, sorted set or hash as a handler sees it: a small form, embedded or not, or a large one."""
+"""A list, set, sorted set or hash as a handler sees it: a listpack encoding, embedded or not, or a large one."""
 
 from cpython.object cimport PyObject
 from libc.stdint cimport uint8_t
@@ -16,7 +16,7 @@ cdef enum:
 
 
 cdef struct Held:
-    int kind  #: of its small form, or AS_OBJECT
+    int kind  #: of its listpack encoding, or AS_OBJECT
     Packed small
     PyObject *value  #: NULL if it is embedded
     PyObject *data  #: ``value._data``

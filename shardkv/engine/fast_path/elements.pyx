@@ -1,6 +1,6 @@
 """What the handlers of lists, sets, sorted sets and hashes share. A type is named by the first kind of its *family*.
 
-A handler changes a collection within its form. A change of form is left to the Python command.
+A handler changes a collection within its encoding. A change of encoding is left to the Python command.
 """
 
 from libc.stdint cimport int64_t
@@ -30,7 +30,7 @@ cdef extern from *:
     void prefetch_line "__builtin_prefetch"(const void *) noexcept
 
 cdef enum:
-    PREFETCHED = 2048  #: bytes of a small form
+    PREFETCHED = 2048  #: bytes of a listpack encoding
     COMPARED = 64  #: words that are compared with each other
 
 cdef PyObject *CLASSES[AS_TIMED_HASH + 1]
@@ -196,7 +196,7 @@ cdef int insert_words(Packed *small, uint8_t *at, Word *words, int count, bint b
 
 
 cdef Word key_at(Held *held, Py_ssize_t row, Spelled *spelled) noexcept:
-    """Of a small form."""
+    """Of a listpack encoding."""
     if held.kind == AS_INTSET:
         spelled.word.text = spell_integer(intset_member(held.small.start, row), spelled.digits, &spelled.word.size)
     else:

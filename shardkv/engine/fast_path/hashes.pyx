@@ -154,7 +154,8 @@ cdef int kind_for(FastPath fast_path, int kind, Py_ssize_t rows, Py_ssize_t size
 
 
 cdef bint make_room(FastPath fast_path, Request *request, Held *held, Word *words, int count) except -1:
-    """Hold or create the hash that is to take these pairs. False, with nothing changed, if it may change its form."""
+    """Hold or create the hash that is to take these pairs. False, with nothing changed, if it may change its
+    encoding."""
     if request.value == NULL:
         create(fast_path, request, AS_HASH, kind_for(fast_path, AS_HASH, 0, EMPTY_PACK, words, count), held)
         return True

@@ -1,4 +1,4 @@
-"""Handlers of the fast path for lists. The small form is edited like a node of the large one."""
+"""Handlers of the fast path for lists. The listpack encoding is edited like a node of the large one."""
 
 from libc.stdint cimport uint8_t
 
@@ -30,7 +30,8 @@ cdef inline bint fits(FastPath fast_path, Py_ssize_t size, Py_ssize_t count) noe
 
 
 cdef bint stays(FastPath fast_path, Held *held, Word *words, int count) noexcept:
-    """Whether a list, or with ``held`` NULL a new one, keeps its form with these elements (``ListValue.make_room``)."""
+    """Whether a list, or with ``held`` NULL a new one, keeps its encoding with these elements
+    (``ListValue.make_room``)."""
     if held != NULL and is_large(held):
         return True
     cdef Py_ssize_t size = EMPTY_PACK if held == NULL else pack_size(held.small.start)

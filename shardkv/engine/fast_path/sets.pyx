@@ -65,7 +65,7 @@ cdef int srandmember(FastPath fast_path, Request *request) except -1:
 # ---- writing
 
 cdef bint stays(FastPath fast_path, int kind, Py_ssize_t rows, Word *members, int count) noexcept:
-    """Whether a small set would keep its form if these members were new."""
+    """Whether a small set would keep its encoding if these members were new."""
     cdef int64_t number
     cdef int i
     for i in range(count):

@@ -34,11 +34,11 @@ cdef enum:
 cdef struct Member:  #: the result of a search
     Word *name
     double score  #: NaN if it is not there
-    uint8_t *row  #: in a small form
+    uint8_t *row  #: in a listpack encoding
     Py_ssize_t rank  #: of that row
 
 
-include "zset_forms.pxi"
+include "zset_encodings.pxi"
 
 
 cdef inline int add_reply_score(FastPath fast_path, double score) except -1:
@@ -278,7 +278,7 @@ cdef int zrevrangebyscore(FastPath fast_path, Request *request) except -1:
 
 cdef bint make_room(FastPath fast_path, Request *request, Held *held, Word *members, int count) except -1:
     """Hold or create the sorted set that is to take these members, every second word. False, with nothing changed, if
-    it may change its form."""
+    it may change its encoding."""
     cdef bint are_short = True
     cdef int i
     for i in range(count):

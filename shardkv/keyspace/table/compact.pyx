@@ -62,7 +62,7 @@ include "moving.pxi"
 
 
 def key_weight(bytes key not None, value, bint expires, samples, /):
-    cdef Small small = small_form(value)
+    cdef Small small = listpack_encoding(value)
     if small is not None:
         return block_room(entry_size(len(key), small.kind, small_size(small.kind, start_of(small)), expires))
     if type(value) is bytes and len(value) <= EMBEDDED_MAX:
@@ -207,7 +207,7 @@ cdef class KeyTable:
         old = self.outline(key)
         if store_value(self, as_key(key), value, NULL).kind == AS_OBJECT and type(value) is not bytes:
             weigh_later(self, <bytes>key)
-            if small_form(value) is not None:
+            if listpack_encoding(value) is not None:
                 self.tally.checked_out.append(key)
         return old
 
@@ -223,7 +223,7 @@ cdef class KeyTable:
     def embed(self, key, /):
         cdef Key name = as_key(key)
         cdef Entry *entry = find_entry(self, name)
-        if entry == NULL or entry.kind != AS_OBJECT or small_form(<object>object_of(entry)) is None:
+        if entry == NULL or entry.kind != AS_OBJECT or listpack_encoding(<object>object_of(entry)) is None:
             return
         if references_to(object_of(entry)) > 1:
             self.tally.checked_out.append(key)

@@ -96,7 +96,7 @@ cdef Entry *write_entry(
 
 
 cdef Entry *store_bytes(KeyTable table, Key key, int kind, const void *value, Py_ssize_t size, int64_t *expiry) except NULL:
-    """Embed a short string or a small form. With ``expiry`` NULL the key keeps the one it has."""
+    """Embed a short string or a listpack encoding. With ``expiry`` NULL the key keeps the one it has."""
     return write_entry(table, key, kind, value, size, expiry, False)
 
 
@@ -116,7 +116,7 @@ cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) 
 
 cdef Entry *store_embedded(KeyTable table, Key key, object value, int64_t *expiry) except NULL:
     """Store a value that the caller does not change any more: a small collection is embedded, too."""
-    cdef Small small = small_form(value)
+    cdef Small small = listpack_encoding(value)
     if small is None:
         return store_value(table, key, value, expiry)
     return store_bytes(table, key, small.kind, start_of(small), small_size(small.kind, start_of(small)), expiry)
@@ -149,8 +149,8 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
 
 # ---- values as objects
 
-cdef Small small_form(object value):
-    """The small form of a collection, or None for any other value."""
+cdef Small listpack_encoding(object value):
+    """The listpack encoding of a collection, or None for any other value."""
     cdef PyObject *data = field_get(<PyObject *>value, DATA) if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else NULL
     return <Small>data if data != NULL and isinstance(<object>data, Small) else None
 

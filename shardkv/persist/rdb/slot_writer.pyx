@@ -205,7 +205,7 @@ cdef int put_text(Sheet *out, const char *text, Py_ssize_t size, PyObject *owner
 # ---- collections
 
 cdef int put_small(Sheet *out, int kind, uint8_t *start, bint compressed) except -1:
-    """Write a small form and return its type, or BY_PYTHON with nothing written."""
+    """Write a listpack encoding and return its type, or BY_PYTHON with nothing written."""
     cdef char[DIGITS_MAX] buffer
     cdef const char *text
     cdef uint8_t *at = pack_first(start)

@@ -1,4 +1,4 @@
-# Searches and changes of a sorted set, in both of its forms; part of zsets.pyx.
+# Searches and changes of a sorted set, in both of its encodings; part of zsets.pyx.
 
 cdef inline PyObject *order_of(Held *held) noexcept:
     return field_get(held.value, ORDER)
