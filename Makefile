@@ -10,8 +10,8 @@ PIP_INSTALL := PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ROOT_USER_ACTION=ignore PIP_N
 PYTEST := $(BIN)/python -m pytest -q
 # Wire tests mostly wait. Each test module runs on one worker, so that its servers start only once.
 SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --second-try
-# Short tests come last, so that all workers finish together. House tests are part of check.
-TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim laws types modules unit spec)
+# Short tests come last, so that all workers finish together. The repository's tests are part of check.
+TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim properties types modules unit spec)
 # These tests also run without any compiled module.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py tests/spec
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
@@ -81,17 +81,17 @@ browser: setup
 
 .PHONY: check
 check: setup ## formatting, lint, types, layers, repository rules
-	@$(MAKE) --no-print-directory -j 2 types house
+	@$(MAKE) --no-print-directory -j 2 types repository
 
 .PHONY: types
 types:
 	$(BIN)/mypy --no-error-summary
 
-.PHONY: house
-house:
+.PHONY: repository
+repository:
 	$(BIN)/ruff format --check --output-format=concise .
 	$(BIN)/ruff check --quiet .
-	$(PYTEST) tests/house $(ARGS)
+	$(PYTEST) tests/repository $(ARGS)
 
 .PHONY: format
 format: setup ## format the code
@@ -105,7 +105,7 @@ collected:
 
 .PHONY: test
 test: tools ## all checks and tests that need no more than Redis 7.0
-	@$(MAKE) --no-print-directory -j 3 types house collected
+	@$(MAKE) --no-print-directory -j 3 types repository collected
 	$(SUITE) -m "not long and not extended" $(TESTS) $(ARGS)
 	SHARDKV_PURE=1 $(SUITE) -m "not long and not extended" $(PURE_TESTS) $(ARGS)
 
@@ -117,11 +117,11 @@ test-extended: servers browser ## the rest of it: other servers and Pythons, a w
 	$(SUITE) -m "extended and not long" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
 
 .PHONY: sanitize
-sanitize: tools ## command tests, laws, fuzzing and a node under load with ASan and UBSan (15 minutes)
+sanitize: tools ## command tests, property tests, fuzzing and a node under load with ASan and UBSan (15 minutes)
 	$(PYTEST) -s -m long tests/sanitizers $(ARGS)
 
 .PHONY: pythons
-pythons: setup $(VENV)/.group-test-all ## the data plane and its laws on the other Pythons (minutes)
+pythons: setup $(VENV)/.group-test-all ## the data plane and its property tests on the other Pythons (minutes)
 	$(PYTEST) -n 2 tests/pythons/test_every_python.py $(ARGS)
 
 .PHONY: wheels
@@ -152,9 +152,9 @@ sim: setup ## simulated clusters; NODES=1000 SEED=7 choose one
 compat: servers ## compare with recorded replies and the real redis-server
 	$(PYTEST) -m "not long" tests/compat $(ARGS)
 
-.PHONY: laws
-laws: tools ## property-based tests with many examples (minutes)
-	HYPOTHESIS_PROFILE=laws $(PYTEST) tests/laws $(ARGS)
+.PHONY: properties
+properties: tools ## property-based tests with many examples (minutes)
+	HYPOTHESIS_PROFILE=search $(PYTEST) tests/properties $(ARGS)
 
 .PHONY: wire
 wire: servers browser ## real node processes and real clients
@@ -186,7 +186,7 @@ projects: servers ## the test suites of public projects, and client libraries th
 
 .PHONY: shape
 shape: setup ## list the longest modules and functions (never fails)
-	@$(BIN)/python -m tests.house.shape $(ARGS)
+	@$(BIN)/python -m tests.repository.shape $(ARGS)
 
 ##: using
 
@@ -210,3 +210,8 @@ clean: ## remove build output, caches and .venv
 	@find shardkv nodes -name '*.so' -delete
 	@rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache build dist
 	@find . -name __pycache__ -type d -prune -exec rm -rf {} +
+
+# Earlier names of two targets.
+.PHONY: laws house
+laws: properties
+house: repository

@@ -17,9 +17,9 @@ from tests.support.processes import Node, OptionValue, start_nodes
 # A busy machine with two cores makes every deadline a coin toss, so none of the profiles has one.
 _common = settings(deadline=None, print_blob=True, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("dev", _common, max_examples=20)
-# The same examples in each run of one commit: a verdict on the commit, not on luck. "laws" does the searching.
+# The same examples in each run of one commit: a verdict on the commit, not on luck. "search" does the searching.
 settings.register_profile("ci", _common, max_examples=30, derandomize=True)
-settings.register_profile("laws", _common, max_examples=1000)
+settings.register_profile("search", _common, max_examples=1000)
 settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 
 # Workers and a second try inherit the seed. Not as SHARDKV_SEED, which also overrides the fixed seeds of some tests.

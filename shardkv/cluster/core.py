@@ -2,7 +2,7 @@
 
 The rules are in other modules, which ``machine.py`` lists. Such a module keeps its state in a record here, whose class
 is in a file ``state.py``. Only that module assigns the record's fields. Other modules read the record, and call its
-methods to ask for a change. ``tests/house/test_cluster_state.py`` checks that.
+methods to ask for a change. ``tests/repository/test_cluster_state.py`` checks that.
 
 All modules share three things: the current view, which is immutable and replaced as a whole, the ``Peer`` of each other
 node, and the effects that the current event has had so far.

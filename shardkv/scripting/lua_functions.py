@@ -39,7 +39,7 @@ local as_function = ...
 local sethook, gethook, getinfo, error, sub = debug.sethook, debug.gethook, debug.getinfo, error, string.sub
 local arm, fault, number, here, lasting, hook, mask, count
 
--- The functions of the house go on, so that the next script finds its hooks set anew.
+-- The sandbox's own functions go on, so that the next script finds its hooks set anew.
 local function refuse()
     if sub(getinfo(2, "S").source, 1, 5) == "@user" then
         error(fault, 0)

@@ -7,8 +7,8 @@
 
 /* The offset of the field `name` in instances of `type`; -1 with an exception if there is no such field.
 
-   `annotation` is the field's type, as the compiled code relies on it. tests/house/test_shared_fields.py compares it
-   with the class. */
+   `annotation` is the field's type, as the compiled code relies on it. tests/repository/test_shared_fields.py compares
+   it with the class. */
 static inline Py_ssize_t field_offset(PyObject *type, const char *name, const char *annotation) {
     PyObject *found = PyObject_GetAttrString(type, name);
     if (found == NULL) return -1;

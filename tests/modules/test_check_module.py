@@ -9,8 +9,8 @@ import pytest
 
 from shardkv.module import Changes, Context, Module, ReplyError
 from shardkv.testing import check_module
-from tests.house.sources import ROOT
 from tests.modules.sample import Pile
+from tests.repository.sources import ROOT
 
 
 @pytest.mark.parametrize(
@@ -22,7 +22,7 @@ from tests.modules.sample import Pile
         ("tests.modules.sample", ["SAMPLE.INDEX a", ["SAMPLE.PUSH", "a", *range(1000, 1100)], "SAMPLE.NAMES"]),
     ],
 )
-def test_sound_modules_obey_the_laws(name: object, requests: list[Any]) -> None:
+def test_sound_modules_pass_the_checks(name: object, requests: list[Any]) -> None:
     check_module(str(name), requests)
 
 

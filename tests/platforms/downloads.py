@@ -13,7 +13,7 @@ from zlib import crc32
 
 from packaging.requirements import Requirement
 
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 from tests.support.debian_packages import Apt, run
 
 HOME: Final = Path(sys.prefix) / "platforms"

@@ -11,8 +11,8 @@ from typing import Final
 
 import pytest
 
-from tests.house.sources import copy_project
 from tests.pythons.environments import compile_data_plane, run, run_nicely
+from tests.repository.sources import copy_project
 from tests.support.processes import Node
 
 from . import musl, series

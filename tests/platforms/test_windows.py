@@ -12,8 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.house.sources import ROOT, copy_project
 from tests.pythons.environments import run
+from tests.repository.sources import ROOT, copy_project
 
 from . import series, wine
 

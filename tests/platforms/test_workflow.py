@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from tests.house.sources import ROOT
 from tests.pythons.environments import run
+from tests.repository.sources import ROOT
 from tests.support import conda_packages
 
 WORKFLOW = ROOT / ".github/workflows/platforms.yml"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.house.sources import copy_project
+from tests.repository.sources import copy_project
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""Other Pythons, from conda-forge, and how to run the laws of the compiled code on them."""
+"""Other Pythons, from conda-forge, and how to run the property tests of the compiled code on them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import Final
 import pytest
 
 from hatch_build import FLAGS, HEADERS
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 from tests.support import conda_packages
 from tests.support.debian_packages import Failed
 
@@ -22,12 +22,12 @@ from tests.support.debian_packages import Failed
 CURRENT: Final = f"3.{sys.version_info.minor}{'t' if sysconfig.get_config_var('Py_GIL_DISABLED') else ''}"
 VERSIONS: Final = ("3.11", "3.12", "3.13", "3.14", "3.14t")
 #: The tests that compare compiled code with its plain Python.
-LAWS: Final = (
-    "laws/test_fast_path*.py",
-    "laws/test_inside.py",
-    "laws/test_compiled_lua_libraries.py",
-    "laws/test_order.py",
-    "laws/test_rdb_twins.py",
+PROPERTY_TESTS: Final = (
+    "properties/test_fast_path*.py",
+    "properties/test_inside.py",
+    "properties/test_compiled_lua_libraries.py",
+    "properties/test_order.py",
+    "properties/test_rdb_twins.py",
     "**/test_*kernels.py",
     "types/*/test_twins.py",
 )
@@ -77,13 +77,13 @@ def compile_data_plane(tree: Path, *compiler: str) -> None:
 
 
 def pip_install(python: Path, *wanted: str | Path) -> None:
-    """Install packages, and what the laws need."""
+    """Install packages, and what the property tests need."""
     pip = (sys.executable, "-m", "pip", "--python", python, "install", "-q", "--prefer-binary", "--no-compile")
     run_nicely(*pip, *wanted, "pytest", "hypothesis", "redis", CFLAGS="-O0 -g0", CXXFLAGS="-O0 -g0")
 
 
-def check_laws(python: Path, tree: Path) -> None:
-    laws = sorted({path for pattern in LAWS for path in (tree / "tests").glob(pattern)})
+def check_properties(python: Path, tree: Path) -> None:
+    tests = sorted({path for pattern in PROPERTY_TESTS for path in (tree / "tests").glob(pattern)})
     # The compiled modules need the GIL. Without the variable a free-threaded Python enables it with a warning.
     pytest_ = (python, "-m", "pytest", "-q", "-m", "not long")
-    run_nicely(*pytest_, *laws, folder=tree, PYTHON_GIL="1", HYPOTHESIS_PROFILE="ci")
+    run_nicely(*pytest_, *tests, folder=tree, PYTHON_GIL="1", HYPOTHESIS_PROFILE="ci")

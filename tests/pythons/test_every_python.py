@@ -1,4 +1,5 @@
-"""The data plane compiles, obeys its laws and serves clients on every supported Python; conda-forge has them.
+"""The data plane compiles, passes its property tests and serves clients on every supported Python; conda-forge has
+them.
 
 The C that ``make setup`` has generated is the same for all versions, so it is only compiled again, unoptimized.
 """
@@ -12,13 +13,13 @@ from typing import Final
 
 import pytest
 
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 from tests.support.processes import Node
 
 from .environments import (
     CURRENT,
     VERSIONS,
-    check_laws,
+    check_properties,
     compile_data_plane,
     interpreter,
     pip_install,
@@ -29,7 +30,7 @@ pytestmark = pytest.mark.extended
 
 #: The dependencies have no wheels for 3.13t, and to build them takes many minutes.
 OTHERS: Final = [version for version in (*VERSIONS, "3.13t") if version != CURRENT]
-#: ``make test-all`` runs the laws on this one: it differs most from the oldest.
+#: ``make test-all`` runs the property tests on this one: it differs most from the oldest.
 NEWEST: Final = "3.14t"
 
 
@@ -45,12 +46,12 @@ def install_dependencies(python: Path) -> None:
 @pytest.mark.parametrize(
     "version", [pytest.param(version, marks=() if version == NEWEST else pytest.mark.long) for version in OTHERS]
 )
-def test_the_data_plane_obeys_its_laws_and_serves(version: str, tree: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_data_plane_passes_its_checks_and_serves(version: str, tree: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     python = interpreter(version)
     compile_data_plane(tree, *compiler_for(python))
     install_dependencies(python)
     monkeypatch.setenv("PYTHONPATH", os.pathsep.join(str(tree / folder) for folder in (".", "nodes", "cli")))
-    check_laws(python, tree)
+    check_properties(python, tree)
     node = Node(save="")
     node.program = (str(python), "-m", "shardkv")
     with node, node.client() as client:

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from hatch_build import OUTPUT
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 from tests.support.ports import free_run_of_ports
 
-from .environments import VERSIONS, check_laws, interpreter, pip_install, run, run_nicely
+from .environments import VERSIONS, check_properties, interpreter, pip_install, run, run_nicely
 
 pytestmark = pytest.mark.extended
 
@@ -56,7 +56,7 @@ def test_a_wheel_of_the_modules_compiled_here_serves_a_cluster(tree: Path, tmp_p
 
 @pytest.mark.long
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_wheel_serves_a_cluster_and_obeys_the_laws(version: str, tree: Path, tmp_path: Path) -> None:
+def test_a_wheel_serves_a_cluster_and_passes_the_checks(version: str, tree: Path, tmp_path: Path) -> None:
     python = new_environment(interpreter(version), tmp_path)
     # conda's own way to link would write its folder into the modules.
     wheel = build_wheel(python, tree, CC="cc", LDSHARED="cc -shared -s")
@@ -64,6 +64,6 @@ def test_a_wheel_serves_a_cluster_and_obeys_the_laws(version: str, tree: Path, t
         shutil.rmtree(tree / sources)
     pip_install(python, wheel)
     check_cluster(python, tmp_path)
-    check_laws(python, tree)
+    check_properties(python, tree)
     (ROOT / "dist").mkdir(exist_ok=True)
     shutil.copy(wheel, ROOT / "dist")

@@ -10,7 +10,7 @@ from tests.support.engine_client import EngineClient
 PAYLOAD = bytes.fromhex("0781b1e7a7f9b8adb0010207051000000400400000040040000004040040000a00bd94d2a04ab8d6dc")
 
 
-def test_the_frozen_module_obeys_the_laws() -> None:
+def test_the_frozen_module_passes_the_checks() -> None:
     check_module(module, ["SEEN.ADD a ada SIZE 16", "SEEN.HAS a ada"])
 
 

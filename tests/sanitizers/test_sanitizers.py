@@ -6,14 +6,14 @@ import sys
 
 import pytest
 
-from tests.house.sources import ROOT, project_files
-from tests.pythons.environments import LAWS, run, run_nicely
+from tests.pythons.environments import PROPERTY_TESTS, run, run_nicely
+from tests.repository.sources import ROOT, project_files
 
 pytestmark = pytest.mark.extended
 
 #: Kept between runs, so that only changed modules are compiled again.
 TREE = ROOT / "build/sanitized"
-LOAD_AND_FUZZING = ("wire/test_mixed_load.py", "laws/test_fuzzing.py")
+LOAD_AND_FUZZING = ("wire/test_mixed_load.py", "properties/test_fuzzing.py")
 COMMANDS = ("spec", "types/*/test_record*.py", "types/*/test_commands.py", "modules")
 
 #: Reads beyond a heap block, in a function that ASan intercepts.
@@ -82,8 +82,8 @@ def test_a_cast_to_the_wrong_class_is_reported(run_sanitized):
 
 
 def test_paths_fuzzing_and_mixed_load_give_no_report(run_sanitized):
-    laws = ("laws/test_fast_path.py", "laws/test_fast_path_handlers.py", "laws/test_heap_kernels.py")
-    run_sanitized(*pytest_on(*laws, *LOAD_AND_FUZZING), "-m", "not long")
+    tests = ("properties/test_fast_path.py", "properties/test_fast_path_handlers.py", "properties/test_heap_kernels.py")
+    run_sanitized(*pytest_on(*tests, *LOAD_AND_FUZZING), "-m", "not long")
 
 
 @pytest.mark.long
@@ -92,8 +92,8 @@ def test_the_command_tests_give_no_report(run_sanitized):
 
 
 @pytest.mark.long
-def test_the_laws_of_the_compiled_code_give_no_report(run_sanitized):
-    run_sanitized(*pytest_on(*LAWS), "-m", "not long", "-n", "2")
+def test_the_properties_of_the_compiled_code_give_no_report(run_sanitized):
+    run_sanitized(*pytest_on(*PROPERTY_TESTS), "-m", "not long", "-n", "2")
 
 
 @pytest.mark.long

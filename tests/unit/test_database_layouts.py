@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from tests.laws.test_fast_path import FastPathClient
+from tests.properties.test_fast_path import FastPathClient
 from tests.support.engine_client import EngineClient
 
 

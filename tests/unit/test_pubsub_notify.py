@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 
 from shardkv.pubsub.notify import ALL, CLASS_OF, event_channel, key_channel, wanted
-from tests.house.sources import modules
+from tests.repository.sources import modules
 
 #: The position of the event argument in each call that emits one.
 PLACES = {"touch": 1, "delete": 1, "notice": 2, "signal_modified": 2, "removed": 2}

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.laws.test_backup import DATABASES, admin, cluster, everything, lone_cluster
+from tests.properties.test_backup import DATABASES, admin, cluster, everything, lone_cluster
 from tests.support.processes import Node
 
 __all__ = ["cluster"]  # a fixture

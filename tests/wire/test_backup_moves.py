@@ -9,7 +9,7 @@ from shardkv_cli.cluster import backup
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
-from tests.laws.test_backup import admin
+from tests.properties.test_backup import admin
 from tests.wire.test_migration_changes import ask, begin, finish, sides
 
 pytestmark = pytest.mark.wire

@@ -13,9 +13,9 @@ from urllib.request import ProxyHandler, build_opener
 import pytest
 from shardkv_node.process.pinned_files import PINNED
 
-from tests.house.sources import ROOT, project_files
 from tests.released.content import WRITES
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
+from tests.repository.sources import ROOT, project_files
 from tests.support.ports import free_port
 from tests.support.processes import Node
 

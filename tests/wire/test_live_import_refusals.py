@@ -14,7 +14,7 @@ from click.testing import CliRunner, Result
 from shardkv_cli.admin import main
 from shardkv_cli.live.shard_importer import ShardImporter
 
-from tests.laws.test_backup import lone_cluster
+from tests.properties.test_backup import lone_cluster
 from tests.support.certificates import Authority
 from tests.support.oracle import Redis, RedisOfWheel, Valkey
 from tests.support.ports import free_port

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from tests.laws.handler_requests import INDEPENDENT, fill
+from tests.properties.handler_requests import INDEPENDENT, fill
 from tests.support.mixed_writes import mixed_writes
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for

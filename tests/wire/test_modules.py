@@ -12,7 +12,7 @@ import pytest
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 from tests.support.processes import Node, wait_for, wait_for_data
 from tests.support.wire import Client
 

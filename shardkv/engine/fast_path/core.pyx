@@ -4,7 +4,8 @@ It parses a *window* of requests without creating objects for their words, prefe
 each by its command's *handler* (``strings.pyx`` and its siblings) or else by calling the Python command. Input that
 needs more care (gates, a large incomplete request, a protocol error) is left to the host, in the order of arrival.
 
-The Python commands are the reference; ``tests/laws`` checks that every handler replies and changes exactly the same.
+The Python commands are the reference; ``tests/properties`` checks that every handler replies and changes exactly the
+same.
 
 This file has the request loop. The fast path's other jobs are included from ``core_parts``, to compile as one unit.
 """

@@ -1,6 +1,6 @@
 """``HeldReplies``, ``RecentWrites`` and a replica's acknowledgements without their Python calls, for the compiled rounds.
 
-The state stays in the Python objects, whose methods define the behaviour. ``tests/laws/test_fast_path_quorum.py``
+The state stays in the Python objects, whose methods define the behaviour. ``tests/properties/test_fast_path_quorum.py``
 compares them.
 """
 

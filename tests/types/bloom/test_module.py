@@ -1,4 +1,4 @@
-"""The laws of all modules, and the types on real nodes."""
+"""The checks of all modules, and the types on real nodes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.support.engine_client import EngineClient, decode
 from tests.types.bloom.workload import KEYS, workload
 
 
-def test_the_module_obeys_the_laws_of_modules() -> None:
+def test_the_module_passes_the_checks() -> None:
     requests = workload(1, 600)
     shortest = {words[0]: words for words in sorted(requests, key=len, reverse=True)}
     check_module(module, [*requests[:60], *shortest.values(), "CMS.INITBYPROB p 0.1 0.1", "TDIGEST.RESET {k}td1"])

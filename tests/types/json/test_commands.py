@@ -26,7 +26,7 @@ def document(kv: EngineClient) -> Any:
     return json.loads(kv("JSON.GET", "k"))
 
 
-def test_the_laws_of_modules_hold() -> None:
+def test_the_module_checks_pass() -> None:
     lines = """SET k $ {"a":[1,2],"n":1,"s":"x","t":true}; GET k $.a; MSET k $.m 1 {k}2 $ []; MGET k {k}2 $
         MERGE k $ {"o":{"p":null}}; NUMINCRBY k $.n 2; NUMMULTBY k .n 1.5; NUMPOWBY k n 2; TOGGLE k $.t
         STRAPPEND k $.s "y"; STRLEN k $.s; ARRAPPEND k $.a 3; ARRINSERT k $.a 0 0; ARRINDEX k $.a 2; ARRLEN k $.a

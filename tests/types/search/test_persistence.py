@@ -65,7 +65,7 @@ def admin(*words: object) -> None:
     assert result.exit_code == 0, result.output
 
 
-def test_the_laws_of_modules_hold_for_suggestions_and_dictionaries() -> None:
+def test_the_module_checks_pass_for_suggestions_and_dictionaries() -> None:
     changes = ["FT.SUGADD s one 1", "FT.SUGADD s only 2 INCR PAYLOAD p", "FT.DICTADD d a b", "FT.DICTDEL d a"]
     check_module("search", [*changes, "FT.SUGGET s on FUZZY MAX 1", "FT.DICTDUMP d", "FT.SUGDEL s one", "FT.SUGLEN s"])
 

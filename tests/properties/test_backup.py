@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from shardkv_cli.admin import main
 
 from shardkv.persist.rdb.payload import dump
-from tests.laws.test_rdb_round_trip import CONFIG, VALUE, WORD
+from tests.properties.test_rdb_round_trip import CONFIG, VALUE, WORD
 from tests.support.processes import Node, wait_for_data
 from tests.support.wire import Client
 

@@ -113,7 +113,7 @@ def test_an_emptied_index_gives_all_its_memory_back() -> None:
     assert client.engine.keys.services.get(Indexes).indexes[b"i"].memory() == 0
 
 
-def test_search_keeps_the_laws_of_modules() -> None:
+def test_search_passes_the_checks() -> None:
     requests = [
         " ".join(corpus.create("i")),
         "HSET d1 title 'red fox' tags a n 1 at 1,1",

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from tests.house.sources import PACKAGES, ROOT, modules, project_files
+from tests.repository.sources import PACKAGES, ROOT, modules, project_files
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 
 PAGE = (ROOT / "docs/architecture.md").read_text()
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import grimp
 
-from tests.house.sources import project_files
+from tests.repository.sources import project_files
 
 ROOT = Path(__file__).resolve().parents[2]
 LINT = "import sys; from importlinter.cli import lint_imports; sys.exit(lint_imports(no_cache=True))"

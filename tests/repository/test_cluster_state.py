@@ -5,7 +5,7 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 
-from tests.house.sources import modules
+from tests.repository.sources import modules
 
 #: What all modules share.
 SHARED = {"view", "peers", "out"}

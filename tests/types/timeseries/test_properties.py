@@ -90,7 +90,7 @@ def test_a_reversed_range_has_the_same_buckets(seed: int) -> None:
         assert samples(client, f"TS.REVRANGE {query}") == pytest.approx(forwards, nan_ok=True), query
 
 
-def test_the_laws_of_modules_hold() -> None:
+def test_the_module_checks_pass() -> None:
     others = (
         # The last request of each form is repeated with other keys. No variant of this one links different slots.
         "TS.CREATERULE {t}y {t}z AGGREGATION sum 5",

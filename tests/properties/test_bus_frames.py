@@ -1,4 +1,4 @@
-"""Laws of the bus codec: everything round-trips, however it is chunked, and no input raises."""
+"""Properties of the bus codec: everything round-trips, however it is chunked, and no input raises."""
 
 from __future__ import annotations
 

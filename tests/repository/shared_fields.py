@@ -9,7 +9,7 @@ from functools import cache, reduce
 from importlib import import_module
 from pathlib import Path
 
-from tests.house.sources import ROOT, project_files
+from tests.repository.sources import ROOT, project_files
 
 _IMPORT = re.compile(r"^from ([\w.]+) import (\([^)]*\)|.*)", re.MULTILINE)
 

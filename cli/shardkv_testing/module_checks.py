@@ -1,4 +1,4 @@
-"""``check_module``: the laws that the built-in types obey, for any module."""
+"""``check_module``: the properties that the built-in types have, for any module."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ _MEMORY_BYTES: Final = 1024
 
 
 def check_module(module: Module | str, requests: Iterable[Request]) -> None:
-    """Run ``requests`` in order, then broken variants of them, and raise AssertionError at the first law that fails.
+    """Run ``requests`` in order, then broken variants of them, and raise AssertionError at the first check that fails.
 
     ``module`` is a ``Module`` or a name as for ``loadmodule``. A request is a list of words, or a line as for a shell.
     """
@@ -82,10 +82,10 @@ def _variants(words: list[bytes]) -> Iterator[list[bytes]]:
             yield [*words[:at], word, *words[at + 1 :]]
 
 
-def _require(holds: bool, law: str) -> None:
+def _require(holds: bool, complaint: str) -> None:
     __tracebackhide__ = True
     if not holds:
-        raise AssertionError(law)
+        raise AssertionError(complaint)
 
 
 def _differing(one: _State, other: _State) -> list[bytes]:

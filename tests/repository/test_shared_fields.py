@@ -12,8 +12,8 @@ import sys
 from functools import cache
 from pathlib import Path
 
-from tests.house.shared_fields import annotated_fields, class_named, compiled_sources, definition_of
-from tests.house.sources import PACKAGES, ROOT, modules
+from tests.repository.shared_fields import annotated_fields, class_named, compiled_sources, definition_of
+from tests.repository.sources import PACKAGES, ROOT, modules
 
 USE = re.compile(r'field_offset\(([\w.]+), b"(\w+)", b"([^"]+)"\)')
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shardkv_cli.reference import text
 
-from tests.house.sources import ROOT
+from tests.repository.sources import ROOT
 
 
 def test_the_admin_reference_is_current() -> None:

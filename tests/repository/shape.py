@@ -1,4 +1,4 @@
-"""``python -m tests.house.shape`` reports the lengths of modules and functions. It enforces nothing."""
+"""``python -m tests.repository.shape`` reports the lengths of modules and functions. It enforces nothing."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.house.sources import PACKAGES, ROOT, modules
+from tests.repository.sources import PACKAGES, ROOT, modules
 
 Documented = ast.Module | ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -80,7 +80,7 @@ def _line(package: str, modules_: list[Measured], functions: list[Measured]) -> 
 
 def main() -> None:
     """Prints the tables."""
-    parser = argparse.ArgumentParser(prog="python -m tests.house.shape", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.repository.shape", description=__doc__)
     parser.add_argument("--longest", type=int, default=15, help="how many of the longest to list")
     parser.add_argument("--tests", action="store_true", help="look at the tests too")
     chosen = parser.parse_args()

@@ -22,7 +22,7 @@ from tests.support.engine_client import EngineClient
 from tests.support.oracle import Redis
 
 #: All commands that can be generated, from any Redis version.
-EVERY = Profile("law", Redis, (*drawn(), *(SERVER_COMMANDS[name] for name in sorted(VECTOR_SETS))), ())
+EVERY = Profile("propagation", Redis, (*drawn(), *(SERVER_COMMANDS[name] for name in sorted(VECTOR_SETS))), ())
 #: How far the clock may move between two requests, in milliseconds: most expiry times that are drawn lie within.
 STEPS = (0, 0, 0, 1, 7, 40, 1200, 100_000)
 OTHER_ENCODINGS = {

@@ -14,7 +14,7 @@ from tests.compat.machine.sequences import draw
 from tests.support.oracle import Redis
 from tests.support.replication_sim import SimNode, SimWorld, digest
 
-EVERY = Profile("replication law", Redis, tuple(drawn()), ())
+EVERY = Profile("replication", Redis, tuple(drawn()), ())
 #: How far the clock may move between two requests, in seconds.
 STEPS: Final = (0.0, 0.0, 0.0, 0.001, 0.04, 1.2)
 #: Bytes delivered between two requests, chosen so that the link breaks inside a command, too.
