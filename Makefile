@@ -12,6 +12,8 @@ PYTEST := $(BIN)/python -m pytest -q
 SUITE := HYPOTHESIS_PROFILE=ci $(PYTEST) -n 5 --dist loadfile --no-loadscope-reorder --second-try
 # Short tests come last, so that all workers finish together. The repository's tests are part of check.
 TESTS := $(addprefix tests/,released wire platforms faults compat bench support sim properties types modules unit spec)
+QUICK_TESTS := tests/sim/test_serving.py tests/sim/test_voter_rules.py tests/spec \
+  $(addprefix tests/properties/test_,fast_path.py fast_path_handlers.py fast_path_quorum.py fast_path_replication.py)
 # These tests also run without any compiled module.
 PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py tests/spec
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
@@ -103,6 +105,11 @@ format: setup ## format the code
 collected:
 	@$(PYTEST) --collect-only $(TESTS) >/dev/null || true  # the run reports what is wrong
 
+.PHONY: quick
+quick: setup ## about a minute: the checks, the command tests, and samples of the simulator and the property tests
+	@$(MAKE) --no-print-directory -j 2 types repository
+	$(PYTEST) -n 2 -m "not long and not extended" $(QUICK_TESTS) $(ARGS)
+
 .PHONY: test
 test: tools ## all checks and tests that need no more than Redis 7.0
 	@$(MAKE) --no-print-directory -j 3 types repository collected
@@ -177,7 +184,7 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(BIN)/python -m tests.faults.histories
 
 .PHONY: bench
-bench: servers $(VENV)/.group-bench ## side by side with redis-server: throughput and CPU, held to the budget
+bench: servers $(VENV)/.group-bench ## CPU time, memory and latency beside Redis; fails if a figure has become worse
 	$(BIN)/python -m tests.bench $(ARGS)
 
 .PHONY: projects

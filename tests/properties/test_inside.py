@@ -137,3 +137,11 @@ def test_a_client_keeps_its_database_number_when_its_script_swaps(kind: type[Eng
     for _ in range(2):  # the fast path starts only cached scripts
         kv.pipeline(["EVAL", "redis.call('swapdb', 0, 1) redis.call('select', ARGV[1])", 0, selected])
         assert kv.session.db.index == 0
+
+
+def test_the_compiled_code_finds_the_functions_of_lupas_interpreter():
+    """Without them scripts still work, but every ``redis.call`` goes through Python."""
+    kv = FastPathClient()
+    kv("EVAL", "return 1", 0)
+    found = kv.engine.scripts._for_eval.compiled_calls
+    assert found is not None, "this version of lupa does not export what fast_path/lua_calls.h looks up"

@@ -42,7 +42,7 @@ def test_a_bit_that_stays_as_it_is_is_no_change(kv: EngineClient) -> None:
     assert sent == [[b"SETBIT", b"k", b"9", b"0"]]
 
 
-def test_an_integer_is_a_text_of_digits_to_the_bits(kv: EngineClient) -> None:
+def test_setbit_on_integer_encoded_key(kv: EngineClient) -> None:
     kv("INCR", "n")
     assert kv("BITCOUNT", "n") == 3
     kv("SETBIT", "n", 6, 1)
