@@ -414,7 +414,10 @@ local function resumed(ok, e, ...)
 end
 
 local function watch(thread)
-  if debugging then
+  if doomed then  -- new coroutines would take every turn of the paced hook, so this thread would never notice
+    sethook(hook, "l", COUNT_DOOMED)
+    error({err = doomed}, 0)
+  elseif debugging then
     sethook(thread, debugging, "l", browse)
   else
     sethook(thread, hook, "", heavy and COUNT_HEAVY or COUNT)

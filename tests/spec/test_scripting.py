@@ -341,6 +341,7 @@ def test_other_clients_get_busy_and_may_kill_the_script(hasty: EngineClient) -> 
         "while true do pcall(function() while true do end end) end",
         "while true do xpcall(function() while true do end end, function() while true do end end) end",
         "while true do coroutine.resume(coroutine.create(function() while true do end end)) end",
+        "while true do pcall(coroutine.wrap(function() while true do end end)) end",
         "local f = coroutine.wrap(function() while true do end end) while true do pcall(f) end",
         "while true do pcall(string.gsub, 'aaa', 'a', function() while true do end end) end",
         "local t = setmetatable({}, {__index = function() while true do end end}) return t.x",
