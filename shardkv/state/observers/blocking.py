@@ -84,6 +84,7 @@ class BlockedClients:
         "_by_key",
         "_call",
         "_deadlines",
+        "_has_stand_ins",
         "_messages",
         "_observed",
         "_propagation",
@@ -125,6 +126,7 @@ class BlockedClients:
         self._access = access
         self._blocked: dict[Session, Blocked] = {}
         self._by_key: SharedField[dict[Place, Waiters]] = {}
+        self._has_stand_ins = False  #: a session with the ID 0 may be waiting for a client of another node
         self.timed = 0  #: clients that have a timeout
         self.group_readers: dict[Place, int] = {}  #: clients in XREADGROUP, which the deletion of their key unblocks
         self._begun = 0  #: a sequence number that orders equal deadlines
@@ -136,6 +138,12 @@ class BlockedClients:
 
     def __len__(self) -> int:
         return len(self._blocked)
+
+    def count_clients(self) -> int:
+        """The number of blocked clients, without the sessions that wait for clients of other nodes."""
+        stand_ins = sum(not session.id for session in self._blocked) if self._has_stand_ins else 0
+        self._has_stand_ins = bool(stand_ins)
+        return len(self._blocked) - stand_ins
 
     @property
     def keys(self) -> int:
@@ -160,6 +168,7 @@ class BlockedClients:
         session.blocked = blocked
         session.refresh()
         self._blocked[session] = blocked
+        self._has_stand_ins |= not session.id
         self._plan(session, blocked)
         self.timed += blocked.deadline is not None
         need = blocked.needs_key or blocked.group

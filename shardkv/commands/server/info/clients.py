@@ -11,7 +11,7 @@ def clients(ctx: Context, facts: Facts) -> Fields:
     """The fields of the section."""
     notable, observers = ctx.clients.sessions.notable_ones(), ctx.observers
     waiting = observers.waiting
-    held = len(waiting) + sum(session.shown_blocked - (session.blocked is not None) for session in notable)
+    held = waiting.count_clients() + sum(session.shown_blocked - (session.blocked is not None) for session in notable)
     return [
         ("connected_clients", len(ctx.clients.sessions) - sum(session.is_replica for session in notable)),
         ("cluster_connections", 0 if ctx.sharding.cluster is None else len(ctx.sharding.cluster.links())),
