@@ -84,6 +84,7 @@ INDEPENDENT = [
     words
     for words in REQUESTS
     if words[0] not in ("MULTI", "SUBSCRIBE", "BLPOP", "BRPOP", "BZPOPMIN", "BLMOVE", "BRPOPLPUSH")
+    and "BLOCK" not in words
 ]
 
 

@@ -124,9 +124,9 @@ def test_a_busy_script_serves_others_by_time_and_not_by_call(kv: EngineClient) -
     turns = []
     kv.world.meanwhile = lambda: turns.append(kv.other().raw("PING"))
     kv("CONFIG", "SET", "busy-reply-threshold", 1)
-    kv("EVAL", "for number = 1, 5000 do redis.call('OBJECT', 'ENCODING', 'k') end", 0)
+    kv("EVAL", "for number = 1, 100000 do redis.call('OBJECT', 'ENCODING', 'k') end", 0)
     assert turns[0].startswith(b"-BUSY")
-    assert len(turns) < 1000
+    assert len(turns) < 20_000
 
 
 @pytest.mark.parametrize("option", ["TRUTH", "NOTHREAD"])
