@@ -545,7 +545,7 @@ def test_slots_taken_in_quick_succession_survive_a_kill() -> None:
 
 @pytest.mark.extended
 def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(cluster_nodes: Start, monkeypatch) -> None:
-    """With quorum it then abandons its held replies, among them the one that tells of its new slots."""
+    """With quorum it then refuses commands, and still holds the reply that tells of its new slots."""
     source, target, *others = cluster_nodes(4, **OPTIONS | {"cluster_node_timeout": 30_000}, durability="quorum")
     place = make([source, *others])[0]
     admin("add-node", *addresses([target]), place, "--yes")
@@ -557,7 +557,7 @@ def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(clu
     monkeypatch.setattr(atomic_moves, "GROUP_KEYS", -1)  # two groups
 
     def refuses() -> bool:
-        with contextlib.suppress(ConnectionError), target.client() as client:
+        with contextlib.suppress(OSError), target.client(timeout=0.5) as client:  # an early INFO is held too
             return b"durability_state:refusing" in client.must("INFO", "replication")
         return False
 
@@ -567,8 +567,9 @@ def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(clu
             time.sleep(0.5)  # the next group begins meanwhile
         except AssertionError as error:
             wrong.append(error)
-        for node in others:
-            node.resume()
+        finally:
+            for node in others:
+                node.resume()
 
     async def move() -> int:
         async with Mover(list(reports.values()), Access()) as mover:
