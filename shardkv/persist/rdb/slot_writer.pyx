@@ -411,12 +411,9 @@ cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except
     if kind_of(data) == LISTPACK:
         put_blob(out, PyBytes_AS_STRING(data), PyBytes_GET_SIZE(data), NULL, compressed)
         return True
-    if kind_of(data) == <PyObject *>bytearray:
-        packed.at = <const uint8_t *>PyByteArray_AS_STRING(data)
-        packed.end = packed.at + PyByteArray_GET_SIZE(data)
-    else:
-        packed.at = <const uint8_t *>PyBytes_AS_STRING(data)
-        packed.end = packed.at + PyBytes_GET_SIZE(data)
+    cdef bytes flat = bytes(<object>data)  # a copy, unless the node holds bytes
+    packed.at = <const uint8_t *>PyBytes_AS_STRING(<PyObject *>flat)
+    packed.end = packed.at + len(flat)
     begin_pack(pack)
     add_integer(pack, entries)
     add_integer(pack, 0)
