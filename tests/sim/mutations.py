@@ -101,8 +101,11 @@ def never_doubt(patch: pytest.MonkeyPatch) -> None:
 
 
 def believe_the_unsettled(patch: pytest.MonkeyPatch) -> None:
-    """What a primary does not claim, its successor is taken not to claim either."""
+    """What a primary does not claim, its successor is taken not to claim either. A restarted node also forgets its
+    stray slots, which would make the source wait just as well."""
     patch.setattr(core_module, "UNSETTLED", 0)
+    strays = core_module.Strays
+    patch.setattr(core_module, "Strays", lambda inherited: strays(0))
 
 
 def never_step_aside(patch: pytest.MonkeyPatch) -> None:

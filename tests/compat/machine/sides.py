@@ -194,6 +194,12 @@ class Guarded(Process):
         self._logins = [APP] * INSPECTOR + [(password,)]
         self._connect = connect
 
+    def settle(self, length: int = 0) -> None:
+        """With quorum, the reply to PING does not wait for earlier writes, but the reply to DBSIZE does."""
+        super().settle(length)
+        self.clients[INSPECTOR].must("DBSIZE")
+        super().settle()
+
     def connect(self, client: int) -> Client:
         connection = self._connect()
         connection.must("AUTH", *self._logins[client])
