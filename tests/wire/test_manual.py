@@ -95,7 +95,9 @@ def anchors(page: Path) -> set[str]:
     return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
 
 
-@pytest.mark.parametrize("page", [*PAGES, "tests/bench/README.md", "tests/types/search/README.md"])
+@pytest.mark.parametrize(
+    "page", [*PAGES, "tests/bench/README.md", "tests/bench/figures.md", "tests/types/search/README.md"]
+)
 def test_links_lead_to_a_file_and_its_heading(page: str) -> None:
     broken = []
     for path, fragment in re.findall(r"\]\(([^)#:]*)(?:#([^)]+))?\)", (ROOT / page).read_text()):
