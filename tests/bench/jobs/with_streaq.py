@@ -19,12 +19,19 @@ worker.task(add)
 enqueue = producer.task(add).enqueue
 
 
+async def check_result(task, expected, turns):
+    # streaq sleeps 0.1 s after each result. One at a time, the run would mostly measure an idle server.
+    async with turns:
+        assert (await task.result(timeout=60)).result == expected
+
+
 async def main():
     async with producer:
         began = time.time()
         working = asyncio.create_task(worker.run_async())
         tasks = [await enqueue(i, i) for i in range(n)]
-        assert [(await task.result(timeout=60)).result for task in tasks] == [2 * i for i in range(n)]
+        turns = asyncio.Semaphore(40)
+        await asyncio.gather(*(check_result(task, 2 * i, turns) for i, task in enumerate(tasks)))
         assert not working.done()
         print(time.time() - began, flush=True)
         os._exit(0)
