@@ -74,6 +74,7 @@ class Session:
     plain: SharedField[bool] = True  #: no gate applies to this client; see ``refresh``
     on_fast_path: SharedField[bool] = True  #: plain, except that it may be restricted, track keys or have sent READONLY
     queues_on_fast_path: SharedField[bool] = True  #: the same whether in MULTI or not, and without READONLY
+    unhindered: SharedField[bool] = True  #: the same whether blocked or not
     restricted: SharedField[bool] = False  #: ACL rules or a RESP2 subscription may forbid a request
     bulky: bool = False  #: a large request is partly received
     unix_socket: SharedField[bool] = False
@@ -204,7 +205,6 @@ class Session:
             and not self.no_touch
             and not self.imports
             and (self.tracking is None or not self.tracking.caching)
-            and self.blocked is None
             and not self.postponed
             and not self.close_after_reply
             and not self.closed
@@ -214,6 +214,7 @@ class Session:
         )
         if (self.postponed or self.is_replica) and not self.closed:
             self.notable.add(self)
-        self.queues_on_fast_path = free and not self.readonly
-        self.on_fast_path = free and self.queue is None
+        self.unhindered = free and not self.readonly
+        self.queues_on_fast_path = self.unhindered and self.blocked is None
+        self.on_fast_path = free and self.blocked is None and self.queue is None
         self.plain = self.on_fast_path and not self.readonly and not self.restricted and self.tracking is None

@@ -217,6 +217,11 @@ class Group:
         for id in ids:
             self._index(id, self.pending[id].time)
 
+    def has_nothing_idle(self, before: int) -> bool:
+        """Whether the index shows at once that no entry is released or was delivered at this time or earlier."""
+        self._drop_outdated_index()
+        return self.by_time is not None and not self.released and self.idle_from(before + 1) > before
+
     def idle_from(self, now: int) -> int:
         """A time before which no claimable entry was delivered."""
         if self.by_time is None:

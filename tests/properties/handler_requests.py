@@ -10,6 +10,7 @@ HSET hash f 1 g 2 | RPUSH list a b c d | SADD set a b c | SADD other b c d | ZAD
 GEOADD places 13.36 38.11 Palermo 15.08 37.5 Catania | ARSET array 0 1 2 3 4 | ARRING ring 4 a
 XADD stream 1-1 f v | XADD stream 2-1 f v | XADD stream 3-1 f v | XGROUP CREATE stream g 0
 XREADGROUP GROUP g c COUNT 2 STREAMS stream > | XNACK stream g FAIL IDS 1 2-1
+XGROUP CREATE stream claiming 0 | XREADGROUP GROUP claiming c COUNT 1 CLAIM 99999 STREAMS stream >
 HIMPORT PREPARE fields a b | BF.ADD bloom a | CF.ADD cuckoo a | CMS.INITBYDIM sketch 100 3 | TOPK.RESERVE top 3
 TDIGEST.CREATE digest | TDIGEST.ADD digest 1 2 3 | JSON.SET json $ {"n":1,"a":[1]} | TS.ADD series 1 1
 APPEND grown abc | APPEND grown d | LINSERT list AFTER a x | PFDEBUG TODENSE visitors | SREM set c | SREM other d
@@ -52,10 +53,11 @@ XADD stream * f v | XLEN stream | XRANGE stream - + | XREVRANGE stream + - | XRE
 XREADGROUP GROUP g c STREAMS stream > | XACK stream g 1-1 | XNACK stream g FAIL IDS 1 1-1 | XPENDING stream g
 XINFO STREAM stream | XTRIM stream MAXLEN ~ 2 | XDEL stream 2-1 | XACKDEL stream g IDS 1 1-1 | XPENDING stream g - + 9 c
 XCLAIM stream g c 0 1-1 | XAUTOCLAIM stream g c 0 0 | XGROUP SETID stream g 1-1 ENTRIESREAD 1 | CLIENT LIST
-XREAD BLOCK 9 STREAMS stream $
+XREAD BLOCK 9 STREAMS stream $ | XREAD MAXCOUNT 1 STREAMS stream 0
+XREADGROUP GROUP claiming c MAXCOUNT 2 CLAIM 99999 STREAMS stream >
 
 BLPOP missing list 1 | BRPOP list 0.5 | BZPOPMIN zset 1 | BLMOVE list new LEFT RIGHT 1 | BRPOPLPUSH list new 1
-SUBSCRIBE channel | UNSUBSCRIBE channel | WATCH text
+SUBSCRIBE channel | UNSUBSCRIBE channel | UNSUBSCRIBE | PUNSUBSCRIBE | WATCH text
 SELECT 0 | PEXPIREAT text 99999999999999
 PUBLISH channel a | MULTI | TIME | DBSIZE | CLIENT ID | CLIENT INFO | COMMAND COUNT | CONFIG GET maxmemory | WAIT 0 0
 EVAL return(1) 0 | EVAL_RO return(1) 0 | EVALSHA <sha> 0 | EVALSHA_RO <sha> 0 | FCALL one 0 | FCALL_RO one 0

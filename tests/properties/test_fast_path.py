@@ -227,6 +227,7 @@ MESSAGE_REQUEST = st.one_of(
     request(b"PUBLISH", CHANNEL, TEXT),
     request(b"SPUBLISH", CHANNEL, TEXT),
     request(named(b"SUBSCRIBE", b"UNSUBSCRIBE"), CHANNEL),
+    request(named(b"UNSUBSCRIBE", b"PUNSUBSCRIBE")),
     request(b"ECHO", TEXT),
 )
 

@@ -39,7 +39,7 @@ SESSION = lines("""
     MULTI | MULTI | EXEC | EXEC | EXEC | DISCARD | WATCH a | WATCH l | WATCH a h | UNWATCH | PUBLISH a hi | PUBLISH b hi
     SUBSCRIBE a | SUBSCRIBE __keyevent@0__:set | UNSUBSCRIBE a | UNSUBSCRIBE __keyevent@0__:set | UNSUBSCRIBE
     BRPOP {l}2 l 0.001 | BLPOP l 0.001 | BLPOP a l 0.001 | BZPOPMIN z 0.001 | BRPOPLPUSH l {l}2 0.001 | BRPOP l 1.2.3
-    BLMOVE l l LEFT RIGHT 0.001 | BLMOVE l a LEFT UP 1 | CONFIG SET tracking-table-max-keys 2
+    BLMOVE l l LEFT RIGHT 0.001 | BLMOVE l a LEFT UP 1 | CONFIG SET tracking-table-max-keys 2 | PUNSUBSCRIBE
 """)
 #: As one choice: ``one_of`` would otherwise weigh each of its two hundred forms like all of SESSION.
 REQUEST = st.tuples(st.one_of(common.REQUEST, test_fast_path.REQUEST)).map(lambda one: one[0])

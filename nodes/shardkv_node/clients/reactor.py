@@ -317,6 +317,8 @@ class Reactor:
             return
         self._serving = True
         try:
+            if self.rounds is not None and self._woken:
+                self.rounds.send_ready()
             self.end_round()
         finally:
             self._serving = False

@@ -277,17 +277,21 @@ cdef class Rounds(ClientTable):
 
     cdef int end_round(self) except -1:
         """Pass the writes on, and send the replies that are due or wait in sessions. The reactor does what is left."""
-        cdef bint passed_on = send_stream(self) and write_aof(self)
-        if passed_on:
-            send_due(self)
-            if self.answered or self.woken:
-                self.send_sessions()
-        if not passed_on or self.answered or self.woken:
+        if not self.send_ready():
             if self.quorum.holds():
                 self.queue_replies()  # a change of the node's state would not find them in the fast path
             self.fast_path.called_python = True
             self.reactor.end_round()
         return 0
+
+    cpdef bint send_ready(self) except -1:
+        """The part of ``end_round`` that needs no Python. Returns whether nothing is left."""
+        if not (send_stream(self) and write_aof(self)):
+            return False
+        send_due(self)
+        if self.answered or self.woken:
+            self.send_sessions()
+        return not (self.answered or self.woken)
 
     def send_due(self):
         """Send the held replies that are safe now."""

@@ -4,6 +4,7 @@ The handler of a pop or a move runs that of the command that it is propagated as
 """
 
 from functools import partial
+from heapq import heappop
 
 cimport cython
 from cpython.object cimport PyObject, PyTypeObject
@@ -11,6 +12,7 @@ from libc.math cimport ceil
 from libc.string cimport memmove
 
 from ...commands.keys.blocking import run_again
+from ...commands.streams.idle_claims import next_look
 from ...commands.streams.reading import read_again
 from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
@@ -20,7 +22,7 @@ from ...state.session import Blocked, Session
 from ...values.lists import ListValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport PyList_GET_ITEM, field_get, field_offset, field_set
+from .borrowed cimport Py_None, Py_True, PyList_GET_ITEM, field_get, field_offset, field_set
 from .core cimport CommandEntry, FastPath, Handler
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
@@ -162,7 +164,7 @@ cdef class Blocker:
         ):
             fast_path.called_python = True
             return self.plain(ctx, words)
-        self.waits.begin(ctx, tuple(keys), <long long>ceil(<double>float(timeout) * 1000), self.attempt, True, None)
+        self.waits.begin(ctx, tuple(keys), <long long>ceil(<double>float(timeout) * 1000), self.attempt, True)
         return NO_REPLY
 
     cdef bint are_missing(self, list keys) except -1:
@@ -207,11 +209,15 @@ cdef class StreamBlocker:
                 if len(reply) > 5:
                     return Encoded(reply)
                 key = words[len(words) - 2]
-                if reading.group != NULL:
-                    self.waits.begin(ctx, (key,), reading.timeout, read_again, reading.group.text[: reading.group.size], None)
-                else:
+                if reading.group == NULL:
                     after = make_id(id) if parse_id(reading.id, &id, 0) else ctx.db.get(key).last_id
                     self.waits.begin(ctx, (key,), reading.timeout, read_again, None, after)
+                elif reading.least_idle < 0:
+                    self.waits.begin(ctx, (key,), reading.timeout, read_again, reading.group.text[: reading.group.size])
+                else:
+                    group = ctx.db.get(key).groups[reading.group.text[: reading.group.size]]
+                    again = next_look([group], reading.least_idle, ctx.now)
+                    self.waits.begin(ctx, (key,), reading.timeout, read_again, None, None, again)
                 return NO_REPLY
         fast_path.called_python = True
         return self.plain(ctx, words)

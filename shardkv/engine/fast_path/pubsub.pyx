@@ -1,12 +1,12 @@
-"""Handlers for PUBLISH outside a cluster, and for subscriptions to one channel."""
+"""Handlers for PUBLISH outside a cluster, for subscriptions to one channel, and for their ends."""
 
 from cpython.object cimport PyObject
 
 from ...state.session import NAME_BYTES, Session
 from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
 from .core cimport FastPath
-from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer
-from .requests cimport Request, Word
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
+from .requests cimport Request, Word, word
 from .sessions cimport add_names_bytes
 
 cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels", b"dict[bytes, None]")
@@ -49,14 +49,15 @@ cdef int subscribe(FastPath fast_path, Request *request) except -1:
         own[name] = None
         (<dict>subscribers.setdefault(name, {}))[<object>fast_path.session] = None
         add_names_bytes(fast_path, fast_path.session, SUBSCRIBED_BYTES, NAME + len(name))
-    return confirm(fast_path, request, b"subscribe", 9)
+    return confirm(fast_path, word(b"subscribe", 9), name)
 
 
 cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
-    if request.count != 2 or fast_path.clustered:
-        return FALLBACK
-    cdef bytes name = request.word[1].text[: request.word[1].size]
+    """UNSUBSCRIBE of one channel, or of all if the client has at most one."""
     cdef dict own = <dict>field_get(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact, sessions
+    if request.count > 2 or (request.count == 1 and len(own) > 1) or fast_path.clustered:
+        return FALLBACK
+    cdef bytes name = request.word[1].text[: request.word[1].size] if request.count == 2 else next(iter(own), None)
     if name in own:
         del own[name]
         sessions = subscribers[name]
@@ -64,10 +65,17 @@ cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
         if not sessions:
             del subscribers[name]
         add_names_bytes(fast_path, fast_path.session, SUBSCRIBED_BYTES, -NAME - len(name))
-    return confirm(fast_path, request, b"unsubscribe", 11)
+    return confirm(fast_path, word(b"unsubscribe", 11), name)
 
 
-cdef int confirm(FastPath fast_path, Request *request, const char *verb, size_t size) except -1:
+cdef int punsubscribe(FastPath fast_path, Request *request) except -1:
+    """PUNSUBSCRIBE of a client without patterns. Libraries send it whenever they stop listening."""
+    if request.count > 1 or PyDict_GET_SIZE(field_get(fast_path.session, PATTERNS)) or fast_path.clustered:
+        return FALLBACK
+    return confirm(fast_path, word(b"punsubscribe", 12), None)
+
+
+cdef int confirm(FastPath fast_path, Word verb, bytes name) except -1:
     """Reply with the number of subscriptions, after the part of ``Session.refresh`` that depends on it."""
     cdef PyObject *session = fast_path.session
     cdef Py_ssize_t count = PyDict_GET_SIZE(field_get(session, CHANNELS)) + PyDict_GET_SIZE(field_get(session, PATTERNS))
@@ -82,8 +90,11 @@ cdef int confirm(FastPath fast_path, Request *request, const char *verb, size_t 
     field_set(session, RESTRICTED, restricted)
     field_set(session, PLAIN, not restricted and field_get(session, TRACKING) == Py_None)
     add_reply(fast_path, b">3\r\n" if fast_path.resp3 else b"*3\r\n", 4)
-    add_reply_bulk(fast_path, verb, size)
-    add_reply_bulk(fast_path, request.word[1].text, request.word[1].size)
+    add_reply_bulk(fast_path, verb.text, verb.size)
+    if name is None:
+        add_reply_nil(fast_path)
+    else:
+        add_reply_bulk(fast_path, name, len(name))
     return add_reply_integer(fast_path, count)
 
 
@@ -93,3 +104,4 @@ def install(FastPath fast_path):
     fast_path.entry_of_command(fast_path.engine.commands.names.table["publish"]).nests = True
     fast_path.add_handler("subscribe", subscribe)
     fast_path.add_handler("unsubscribe", unsubscribe)
+    fast_path.add_handler("punsubscribe", punsubscribe)

@@ -62,7 +62,7 @@ class Waiters(OrderedDict[Session, Need]):
 
 
 class FastWaits(Protocol):
-    """The compiled versions of what ends a wait. Each returns False for what it leaves to Python."""
+    """The compiled versions of what ends a wait. False means that Python has to do it."""
 
     def serve_key(self, place: Place, waiters: Waiters) -> bool:
         """``BlockedClients._serve_key``. It may have served the first clients even if it returns False."""
@@ -70,8 +70,8 @@ class FastWaits(Protocol):
     def serve(self, session: Session, blocked: Blocked) -> bool:
         """End a wait as ``BlockedClients._try`` would."""
 
-    def time_out(self, session: Session, blocked: Blocked) -> bool:
-        """End a wait with its reply for a timeout."""
+    def time_out(self, deadlines: list[tuple[int, int, Session, Blocked]], now: int) -> None:
+        """End the waits whose timeouts are due, up to the first one that it leaves to Python."""
 
 
 class BlockedClients:
@@ -360,11 +360,12 @@ class BlockedClients:
 
     def time_out(self, now: int) -> None:
         """Handle the timeouts and retries that are due."""
+        if self.on_fast_path is not None:
+            self.on_fast_path.time_out(self._deadlines, now)
         while (deadline := self.deadline) is not None and deadline <= now:
             _, _, session, blocked = heappop(self._deadlines)
             if blocked.deadline is not None and blocked.deadline <= now:
-                if self.on_fast_path is None or not self.on_fast_path.time_out(session, blocked):
-                    self.end(session, blocked.on_timeout)
+                self.end(session, blocked.on_timeout)
             elif self._must_wait(session, blocked) or (blocked.keys and self._is_locked(blocked)):
                 self._remember(session, blocked, now + _RETRY_MS)
             else:

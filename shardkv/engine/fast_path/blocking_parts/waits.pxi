@@ -5,7 +5,36 @@ cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
 cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
 cdef Py_ssize_t QUEUES_ON_FAST_PATH = field_offset(Session, b"queues_on_fast_path", b"bool")
 cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef tuple BLOCKED_FIELDS = Blocked.__slots__
+cdef Py_ssize_t UNHINDERED = field_offset(Session, b"unhindered", b"bool")
+cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
+cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
+cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef object pop_waiter = Waiters.pop
+cdef object USUAL_WAIT = Blocked((), None, None, NullArray, None, None, None, 0)
+
+assert Blocked.__basicsize__ == sizeof(PyObject) + len(Blocked.__slots__) * sizeof(PyObject *), "Blocked has only slots"
+
+
+cdef object new_wait():
+    """A copy of ``USUAL_WAIT``."""
+    cdef Py_ssize_t offset = sizeof(PyObject)
+    blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
+    while offset < (<PyObject *>USUAL_WAIT).ob_type.tp_basicsize:
+        field_set(<PyObject *>blocked, offset, <object>field_get(<PyObject *>USUAL_WAIT, offset))
+        offset += sizeof(PyObject *)
+    return blocked
+
+
+cdef int unblock(PyObject *session) except -1:
+    """Clear ``Session.blocked``, with the part of ``Session.refresh`` that depends on it."""
+    field_set(session, BLOCKED, None)
+    if field_get(session, UNHINDERED) != Py_True or field_get(session, QUEUE) != Py_None:
+        (<object>session).refresh()
+        return 0
+    field_set(session, ON_FAST_PATH, True)
+    field_set(session, QUEUES_ON_FAST_PATH, True)
+    field_set(session, PLAIN, field_get(session, RESTRICTED) != Py_True and field_get(session, TRACKING) == Py_None)
+    return 0
 
 
 cdef bint read_words(Request *request, CommandEntry known, list words, Word *texts) except -1:
@@ -36,7 +65,6 @@ cdef class Waits:
     cdef FastPath fast_path
     cdef object waiting, observed, locks, xreadgroup
     cdef dict blocked, by_key, group_readers
-    cdef list defaults  #: of the fields of a ``Blocked``
 
     def __init__(self, FastPath fast_path):
         self.fast_path, self.waiting, self.observed = fast_path, fast_path.waiting, fast_path.engine.observers.observed
@@ -45,29 +73,27 @@ cdef class Waits:
             fast_path.engine.sharding.locks,
             fast_path.engine.commands.names.table["xreadgroup"],
         )
-        usual = Blocked((), None, None, NullArray, None, None, None, 0)
-        self.defaults = [getattr(usual, name) for name in Blocked.__slots__]
 
-    cdef int begin(self, ctx, tuple keys, long long milliseconds, attempt, need, after) except -1:
+    cdef int begin(self, ctx, tuple keys, long long milliseconds, attempt, need, after=None, again=None) except -1:
         """``Context.block`` and ``BlockedClients.add``, for a client of the fast path."""
-        cdef int i
         session, db, now, waiting = ctx.session, ctx.db, ctx.now, self.waiting
-        blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
-        for i in range(len(self.defaults)):
-            setattr(blocked, BLOCKED_FIELDS[i], self.defaults[i])
+        blocked = new_wait()
         blocked.keys, blocked.attempt, blocked.db, blocked.since, blocked.after = keys, attempt, db, now, after
-        blocked.command, blocked.words = ctx.command, ctx.words
+        blocked.command, blocked.words, blocked.again = ctx.command, ctx.words, again
         blocked.needs_key, blocked.group = need is True, None if need is True else need
         field_set(<PyObject *>session, BLOCKED, blocked)
         field_set(<PyObject *>session, PLAIN, False)
         field_set(<PyObject *>session, ON_FAST_PATH, False)
         field_set(<PyObject *>session, QUEUES_ON_FAST_PATH, False)
         self.blocked[session] = blocked
+        due = again
         if milliseconds:
-            self.fast_path.called_python |= milliseconds < SOON
             blocked.deadline = deadline = now + milliseconds
+            due = deadline if again is None else min(deadline, again)
             waiting.timed += 1
-            waiting._remember(session, blocked, deadline)
+        if due is not None:
+            self.fast_path.called_python |= due - now < SOON
+            waiting._remember(session, blocked, due)
         for key in keys:
             place = (<object>field_get(<PyObject *>db, INDEX), key)
             waiters = self.by_key.get(place)
@@ -76,7 +102,7 @@ cdef class Waits:
                 waiters.needs = {}
             waiters[session] = need
             count(waiters.needs, need, 1)
-            if type(need) is bytes:
+            if ctx.command is self.xreadgroup:
                 count(self.group_readers, place, 1)
             if self.observed.declared:
                 count(self.fast_path.observed, key, 1)
@@ -90,17 +116,17 @@ cdef class Waits:
         del self.blocked[session]
         if blocked.deadline is not None:
             self.waiting.timed -= 1
+        index = blocked.db.index
         for key in <tuple>blocked.keys:
-            place = (blocked.db.index, key)
+            place = (index, key)
             waiters = self.by_key[place]
-            count(waiters.needs, waiters.pop(session), -1)
+            count(waiters.needs, pop_waiter(waiters, session), -1)
             if known.command is self.xreadgroup:
                 count(self.group_readers, place, -1)
             count(fast_path.observed, key, -1)
             if not waiters:
                 del self.by_key[place]
-        field_set(<PyObject *>session, BLOCKED, None)
-        session.refresh()
+        unblock(<PyObject *>session)
         cdef double spent = <double>blocked.spent + seconds
         fast_path.count_calls(known, 1, spent * 1e6)
         fast_path.book_calls()
@@ -119,12 +145,22 @@ cdef class Waits:
             return False
         return not (blocked.elsewhere or session.reply_off or session.no_touch)
 
-    def time_out(self, session, blocked):
-        cdef CommandEntry known = self.fast_path.entry_of_command(blocked.command)
-        if blocked.on_timeout is not NullArray or not self.is_usual(session, blocked, known):
-            return False
-        self.finish(session, blocked, known, b"_\r\n" if session.resp3 else b"*-1\r\n", 0)
-        return True
+    def time_out(self, list deadlines, long long now):
+        cdef CommandEntry known
+        cdef tuple first
+        while deadlines:
+            first = deadlines[0]
+            session, blocked = first[2], first[3]
+            if self.blocked.get(session) is not blocked:
+                heappop(deadlines)
+                continue
+            if first[0] > now or first[0] != blocked.deadline or blocked.on_timeout is not NullArray:
+                return
+            known = self.fast_path.entry_of_command(blocked.command)
+            if not self.is_usual(session, blocked, known):
+                return
+            heappop(deadlines)
+            self.finish(session, blocked, known, b"_\r\n" if session.resp3 else b"*-1\r\n", 0)
 
     def serve_key(self, tuple place, waiters):
         cdef Request found = new_request()

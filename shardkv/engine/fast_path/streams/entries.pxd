@@ -101,7 +101,9 @@ cdef inline object text_of(Word *text):
 cdef object shown_id(Id id)
 cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept
 cdef bint parse_end(Word *text, Id *id, bint last) noexcept
-cdef long add_reply_forwards(FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found) except -2
+cdef long add_reply_forwards(
+    FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found, bint as_claim=*
+) except -2
 cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id end, long most) except -2
 cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2
 cdef int read_top(PyObject *held, Id *id) except -1

@@ -150,14 +150,15 @@ cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *e
     return at
 
 
-cdef int add_reply_entry(FastPath fast_path, PyObject *fields, Entry *entry) except -1:
-    """``[id, [field, value, ...]]``; ``fields`` are the node's."""
+cdef int add_reply_entry(FastPath fast_path, PyObject *fields, Entry *entry, bint as_claim) except -1:
+    """``[id, [field, value, ...]]``; ``fields`` are the node's. ``as_claim`` adds an idle time and a delivery count of
+    0, as XREADGROUP with CLAIM does for a new entry."""
     cdef const unsigned char *own = entry.own
     cdef const unsigned char *at = entry.values
     cdef Word text
     cdef PyObject *field
     cdef long i
-    add_reply(fast_path, b"*2\r\n", 4)
+    add_reply(fast_path, b"*4\r\n" if as_claim else b"*2\r\n", 4)
     add_reply_id(fast_path, entry.id)
     add_reply_number(fast_path, c"*", 2 * entry.count)
     for i in range(entry.count):
@@ -169,7 +170,7 @@ cdef int add_reply_entry(FastPath fast_path, PyObject *fields, Entry *entry) exc
             add_reply_bulk(fast_path, PyBytes_AS_STRING(field), PyBytes_GET_SIZE(field))
         at = read_text(at, &text)
         add_reply_bulk(fast_path, text.text, text.size)
-    return DONE
+    return add_reply(fast_path, b":0\r\n:0\r\n", 8) if as_claim else DONE
 
 
 cdef inline const unsigned char *packed(PyObject *node) noexcept:
@@ -275,7 +276,9 @@ cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
     return 1
 
 
-cdef long add_reply_forwards(FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found) except -2:
+cdef long add_reply_forwards(
+    FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found, bint as_claim=False
+) except -2:
     """Write up to ``most`` entries from ``start`` to ``end``, without a header.
 
     Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
@@ -306,7 +309,7 @@ cdef long add_reply_forwards(FastPath fast_path, PyObject *held, Id start, Id en
                 return count
             if count == MANY:
                 return -1
-            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry)
+            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry, as_claim)
             if found != NULL:
                 found[count] = entry.id
             count += 1
@@ -349,7 +352,7 @@ cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id e
                 return count
             if count == MANY:
                 return -1
-            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry)
+            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry, False)
             count += 1
             if count == most:
                 return count

@@ -74,7 +74,7 @@ cdef bint seek_stream(FastPath fast_path, Request *other, Word *key) except -1:
 
 
 cdef int xreadgroup(FastPath fast_path, Request *request) except -1:
-    """XREADGROUP of one stream for an existing consumer, unless it has to block."""
+    """XREADGROUP of one stream for an existing consumer, unless it has to block or may have entries to claim."""
     cdef Request other = request[0]
     cdef Reading reading
     if fast_path.inspected or not fast_path.now or not parse_reading(request, &reading) or reading.group == NULL:
@@ -106,10 +106,12 @@ cdef int read_group(FastPath fast_path, Request *request, Reading *reading) exce
         if not add_reply_history(fast_path, request, reading, group, consumer, now, next_id(start)):
             fast_path.size = before
             return FALLBACK
+    elif reading.least_idle >= 0 and not (<object>group).has_nothing_idle(now - reading.least_idle):
+        return FALLBACK
     elif below(start, last):
         add_reply_stream(fast_path, reading.key)
         begin = fast_path.size
-        count = add_reply_forwards(fast_path, held, next_id(start), last, reading.most, ids)
+        count = add_reply_forwards(fast_path, held, next_id(start), last, reading.most, ids, reading.least_idle >= 0)
         if count < 0:
             fast_path.size = before
             return FALLBACK

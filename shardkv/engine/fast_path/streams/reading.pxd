@@ -9,6 +9,7 @@ cdef struct Reading:
     long long most  #: entries, -1: any number
     bint waits  #: it blocks if there is nothing to read
     long long timeout  #: of BLOCK, in milliseconds; -1 without that
+    long long least_idle  #: of CLAIM, in milliseconds; -1 without that
     bint noack
     Word *group
     Word *consumer

@@ -63,9 +63,9 @@ cdef int xrevrange(FastPath fast_path, Request *request) except -1:
 
 cdef bint parse_reading(Request *request, Reading *reading) noexcept:
     """Reads XREAD or XREADGROUP of one stream."""
-    cdef long long number
+    cdef long long number, in_all = -1
     cdef int at = 1, end = request.count - 3
-    reading.most = reading.timeout = -1
+    reading.most = reading.timeout = reading.least_idle = -1
     reading.waits = reading.noack = False
     reading.group = NULL
     while at < end:
@@ -73,6 +73,14 @@ cdef bint parse_reading(Request *request, Reading *reading) noexcept:
             if not integer(&request.word[at + 1], &number):
                 return False
             reading.most = number if number > 0 else -1
+            at += 2
+        elif is_word(&request.word[at], b"MAXCOUNT", 8):
+            if not integer(&request.word[at + 1], &in_all) or in_all <= 0:
+                return False
+            at += 2
+        elif is_word(&request.word[at], b"CLAIM", 5):
+            if not integer(&request.word[at + 1], &reading.least_idle) or reading.least_idle < 0:
+                return False
             at += 2
         elif is_word(&request.word[at], b"BLOCK", 5):
             if not integer(&request.word[at + 1], &number) or number < 0:
@@ -88,8 +96,10 @@ cdef bint parse_reading(Request *request, Reading *reading) noexcept:
             at += 1
         else:
             return False
-    if at != end or not is_word(&request.word[at], b"STREAMS", 7):
+    if at != end or not is_word(&request.word[at], b"STREAMS", 7) or 0 < in_all < reading.most:
         return False
+    if reading.most < 0:
+        reading.most = in_all
     reading.key = &request.word[at + 1]
     reading.id = &request.word[at + 2]
     return True
@@ -99,7 +109,7 @@ cdef int xread(FastPath fast_path, Request *request) except -1:
     """XREAD of one stream, unless it has to block."""
     cdef Request other = request[0]
     cdef Reading reading
-    if not parse_reading(request, &reading) or reading.group != NULL or reading.noack:
+    if not parse_reading(request, &reading) or reading.group != NULL or reading.noack or reading.least_idle >= 0:
         return FALLBACK
     other.key = NULL
     try:
