@@ -16,9 +16,10 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.errno cimport EAGAIN, EINTR, errno
-from libc.stdio cimport snprintf
 from libc.string cimport memcpy
 from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
+
+from xxhash import xxh3_64
 
 from shardkv.engine.fast_path.borrowed cimport (
     Py_None, Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,

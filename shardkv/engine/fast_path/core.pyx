@@ -302,7 +302,7 @@ cdef class FastPath(Keyspace):
             turns[i].begin = turns[i].at
             turns[i].first = turns[i].last = 0
             turns[i].answered = 0
-            turns[i].over = turns[i].spilled = turns[i].wrote = turns[i].cut_short = False
+            turns[i].over = turns[i].spilled = turns[i].wrote = turns[i].awaits_round = turns[i].cut_short = False
             turns[i].rest = NULL
         while t < count:
             n = objects = seen = words = 0
@@ -555,6 +555,7 @@ cdef class FastPath(Keyspace):
         turn.answered += 1
         if self.propagated:
             turn.wrote = True
+            turn.awaits_round |= known.writes
         if known is self.last:
             self.calls += 1
         else:

@@ -23,6 +23,7 @@ from ...state.replication.pace import Acked
 from ...state.replication.quorum_acks import QuorumAcks
 from ...state.replication.recent_writes import RecentWrites
 from ...state.session import Session
+from ...state.statistics.stats import CommandStats
 from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
 from .requests cimport Request, Turn, cut, new_request, new_turn
 
@@ -58,6 +59,7 @@ cdef Py_ssize_t COPY = field_offset(Replica, b"copy", b"tuple[str, str] | None")
 cdef Py_ssize_t HEARD = field_offset(Replica, b"heard", b"int")
 cdef Py_ssize_t ACKED = field_offset(Replica, b"acked", b"int")
 cdef Py_ssize_t AOF_ACKED = field_offset(Replica, b"aof_acked", b"int")
+cdef Py_ssize_t CALLS = field_offset(CommandStats, b"calls", b"int")
 cdef Py_ssize_t REPLICA = field_offset(Session, b"replica", b"Replica | None")
 cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands", b"int")
 cdef Py_ssize_t LAST_SEEN = field_offset(Session, b"last_seen", b"int")
@@ -112,6 +114,8 @@ cdef int compare(PyObject *known, dict copies, long long written) except -1:
         field_set(known, LOOK_AT, NEVER)
         field_set(known, LOOKS, 0)
     for other in copies.values():
+        if <PyObject *>other == known:
+            continue
         pass_by(<PyObject *>other, min(offset, written), now)
         pass_by(known, min(field_int(<PyObject *>other, OFFSET), written), field_time(<PyObject *>other, MOVED))
     return 0
@@ -350,5 +354,5 @@ cdef class FastPathQuorum:
             compare(<PyObject *>known, <dict>field_get(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN))
         field_add(<PyObject *>session, COMMANDS, count)
         field_set(<PyObject *>session, LAST_COMMAND, "replconf")
-        self.calls.calls += count
+        field_add(<PyObject *>self.calls, CALLS, count)
         return True

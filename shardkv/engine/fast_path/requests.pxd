@@ -47,6 +47,7 @@ cdef struct Turn:
     bint cut_short  #: the last request is incomplete
     const char *rest  #: its start, if it is kept
     bint wrote  #: it has changed something that was propagated
+    bint awaits_round  #: it has sent a write command, so its replies wait for all writes of the round
 
 
 cdef struct Name:

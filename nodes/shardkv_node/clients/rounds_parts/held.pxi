@@ -16,6 +16,8 @@ cdef inline double holding_since(Rounds rounds) except -1:
 
 cdef inline list keys_of_turn(Rounds rounds, Turn *turn):
     """The keys that a turn's replies in the fast path can reveal; None if they can reveal any."""
+    if turn.awaits_round:
+        return None
     return rounds.quorum.revealed_by(turn.begin, turn.end if turn.rest == NULL else turn.rest)
 
 

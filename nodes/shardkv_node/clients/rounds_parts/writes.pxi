@@ -18,7 +18,8 @@ cdef Py_ssize_t HASH = field_offset(RunningChecksum, b"_hash", b"xxh3_64")
 cdef Py_ssize_t HASHED = field_offset(RunningChecksum, b"_length", b"int")
 cdef Py_ssize_t BEFORE = field_offset(RunningChecksum, b"before", b"Checksum")
 cdef unsigned long long ORDER_FACTOR = FACTOR
-cdef object OS = os, MARKS_OF = aof_marks
+cdef object OS = os, MARKS_OF = aof_marks, add_to_hash = xxh3_64.update, digest_of = xxh3_64.intdigest
+cdef const char *HEXADECIMAL = b"0123456789abcdef"
 cdef str SYNCS_ALWAYS = ALWAYS
 cdef double NOTABLE_SECONDS = 0.001  #: the least that ``latency-monitor-threshold`` can be
 
@@ -59,14 +60,19 @@ cdef bint send_stream(Rounds rounds) except -1:
 cdef bytes with_checksum(PyObject *checksum, bytes data):
     """``RunningChecksum.annotated`` without its Python calls."""
     cdef char[48] text
-    cdef unsigned long long length, value
+    cdef int i
     running = <object>field_get(checksum, HASH)
     before = <tuple>field_get(checksum, BEFORE)
-    running.update(data)
-    length = <unsigned long long>before[0] + field_int(checksum, HASHED) + len(data)
-    value = <unsigned long long>before[1] * ORDER_FACTOR + <unsigned long long>running.intdigest()
-    cdef bytes annotation = text[: snprintf(text, sizeof(text), "#C:%llu:%08x\r\n", length, <unsigned int>value)]
-    running.update(annotation)
+    add_to_hash(running, data)
+    cdef unsigned long long value = <unsigned long long>before[1] * ORDER_FACTOR + <unsigned long long>digest_of(running)
+    memcpy(text, b"#C:", 3)
+    cdef char *end = digits(text + 3, <unsigned long long>before[0] + field_int(checksum, HASHED) + len(data))
+    end[0] = c":"
+    for i in range(8):
+        end[8 - i] = HEXADECIMAL[(value >> 4 * i) & 15]
+    memcpy(end + 9, b"\r\n", 2)
+    cdef bytes annotation = text[: end + 11 - text]
+    add_to_hash(running, annotation)
     field_add(checksum, HASHED, len(data) + len(annotation))
     return data + annotation
 
