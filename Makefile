@@ -89,10 +89,13 @@ check: setup ## formatting, lint, types, layers, repository rules
 types:
 	$(BIN)/mypy --no-error-summary
 
-.PHONY: repository
-repository:
+.PHONY: lint
+lint:
 	$(BIN)/ruff format --check --output-format=concise .
 	$(BIN)/ruff check --quiet .
+
+.PHONY: repository
+repository: lint
 	$(PYTEST) tests/repository $(ARGS)
 
 .PHONY: format
@@ -106,8 +109,7 @@ collected:
 	@$(PYTEST) --collect-only $(TESTS) >/dev/null || true  # the run reports what is wrong
 
 .PHONY: quick
-quick: setup ## about a minute: the checks, the command tests, and samples of the simulator and the property tests
-	@$(MAKE) --no-print-directory -j 2 types repository
+quick: setup lint types ## about a minute: lint, types, the command tests, and samples of the simulator and the property tests
 	$(PYTEST) -n 2 -m "not long and not extended" $(QUICK_TESTS) $(ARGS)
 
 .PHONY: test
