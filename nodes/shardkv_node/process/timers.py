@@ -143,6 +143,9 @@ TRIM_SHARE: Final = 16
 TRIM_SECONDS: Final = 1.0
 #: About what a step of compaction takes at least.
 SHORTEST_STEP_SECONDS: Final = 0.0001
+#: Busy clients make the pause between two steps longer. The next step grows with it, by at most this factor, so that
+#: compaction still gets its share of the time while the gaps grow fastest.
+STRETCH_MOST: Final = 6
 
 
 async def compact_memory(engine: Engine, children: Children) -> None:
@@ -159,7 +162,7 @@ async def compact_memory(engine: Engine, children: Children) -> None:
             seconds = max(config.active_defrag_cycle_us / 1e6, SHORTEST_STEP_SECONDS)
             pause, started = seconds * (100 / config.active_defrag_cycle_max - 1), clock.stopwatch()
             await trio.sleep(pause)
-            more = step(seconds * min(2, (clock.stopwatch() - started) / pause))  # a pause is often longer than asked
+            more = step(seconds * min(STRETCH_MOST, (clock.stopwatch() - started) / pause))
 
 
 async def trim_memory(engine: Engine) -> None:
