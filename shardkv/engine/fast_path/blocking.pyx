@@ -7,7 +7,7 @@ from functools import partial
 from heapq import heappop
 
 cimport cython
-from cpython.object cimport PyObject, PyTypeObject
+from cpython.object cimport Py_TYPE, PyObject, PyTypeObject
 from libc.math cimport ceil
 from libc.string cimport memmove
 

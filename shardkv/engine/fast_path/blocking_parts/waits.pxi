@@ -10,18 +10,18 @@ cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
 cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
 cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
 cdef object pop_waiter = Waiters.pop
-cdef object USUAL_WAIT = Blocked((), None, None, NullArray, None, None, None, 0)
-
-assert Blocked.__basicsize__ == sizeof(PyObject) + len(Blocked.__slots__) * sizeof(PyObject *), "Blocked has only slots"
+#: The descriptor of each field of a ``Blocked``, with its usual value.
+cdef list USUAL_FIELDS = [
+    (getattr(Blocked, name), getattr(Blocked((), None, None, NullArray, None, None, None, 0), name))
+    for name in Blocked.__slots__
+]
 
 
 cdef object new_wait():
-    """A copy of ``USUAL_WAIT``."""
-    cdef Py_ssize_t offset = sizeof(PyObject)
+    cdef tuple field
     blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
-    while offset < (<PyObject *>USUAL_WAIT).ob_type.tp_basicsize:
-        field_set(<PyObject *>blocked, offset, <object>field_get(<PyObject *>USUAL_WAIT, offset))
-        offset += sizeof(PyObject *)
+    for field in USUAL_FIELDS:
+        Py_TYPE(field[0]).tp_descr_set(field[0], blocked, field[1])  # a slot takes any value
     return blocked
 
 
