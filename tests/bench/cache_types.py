@@ -19,9 +19,7 @@ LIMIT: Final = 200 * 2**20
 #: docs/sizing.md advises this factor, plus ``BESIDE``, except for the types of ``FACTORS``.
 FACTOR: Final = 1.25
 BESIDE: Final = 100 * 2**20
-FACTORS: Final = dict.fromkeys(
-    ("time series", "Bloom filter", "count-min sketch", "top-k", "HyperLogLog", "t-digest", "vector set"), 1.5
-)
+FACTORS: Final = dict.fromkeys(("time series", "Bloom filter", "count-min sketch", "top-k", "t-digest"), 1.5)
 #: The size of the values in each phase, and how much is written in it, as a share of the limit.
 PHASES: Final = ((300, 0.8), (3000, 1.3), (1000, 1.3))
 #: Values in one pipeline. All pipelines of a phase have the same values under new keys.
