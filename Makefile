@@ -126,7 +126,7 @@ test-extended: servers browser ## the rest of it: other servers and Pythons, a w
 	$(SUITE) -m "extended and not long" tests/pythons tests/sanitizers $(TESTS) $(ARGS)
 
 .PHONY: sanitize
-sanitize: tools ## command tests, property tests, fuzzing and a node under load with ASan and UBSan (15 minutes)
+sanitize: tools ## command tests, property tests, fuzzing and a node under load with ASan and UBSan (half an hour)
 	$(PYTEST) -s -m long tests/sanitizers $(ARGS)
 
 .PHONY: pythons
