@@ -102,7 +102,8 @@ class Sandbox:
                 b"libraries": install(self._lua, self.api.no_memory, compiled),
             }
         )
-        own = self._lua.table_from(self.api.functions() | ({b"read_clock": read_clock} if read_clock else {}))
+        callbacks = self.api.functions() | {b"poll": self._poll}
+        own = self._lua.table_from(callbacks | ({b"read_clock": read_clock} if read_clock else {}))
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
         self._compile, self._run, self._load_library, self._urge, self._attach, self._new_handle = parts[:-1]
         self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
@@ -147,6 +148,14 @@ class Sandbox:
         self._lua.gccollect()
         return bool(self._lua.get_memory_used() + size + RESERVE <= limit)
 
+    def _poll(self) -> bytes | None:
+        """None, or the error that stops the running script. A stopped script may exceed the limit until it has ended:
+        even passing the error to Lua takes memory, and a refusal there would jump across Python's frames."""
+        error = self.api.poll()
+        if error is not None and self._limit:
+            self._lua.set_max_memory(max(self._limit, self._lua.get_memory_used()) + RESERVE)
+        return error
+
     def collect(self) -> None:
         """Run a full garbage collection, which frees unreferenced compiled code."""
         self._lua.gccollect()
@@ -154,6 +163,7 @@ class Sandbox:
 
     def collect_if_needed(self) -> None:
         """Collect garbage between scripts, if there is a lot."""
+        self._lua.set_max_memory(self._limit)  # see ``_poll``
         if self._lua.get_memory_used() > self._collect_above:
             self.collect()
 
@@ -222,6 +232,7 @@ class Sandbox:
     def aborted(self, message: str) -> ScriptError:
         """The reply for an error that Lua raised outside of the script's own code."""
         self._lua.gccollect()
+        self._lua.set_max_memory(self._limit)  # see ``_poll``
         return ScriptError(f"ERR {message}")
 
     def outcome(self, name: str, result: Any) -> Any:

@@ -81,6 +81,22 @@ def test_no_escape_succeeds(node: Node, before: object, name: str, cached: bool)
         left_nothing(node, other, before)
 
 
+def test_a_script_that_has_left_no_byte_of_memory_can_be_killed() -> None:
+    script = """
+        local kept
+        local function fill() while true do kept = {kept} end end
+        local function top_up() while true do local last = kept kept = function() return last end end end
+        pcall(fill) pcall(top_up) while true do end"""
+    with Node(busy_reply_threshold=200) as node, node.client(timeout=60) as attacker, node.client() as other:
+        for spare in range(0, 96, 16):  # what is left at the end depends on the limit
+            other.must("CONFIG", "SET", "lua-memory-limit", 2**21 + spare)
+            attacker.send("EVAL", script, 0)
+            ended(attacker, other)
+            assert isinstance(attacker.reply(), Refusal)
+            other.must("SCRIPT", "FLUSH")
+        assert other.must("EVAL", "return 1", 0) == 1
+
+
 @CACHED
 @pytest.mark.parametrize("name", BOMBS)
 def test_no_bomb_does_harm(node: Node, before: object, name: str, cached: bool) -> None:
