@@ -192,25 +192,3 @@ cdef Bucket *scan_bucket(KeyTable table, uint64_t *cursor) noexcept:
         bit >>= 1
     cursor[0] = after | bit
     return &table.buckets[index]
-
-
-cdef void prefetch_keys(Lookup *lookups, int count) noexcept:
-    """A lookup is three dependent cache misses: table, cell, entry. Each is started for all keys before the next."""
-    cdef Lookup *lookup
-    cdef char *entry
-    cdef int i
-    for i in range(count):
-        prefetch_line(<char *>lookups[i].table + sizeof(PyObject))
-        prefetch_line(<char *>lookups[i].table + sizeof(PyObject) + 56)
-    for i in range(count):
-        lookup = &lookups[i]
-        lookup.bucket = bucket_for(<KeyTable>lookup.table, lookup.key)
-        lookup.tag = tag_of((<KeyTable>lookup.table).seed, lookup.key.text, lookup.key.size)
-        prefetch_line(&lookup.bucket.cells[home_of(lookup.bucket, lookup.tag)])
-        prefetch_line(&lookup.bucket.cells[home_of(lookup.bucket, lookup.tag)] + 6)
-    for i in range(count):
-        lookup = &lookups[i]
-        entry = <char *>entry_of(lookup.bucket.cells[next_match(lookup.bucket, home_of(lookup.bucket, lookup.tag), lookup.tag)])
-        if entry != NULL:
-            prefetch_line(entry)
-            prefetch_line(entry + 47)

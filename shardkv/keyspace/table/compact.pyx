@@ -10,6 +10,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_Check, PyBytes_FromStringA
 from cpython.long cimport PyLong_AsLongLongAndOverflow, PyLong_AsUnsignedLongLongMask
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_XDECREF, Py_XINCREF
+from cpython.sequence cimport PySequence_Fast_ITEMS
 from libc.math cimport INFINITY
 from libc.stdint cimport INT64_MAX, uint8_t, uintptr_t
 from libc.string cimport memcpy, memmove, memset
@@ -58,6 +59,7 @@ cdef enum:
 include "buckets.pxi"
 include "entries.pxi"
 include "tally.pxi"
+include "prefetching.pxi"
 include "moving.pxi"
 
 

@@ -5,13 +5,14 @@ cdef enum:  # the effort of one call, in bytes that are copied
     KEY_EFFORT = 128
     TABLE_EFFORT = 512
 
-cdef Py_ssize_t NODE_DATA = field_offset(stream_nodes.Node, b"data", b"bytes | Buffer")
 cdef Py_ssize_t FEW_NODES = 4
 
 
 cdef struct Walk:
     uint32_t index, place  #: of the next cell
     Py_ssize_t effort, examined, moved
+    int waiting  #: how many of ``objects`` are in use
+    Entry *objects[OBJECTS_AT_ONCE]  #: entries whose values are objects that have not been visited yet
 
 
 cdef void prefetch_leaving(Bucket *bucket) noexcept:
@@ -38,6 +39,23 @@ cdef bint move_short_stream(object stream, Walk *walk) except -1:
     return True
 
 
+cdef int move_objects(Walk *walk, list collections) except -1:
+    """Visit the values of the entries that wait."""
+    cdef int i
+    prefetch_objects(walk.objects, walk.waiting)
+    for i in range(walk.waiting):
+        value = <object>object_of(walk.objects[i])
+        if isinstance(value, OwnedBlock):
+            move_owned(<OwnedBlock>value, walk)
+        elif type_of(<PyObject *>value) == STREAM:
+            if not move_short_stream(value, walk):
+                collections.append(value)
+        elif PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION):
+            collections.append(value)
+    walk.waiting = 0
+    return 0
+
+
 cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
     cdef Entry *entry = <Entry *>move_block(entry_of(cell[0]))
     walk.examined += 1
@@ -48,15 +66,10 @@ cdef int move_entry(Cell *cell, Walk *walk, list collections) except -1:
         cell[0] = cell_for(cell[0] >> TAG_SHIFT, entry)
     if not cell[0] & CELL_OBJECT:
         return 0
-    value = <object>object_of(entry)
-    if isinstance(value, OwnedBlock):
-        move_owned(<OwnedBlock>value, walk)
-    elif type_of(<PyObject *>value) == STREAM:
-        if not move_short_stream(value, walk):
-            collections.append(value)
-    elif PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION):
-        collections.append(value)
-    return 0
+    prefetch_line(entry)
+    walk.objects[walk.waiting] = entry
+    walk.waiting += 1
+    return move_objects(walk, collections) if walk.waiting == OBJECTS_AT_ONCE else 0
 
 
 cdef bint compact_table(KeyTable table, Walk *walk, list collections) except -1:
@@ -80,11 +93,14 @@ cdef bint compact_table(KeyTable table, Walk *walk, list collections) except -1:
 
 
 def compact_slots(tables, list slots not None, uint64_t cursor, list collections not None, /):
-    cdef Walk walk = Walk(cursor >> 32, <uint32_t>cursor, 0, 0, 0)
+    cdef Walk walk
+    memset(&walk, 0, sizeof(walk))
+    walk.index, walk.place = cursor >> 32, <uint32_t>cursor
     while slots and walk.effort < EFFORT_MAX:
         if len(slots) > 2:
             prefetch_line((<KeyTable?>tables[slots[len(slots) - 2]]).only.cells)
         if compact_table(<KeyTable?>tables[slots[len(slots) - 1]], &walk, collections):
             slots.pop()
             walk.index, walk.place, walk.effort = 0, 0, walk.effort + TABLE_EFFORT
+    move_objects(&walk, collections)
     return <uint64_t>walk.index << 32 | walk.place, walk.examined, walk.moved
