@@ -2,13 +2,14 @@
 
 Each method becomes a C function in Lua and follows two rules. Errors go through ``_raise``, which always raises the
 same exception and leaves the text in ``_raised`` for the sandbox, so that no Python object reaches a script. And memory
-is checked before a value is passed to Lua (``Room``), because a failed allocation outside a protected call would abort
-the process.
+is checked before a value is passed to Lua (``Room``), because Lua's error for a failed allocation would jump across
+Python's frames and hang the process.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from hashlib import sha1
 from typing import Any, Final, NoReturn, Protocol
 
@@ -41,6 +42,8 @@ _OWN: Final = (
     b"take", b"poll", b"speaks_resp3", b"format_double", b"memfind", b"keep_frames", b"register_function",
     b"mind_the_time", b"no_memory",
 )  # fmt: skip
+#: These callbacks check Lua's memory themselves, or take none of it. All others are called only if there is room.
+_UNCHECKED: Final = (b"call", b"pcall", b"take", b"poll", b"speaks_resp3", b"memfind", b"mind_the_time", b"no_memory")
 
 #: Standard Lua functions that the sandbox reimplements in Lua.
 GUARDED: Final = frozenset(
@@ -53,7 +56,8 @@ _SMALL: Final = 16384
 
 _NOT_WORDS: Final = ReplyError("ERR Lua redis lib command arguments must be strings or integers")
 _NO_WORDS: Final = ReplyError("ERR Please specify at least one argument for this redis lib call")
-_NO_MEMORY: Final = ReplyError("ERR not enough memory: the script needs more than lua-memory-limit allows")
+#: Passing this text to Lua takes no memory, because ``sandbox.lua`` has the same string.
+NO_MEMORY: Final = ReplyError("ERR not enough memory: the script needs more than lua-memory-limit allows")
 
 
 class Raised(Exception):
@@ -91,25 +95,25 @@ class Api:
 
     def no_memory(self) -> NoReturn:
         """Raise the error for exceeding the memory limit."""
-        self._raise(_NO_MEMORY)
+        self._raise(NO_MEMORY)
 
     def take(self) -> bytes:
         """The text of what was raised last."""
-        return self._text
+        return self._text if self._room.has_room(len(self._text)) else error_bytes(NO_MEMORY)
 
     # ---- commands
 
     def call(self, *words: Any) -> Any:
         """redis.call: an error is raised."""
         if self._used() > self.ceiling and not self._room.has_room(0):
-            self._raise(_NO_MEMORY)
+            self._raise(NO_MEMORY)
         reply = self._perform(words)
         kind = type(reply)
         if kind is int:
             return reply
         if kind is bytes:
             if len(reply) > _SMALL and not self._room.has_room(len(reply)):
-                self._raise(_NO_MEMORY)
+                self._raise(NO_MEMORY)
             return reply
         if reply is None:
             return None if self.resp3 else False
@@ -120,7 +124,7 @@ class Api:
     def pcall(self, *words: Any) -> Any:
         """redis.pcall: an error is a table."""
         if self._used() > self.ceiling and not self._room.has_room(0):
-            self._raise(_NO_MEMORY)
+            self._raise(NO_MEMORY)
         reply = self._perform(words)
         if type(reply) is int:
             return reply
@@ -128,7 +132,7 @@ class Api:
 
     def _given(self, reply: Any) -> Any:
         if not self._room.has_room(weight(reply)):
-            self._raise(_NO_MEMORY)
+            self._raise(NO_MEMORY)
         return self._convert(reply, self.resp3)
 
     def _perform(self, words: tuple[Any, ...]) -> Any:
@@ -171,6 +175,7 @@ class Api:
         if len(texts) != 1 or not isinstance(texts[0], bytes):
             return self._table({b"err": b"ERR wrong number or type of arguments"})
         text = texts[0].removesuffix(b"\r\n")
+        self._need(len(text))
         if b" " not in text:
             # A single word is the message, not an error code.
             return self._table({b"err": b"ERR " + text.removeprefix(b"-")})
@@ -270,11 +275,23 @@ class Api:
 
     def keep_frames(self, dump: bytes, replaced: bytes) -> bytes | None:
         """Patch compiled code to keep the stack frames that error messages need (see ``bytecode``)."""
-        return keep_frames(dump, GUARDED.union(replaced.split()))
+        patched = keep_frames(dump, GUARDED.union(replaced.split()))
+        self._need(len(patched or b""))
+        return patched
 
     def functions(self) -> dict[bytes, Callable[..., Any]]:
         """All callbacks for the sandbox, by name."""
-        return {name: getattr(self, name.decode()) for name in (*NAMES, *_OWN)}
+        methods = {name: getattr(self, name.decode()) for name in (*NAMES, *_OWN)}
+        return {name: each if name in _UNCHECKED else partial(self._checked, each) for name, each in methods.items()}
+
+    def _checked(self, callback: Callable[..., Any], *arguments: Any) -> Any:
+        self._need(0)
+        return callback(*arguments)
+
+    def _need(self, size: int) -> None:
+        """Raise unless Lua has room for this many bytes and for a few small values."""
+        if self._used() + size > self.ceiling and not self._room.has_room(size):
+            self._raise(NO_MEMORY)
 
 
 def _is_text(value: Any) -> bool:

@@ -17,11 +17,11 @@ from contextlib import suppress
 from typing import Any, Final
 
 from lupa import lua51
-from lupa.lua51 import LuaError, LuaRuntime
+from lupa.lua51 import LuaError, LuaMemoryError, LuaRuntime
 
 from ..errors import ReplyError
 from ..resp.replies import OK
-from .api import CONSTANTS, EVAL_ONLY, NAMES, Api
+from .api import CONSTANTS, EVAL_ONLY, NAMES, NO_MEMORY, Api, Raised
 from .arguments import SATURATED
 from .cache import Script
 from .debugger import Debugger
@@ -45,6 +45,7 @@ DEPTH_MAX: Final = 7996
 
 _INT64: Final = 2**63
 _CHUNK: Final = b"=sandbox"
+_NO_ROOM_TO_COMPILE: Final = "ERR not enough memory to compile the script"
 
 
 def do_nothing() -> None:
@@ -108,7 +109,7 @@ class Sandbox:
         self._compile, self._run, self._load_library, self._urge, self._attach, self._new_handle = parts[:-1]
         self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
         self._prepare_references()
-        self._lua.gccollect()
+        self._collect_garbage()
         self.set_limit(limit)
 
     def _load(self, name: str) -> Any:
@@ -145,8 +146,15 @@ class Sandbox:
         limit = self._limit
         if not limit or self._lua.get_memory_used() + size + RESERVE <= limit:
             return True
-        self._lua.gccollect()
+        self._collect_garbage()
         return bool(self._lua.get_memory_used() + size + RESERVE <= limit)
+
+    def _collect_garbage(self) -> None:
+        """A collection may allocate smaller tables for Lua, which must not be refused here."""
+        enforced = self._lua.get_max_memory()
+        self._lua.set_max_memory(0)
+        self._lua.gccollect()
+        self._lua.set_max_memory(enforced or 0)
 
     def _poll(self) -> bytes | None:
         """None, or the error that stops the running script. A stopped script may exceed the limit until it has ended:
@@ -158,12 +166,12 @@ class Sandbox:
 
     def collect(self) -> None:
         """Run a full garbage collection, which frees unreferenced compiled code."""
-        self._lua.gccollect()
+        self._collect_garbage()
         self._collect_above = max(COLLECT_ABOVE, 2 * self._lua.get_memory_used())
 
-    def collect_if_needed(self) -> None:
-        """Collect garbage between scripts, if there is a lot."""
-        self._lua.set_max_memory(self._limit)  # see ``_poll``
+    def tidy_up(self) -> None:
+        """After a script: restore the limit that ``_poll`` may have raised, and collect garbage if there is a lot."""
+        self._lua.set_max_memory(self._limit)
         if self._lua.get_memory_used() > self._collect_above:
             self.collect()
 
@@ -174,12 +182,14 @@ class Sandbox:
         ``complaint`` and Lua's message.
         """
         if not self.has_room(20 * len(code)):
-            raise ReplyError("ERR not enough memory to compile the script")
+            raise ReplyError(_NO_ROOM_TO_COMPILE)
         try:
             result = self._compile(code, name)
         except LuaError as error:
-            self._lua.gccollect()
+            self._collect_garbage()
             raise ReplyError(f"{complaint}{error}") from None
+        except Raised:
+            raise ReplyError(_NO_ROOM_TO_COMPILE) from None
         if isinstance(result, tuple):
             raise ReplyError(complaint + result[1].decode("utf-8", "surrogateescape"))
         return result
@@ -197,7 +207,7 @@ class Sandbox:
         except LuaError as error:
             message = str(error).encode("utf-8", "surrogateescape")
         if message is not None:
-            self.collect_if_needed()
+            self.tidy_up()
             raise ReplyError("ERR Error registering functions: " + message.decode("utf-8", "surrogateescape"))
 
     def state_of(self, callbacks: Iterable[Any]) -> LibraryState:
@@ -218,7 +228,7 @@ class Sandbox:
         try:
             result = self._run(function, resp3, self._table_of(words[:keys]), self._table_of(words[keys:]))
         except LuaError as error:
-            return self.aborted(str(error))
+            return self.aborted(NO_MEMORY.text.removeprefix("ERR ") if type(error) is LuaMemoryError else str(error))
         kind = type(result)
         if kind is bytes or (kind is int and result != SATURATED) or result is None:
             return result
@@ -231,13 +241,13 @@ class Sandbox:
 
     def aborted(self, message: str) -> ScriptError:
         """The reply for an error that Lua raised outside of the script's own code."""
-        self._lua.gccollect()
+        self._collect_garbage()
         self._lua.set_max_memory(self._limit)  # see ``_poll``
         return ScriptError(f"ERR {message}")
 
     def outcome(self, name: str, result: Any) -> Any:
         """Convert a result other than a string, an integer or nil, as ``run`` describes."""
-        self.collect_if_needed()
+        self.tidy_up()
         if result is True:
             return OK
         if type(result) is float or type(result) is int:

@@ -15,7 +15,7 @@ It relies on four mechanisms.
    single instructions can be slow, it checks the clock. Work that C does in one instruction is charged by `charge`,
    and after a slow command the host calls `urge`. All of these call `look`, which polls Python every SLICE seconds.
    Once Python stops the script, every instruction raises. Coroutines have their own hooks, hence the wrapped
-   coroutine.create.
+   coroutine.resume.
 4. Line numbers. An error names the line that caused it, found by skipping the frames of this file (OWN).
 ]]
 
@@ -413,8 +413,9 @@ local function resumed(ok, e, ...)
   return ok, e, ...
 end
 
+--- Give a coroutine its hook for as long as it runs. Lua would keep that entry even after the coroutine is collected.
 local function watch(thread)
-  if doomed then  -- new coroutines would take every turn of the paced hook, so this thread would never notice
+  if doomed then  -- coroutines could take every turn of the paced hook, so this thread would never notice
     sethook(hook, "l", COUNT_DOOMED)
     error({err = doomed}, 0)
   elseif debugging then
@@ -424,12 +425,24 @@ local function watch(thread)
   end
 end
 
+local function unwatch(thread, ...)
+  sethook(thread)
+  return ...
+end
+
+local function resume_watched(thread, ...)
+  if status(thread) ~= "suspended" then  -- Lua refuses this, and a coroutine that runs must keep its hook
+    return native_resume(thread, ...)
+  end
+  watch(thread)
+  return unwatch(thread, native_resume(thread, ...))
+end
+
 function threads.create(f)
   local ok, thread = native_pcall(native_create, f)
   if not ok then
     complain(thread, "create", 0)
   end
-  watch(thread)
   return thread
 end
 
@@ -437,7 +450,7 @@ function threads.resume(thread, ...)
   if type(thread) ~= "thread" then
     return (rethrow("resume", native_pcall(native_resume, thread, ...)))
   end
-  return resumed(native_resume(thread, ...))
+  return resumed(resume_watched(thread, ...))
 end
 
 local function wrapped(ok, e, ...)
@@ -455,9 +468,8 @@ function threads.wrap(f)
   if not ok then
     complain(thread, "wrap", 0)
   end
-  watch(thread)
   return function(...)
-    return wrapped(native_resume(thread, ...))
+    return wrapped(resume_watched(thread, ...))
   end
 end
 
@@ -798,6 +810,7 @@ local function finish(ok, result, resp3)
     end
   end
   if result == OUT_OF_MEMORY then
+    -- `take` relies on this string being in Lua already.
     return true, nil, "ERR not enough memory: the script needs more than lua-memory-limit allows"
   end
   if type(result) ~= "table" then

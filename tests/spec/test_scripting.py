@@ -493,3 +493,14 @@ def test_a_script_whose_libraries_find_no_memory_ends_and_the_next_finds_all_of_
 def test_a_number_is_a_word_of_as_few_digits_as_identify_it(kv: EngineClient, number: str, word: str) -> None:
     kv("EVAL", f"redis.call('set', KEYS[1], {number})", 1, "a")
     assert kv("GET", "a") == word
+
+
+def test_coroutines_leave_nothing_in_the_interpreter(kv: EngineClient) -> None:
+    script = """
+        local kept = {}
+        for i = 1, tonumber(ARGV[1]) do kept[i] = coroutine.wrap(function() coroutine.yield() end) kept[i]() end
+        kept = nil
+        for _ = 1, 20 do collectgarbage() end
+        return collectgarbage('count')"""
+    kilobytes = kv("EVAL", script, 0, 1)
+    assert kv("EVAL", script, 0, 20_000) < kilobytes + 100

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator
+from itertools import product
 
 import pytest
 
@@ -81,20 +82,40 @@ def test_no_escape_succeeds(node: Node, before: object, name: str, cached: bool)
         left_nothing(node, other, before)
 
 
+#: Uses up Lua's memory to the last byte, and then calls ``last``.
+FILLED = """
+    local kept
+    local long = string.rep('x', 400000)
+    local function fill() while true do kept = {kept} end end
+    local function top_up() while true do local last = kept kept = function() return last end end end
+    local function last() %s end
+    pcall(fill) pcall(top_up) pcall(last) last()"""
+#: What is left at the end depends on the limit.
+LIMITS = range(2**21, 2**21 + 96, 16)
+CALLS_OF_PYTHON = """
+    redis.sha1hex('a'); redis.call('nothing'); redis.pcall('get'); redis.acl_check_cmd('nothing'); redis.log(99, 'x');
+    redis.setresp(7); redis.set_repl(99); redis.status_reply('x'); redis.error_reply('x'); redis.error_reply(long);
+    loadstring('return pcall(type, 1)')()"""
+
+
 def test_a_script_that_has_left_no_byte_of_memory_can_be_killed() -> None:
-    script = """
-        local kept
-        local function fill() while true do kept = {kept} end end
-        local function top_up() while true do local last = kept kept = function() return last end end end
-        pcall(fill) pcall(top_up) while true do end"""
     with Node(busy_reply_threshold=200) as node, node.client(timeout=60) as attacker, node.client() as other:
-        for spare in range(0, 96, 16):  # what is left at the end depends on the limit
-            other.must("CONFIG", "SET", "lua-memory-limit", 2**21 + spare)
-            attacker.send("EVAL", script, 0)
+        for limit in LIMITS:
+            other.must("CONFIG", "SET", "lua-memory-limit", limit)
+            attacker.send("EVAL", FILLED % "while true do end", 0)
             ended(attacker, other)
             assert isinstance(attacker.reply(), Refusal)
             other.must("SCRIPT", "FLUSH")
         assert other.must("EVAL", "return 1", 0) == 1
+
+
+def test_a_script_that_has_left_no_byte_of_memory_gets_an_error_from_the_api() -> None:
+    with Node() as node, node.client() as client:
+        for call, limit in product(CALLS_OF_PYTHON.split(";"), LIMITS):
+            client.must("CONFIG", "SET", "lua-memory-limit", limit)
+            assert "not enough memory" in client("EVAL", FILLED % call, 0).text, (call, limit)
+            client.must("SCRIPT", "FLUSH")
+        assert client.must("EVAL", "return 1", 0) == 1
 
 
 @CACHED

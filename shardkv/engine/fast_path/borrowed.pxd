@@ -41,3 +41,8 @@ cdef extern from "cpython.h":
     long long field_int(PyObject *, Py_ssize_t) noexcept
     object allocate_bytes(PyTypeObject *, Py_ssize_t)
     void list_set(PyObject *, Py_ssize_t, PyObject *) noexcept
+
+
+cdef inline object field(object owner, Py_ssize_t offset):
+    """``field_get`` for an object, as a new reference."""
+    return <object>field_get(<PyObject *>owner, offset)

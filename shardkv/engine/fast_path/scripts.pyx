@@ -21,7 +21,7 @@ from ...scripting.shebang import ScriptFlags
 from ...state.call import Call
 from ...state.scripting.running import Running, RunningFunction
 from ...state.session import Session
-from .borrowed cimport field_get, field_offset, field_set
+from .borrowed cimport field, field_offset, field_set
 from .core cimport CommandEntry, FastPath
 from .inside cimport ANY_SLOT, FastPathNestedCalls
 from .lua cimport *
@@ -86,10 +86,6 @@ cdef Py_ssize_t[16] RUNNING_FIELDS = [
     field_offset(Running, b"journal", b"Journal | None"),
     field_offset(Running, b"strayed", b"bool"),
 ]
-
-
-cdef inline object field(object owner, Py_ssize_t offset):
-    return <object>field_get(<PyObject *>owner, offset)
 
 
 # ---- below a protected call
@@ -341,7 +337,7 @@ cdef class Launcher:
                 reply = simple_reply(L, self.api, 0, &budget)
                 if reply is not NOT_SIMPLE:
                     if lua_type(L, -1) == LUA_TABLE and lua_gc(L, GC_COUNT, 0) > LITTLE_GARBAGE:
-                        self.sandbox.collect_if_needed()
+                        self.sandbox.tidy_up()
                     return reply
                 lua_settop(L, base + 2)
             lua_rawgeti(L, REGISTRY, FINISH)
