@@ -117,7 +117,13 @@ class SlotImports:
                     task.state, task.last_error = "failed", str(error) or "The source did not answer"
                     await trio.sleep(RETRY_SECONDS)
                     task.retries += 1
-            self._end(task, "completed")
+            await self._complete(task)
+
+    async def _complete(self, task: MigrationTask) -> None:
+        """End the task once the node serves the slots, which it does only when nodes.conf has them."""
+        while not self._node.persisted:  # noqa: ASYNC110  # the callback of when_persisted could outlive the task
+            await trio.sleep(_POLL_SECONDS)
+        self._end(task, "completed")
 
     async def _attempt(self, task: MigrationTask) -> None:
         """Raises ReplyError if no further attempt can succeed."""
@@ -136,7 +142,7 @@ class SlotImports:
             await trio.sleep(_POLL_SECONDS)
         if job.state != "success":
             raise JobFault(job.message)
-        self._end(task, "completed")
+        await self._complete(task)
         await trio.lowlevel.checkpoint()
 
     async def _ask_source(self, task: MigrationTask) -> None:
