@@ -9,6 +9,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ..config import Config
+from ..declaration.parsing import Body
 from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..keyspace.database import Database
@@ -98,7 +99,7 @@ class Commands:
         finally:
             self._time.set_horizon(self._time.now)
 
-    def _invoke(self, ctx: Call, command: Command, words: list[bytes]) -> Any:
+    def _invoke(self, ctx: Call, command: Command, words: list[bytes], run: Body | None = None) -> Any:
         """Call the command's function, and record its statistics."""
         ctx.command = command
         ctx.words = words
@@ -113,7 +114,7 @@ class Commands:
                 monitors.show(session, command, words)
         started = self._time.stopwatch()
         try:
-            reply = command.run(ctx, words)
+            reply = (run or command.run)(ctx, words)
         except ReplyError as error:
             reply = error.as_reply()
         finally:
@@ -150,14 +151,14 @@ class Commands:
             return self.names.unknown(words)
         return self.call_inside(command, words)
 
-    def call_inside(self, command: Command, words: list[bytes]) -> Any:
-        """``run_inside`` for a command that has been looked up and checked."""
+    def call_inside(self, command: Command, words: list[bytes], run: Body | None = None) -> Any:
+        """``run_inside`` for a command that has been looked up and checked. ``run`` replaces its function."""
         ctx = self._call
         kept = (ctx.command, ctx.words, ctx.effects, ctx.dirty)
         ctx.effects = None
         ctx.dirty = 0
         ctx.inside += 1
-        reply = self._invoke(ctx, command, words)
+        reply = self._invoke(ctx, command, words, run)
         ctx.inside -= 1
         dirty = ctx.dirty
         if dirty and (command.is_write or ctx.effects is not None):

@@ -9,6 +9,7 @@ from ..cluster.migration_tasks import MigrationTask
 from ..cluster.nodes import Node, NodeId
 from ..cluster.proxy.remote_requests import Plan
 from ..cluster.shared_config import SharedConfig
+from ..declaration.parsing import Body
 from ..declaration.spec import Command
 from ..errors import ReplyError
 from ..scripting.port import CompiledCalls
@@ -300,6 +301,7 @@ class NestedCalls(CompiledCalls, Protocol):
         self,
         session: Session,
         queue: list[tuple[Command, list[bytes]]],
-        plain: Callable[[Session, Command, list[bytes]], bytes],
+        plain: Callable[[Session, Command, list[bytes], Body | None], bytes],
     ) -> list[bytes]:
-        """Run a transaction, calling ``plain`` for commands without a compiled path. Returns the encoded replies."""
+        """Run a transaction, calling ``plain`` for commands without a handler, with their compiled function if they
+        have one. Returns the encoded replies."""

@@ -29,6 +29,10 @@ SCRIPTS = st.sampled_from(
 Steps = list[list[list[bytes]] | int]
 
 
+def in_transactions(steps: Steps) -> Steps:
+    return [step if isinstance(step, int) else [[b"MULTI"], *step, [b"EXEC"]] for step in steps]
+
+
 @given(
     steps=st.lists(st.tuples(SCRIPTS, STEP), min_size=4, max_size=20),
     limits=common.LIMITS,
@@ -36,6 +40,7 @@ Steps = list[list[list[bytes]] | int]
     watched=st.booleans(),
     heard=st.booleans(),
     accounted=st.booleans(),
+    queued=st.booleans(),
 )
 def test_scripts_are_one_on_both(
     steps: list[tuple[bytes, list[list[bytes]] | int]],
@@ -44,10 +49,13 @@ def test_scripts_are_one_on_both(
     watched: bool,
     heard: bool,
     accounted: bool,
+    queued: bool,
 ) -> None:
     wrapped: Steps = [
         step if isinstance(step, int) else [[b"EVAL", script, b"0", *words] for words in step] for script, step in steps
     ]
+    if queued:
+        wrapped = in_transactions(wrapped)
     common.compare(
         FastPathClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted
     )
@@ -64,7 +72,7 @@ def test_scripts_are_one_on_both(
 def test_transactions_are_one_on_both(
     steps: Steps, limits: list[bytes], resp3: bool, watched: bool, heard: bool, accounted: bool
 ) -> None:
-    wrapped: Steps = [step if isinstance(step, int) else [[b"MULTI"], *step, [b"EXEC"]] for step in steps]
+    wrapped = in_transactions(steps)
     common.compare(
         FastPathClient(resp3=resp3), wrapped, limits, resp3, watched=watched, heard=heard, accounted=accounted
     )
@@ -107,8 +115,9 @@ redis.call('select', 1); redis.set_repl(0); redis.call('incr', 'n'); redis.call(
 """
 
 
+@pytest.mark.parametrize("queued", [False, True])
 @pytest.mark.parametrize(("resp3", "flag"), [(False, ""), (True, "'no-writes'")])
-def test_cached_scripts_and_functions_reply_alike(resp3: bool, flag: str) -> None:
+def test_cached_scripts_and_functions_reply_alike(resp3: bool, flag: str, queued: bool) -> None:
     requests: list[list[str]] = []
     for result in RESULTS.split(";"):
         script = f"return {result}"
@@ -119,7 +128,9 @@ def test_cached_scripts_and_functions_reply_alike(resp3: bool, flag: str) -> Non
             requests.append([command + suffix, name, *rest.split()])
     encoded = [[word.encode() for word in words] for words in requests]
     steps: Steps = [encoded[at : at + 25] for at in range(0, len(encoded), 25)]
-    common.compare(FastPathClient(resp3=resp3), steps, [b"PING"], resp3, heard=True)
+    common.compare(
+        FastPathClient(resp3=resp3), in_transactions(steps) if queued else steps, [b"PING"], resp3, heard=True
+    )
 
 
 @pytest.mark.parametrize("kind", [EngineClient, FastPathClient])

@@ -39,6 +39,7 @@ cdef class FastPathNestedCalls:
     cdef int answer(self, Word *words, int count, bint resp3) except -1
     cdef int propagate_words(self, Word *words, int count) except -1
     cpdef list execute(self, session, list queue, plain)
+    cdef object launcher_of(self, command)
     cdef int record_call(self) except -1
     cdef int flush_count(self) except -1
     cpdef begin(self, run, bint free, bint reads_only, bint starved)

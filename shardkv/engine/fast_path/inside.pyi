@@ -1,6 +1,7 @@
 from collections.abc import Callable
 from typing import Any
 
+from ...declaration.parsing import Body
 from ...declaration.spec import Command
 from ...state.session import Session
 from .core import FastPath
@@ -12,7 +13,7 @@ class FastPathNestedCalls:
         self,
         session: Session,
         queue: list[tuple[Command, list[bytes]]],
-        plain: Callable[[Session, Command, list[bytes]], bytes],
+        plain: Callable[[Session, Command, list[bytes], Body | None], bytes],
     ) -> list[bytes]: ...
     def begin(self, run: Any, free: bool, reads_only: bool, starved: bool) -> None: ...
     def speak(self, free: bool) -> None: ...

@@ -231,12 +231,21 @@ cdef class FastPathNestedCalls:
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
                     self.record_call()
-                    self.call.stale = self.fast_path.called_python = True
-                    replies.append(plain(session, command, request))
+                    launcher = self.launcher_of(command)
+                    self.call.stale = True
+                    self.fast_path.called_python |= launcher is None  # a launcher says so itself
+                    replies.append(plain(session, command, request, launcher))
         finally:
             self.record_call()
             self.fast_path.stale = True
         return replies
+
+    cdef object launcher_of(self, command):
+        """The compiled function of a script command, if the fast path would use it outside a transaction; else None."""
+        cdef CommandEntry known = self.fast_path.entry_of_command(command)
+        if not known.scripted or self.fast_path.applying_stream or not self.enter() or self.fast_path.gated:
+            return None
+        return known.run
 
     # ---- scripts
 

@@ -20,6 +20,7 @@ from .limits import ClientLimits
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from ...declaration.parsing import Body
     from ...declaration.spec import Command
     from ..session import Session
 
@@ -112,9 +113,9 @@ class Transactions:
             return list(map(Encoded, replies))  # COMMANDLOG measures each reply
         return Encoded(b"*%d\r\n%b" % (len(replies), b"".join(replies)))
 
-    def run_queued(self, session: Session, command: Command, words: list[bytes]) -> bytes:
+    def run_queued(self, session: Session, command: Command, words: list[bytes], run: Body | None = None) -> bytes:
         """Run one queued command if it is still permitted. Returns its reply in the client's current protocol."""
-        reply = self._access.refuse_queued(session, command, words) or self._commands.call_inside(command, words)
+        reply = self._access.refuse_queued(session, command, words) or self._commands.call_inside(command, words, run)
         return encode(reply, session.resp3)
 
     def end(self, session: Session) -> None:
