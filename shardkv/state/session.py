@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 from ..extensions import SharedField
 from .mode import Mode
@@ -27,32 +27,49 @@ SESSION_BYTES: Final = 1600
 #: The address of the session that runs the steps of transactions across shards.
 STEPS: Final = "transaction"
 
+#: What a client waits for at a key: True for the key to exist, the name of a consumer group, or None for anything else.
+Need: TypeAlias = bool | bytes | None
+#: A database's number and a key.
+Place: TypeAlias = tuple[int, bytes]
+
+
+class Waiters(OrderedDict["Session", Need]):
+    """The blocked clients of one key, in order. A plain dict would be slow to find its first after many deletions."""
+
+    __slots__ = ("needs", "place")
+
+    place: SharedField[Place]
+    needs: SharedField[dict[Need, int]]  #: how many clients have each need
+
 
 @dataclass(slots=True)
 class Blocked:
     """A blocked command. ``attempt`` runs when one of ``keys`` was touched, and returns the reply or None."""
 
-    keys: tuple[bytes, ...]
-    deadline: int | None  #: Unix milliseconds, None: no timeout
-    attempt: Callable[[Any], Any]
-    on_timeout: Any
+    keys: SharedField[tuple[bytes, ...]]
+    deadline: SharedField[int | None]  #: Unix milliseconds, None: no timeout
+    attempt: SharedField[Callable[[Any], Any]]
+    on_timeout: SharedField[Any]
     db: SharedField[Database]
     command: SharedField[Command]
     words: SharedField[list[bytes]]
     since: SharedField[int]
     propagate: bool = True
     woken_by: bytes = b""  #: the key that was touched last
-    spent: float = 0.0  #: execution time in seconds, excluding the wait
+    spent: SharedField[float] = 0.0  #: execution time in seconds, excluding the wait
     again: int | None = None  #: when to try although no key was touched, in Unix milliseconds
-    needs_key: bool = False  #: a key that does not exist cannot end the wait
+    needs_key: SharedField[bool] = False  #: a key that does not exist cannot end the wait
     group: bytes | None = None  #: it waits at its only key for what the group has not delivered, and for nothing else
     after: int | None = None  #: an XREAD of one stream waits for entries after this ID
-    elsewhere: bool = False  #: it was forwarded to another node
+    elsewhere: SharedField[bool] = False  #: it was forwarded to another node
     pinning: bool = False  #: such an XREAD whose ``$`` has yet to be read there
     restartable: bool = False  #: a command in slices that has changed nothing yet, and whose keys may move meanwhile
     done: bool = False  #: the command has taken effect and only its reply waits, so nothing may interrupt it
     #: the keys that a command in slices reads, each with whether its invalidation waits for the reply; None: all keys
     reading: dict[bytes | None, bool] | None = None
+    # ---- written by ``BlockedClients``
+    due: SharedField[int | None] = None  #: see ``Deadlines``
+    among: SharedField[tuple[Waiters, ...]] = ()  #: the blocked clients of each of its keys
 
 
 @dataclass(slots=True, eq=False)
@@ -74,7 +91,7 @@ class Session:
     plain: SharedField[bool] = True  #: no gate applies to this client; see ``refresh``
     on_fast_path: SharedField[bool] = True  #: plain, except that it may be restricted, track keys or have sent READONLY
     queues_on_fast_path: SharedField[bool] = True  #: the same whether in MULTI or not, and without READONLY
-    unhindered: SharedField[bool] = True  #: the same whether blocked or not
+    unhindered: SharedField[bool] = True  #: ``on_fast_path`` whether in MULTI, blocked or neither
     restricted: SharedField[bool] = False  #: ACL rules or a RESP2 subscription may forbid a request
     bulky: bool = False  #: a large request is partly received
     unix_socket: SharedField[bool] = False
@@ -99,7 +116,7 @@ class Session:
     written_to: dict[str | None, int] = field(default_factory=dict)
     key_scope: Selector | None = None  #: the key patterns of the client for which another node is asking
     # ---- switches
-    reply_off: bool = False
+    reply_off: SharedField[bool] = False
     reply_skip: int = 0
     no_evict: SharedField[bool] = False
     no_touch: SharedField[bool] = False
@@ -214,7 +231,7 @@ class Session:
         )
         if (self.postponed or self.is_replica) and not self.closed:
             self.notable.add(self)
-        self.unhindered = free and not self.readonly
-        self.queues_on_fast_path = self.unhindered and self.blocked is None
+        self.unhindered = free
+        self.queues_on_fast_path = free and self.blocked is None and not self.readonly
         self.on_fast_path = free and self.blocked is None and self.queue is None
         self.plain = self.on_fast_path and not self.readonly and not self.restricted and self.tracking is None

@@ -86,6 +86,7 @@ cdef object EMPTY = b""
 include "rounds_parts/secure.pxi"
 include "rounds_parts/writes.pxi"
 include "rounds_parts/held.pxi"
+include "rounds_parts/unblocked.pxi"
 include "rounds_parts/primary_link.pxi"
 
 
@@ -115,7 +116,7 @@ cdef class Rounds(ClientTable):
     cdef FastPath fast_path
     cdef FastPathQuorum quorum
     cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks
-    cdef list answered, stream
+    cdef list answered, stream, unblocked
     cdef dict woken, postponed
     cdef public double wait  #: how long a round waits for a request, in seconds
     cdef public double round_seconds  #: how long the last one took
@@ -154,8 +155,8 @@ cdef class Rounds(ClientTable):
         self.stats = engine.statistics.stats
         self.epoll = epoll
         self.tasks_fd = self.primary_fd = -1
-        self.answered = connections.answered
-        self.woken = connections.woken
+        self.answered, self.unblocked = connections.answered, []
+        self.woken = self.fast_path.woken = connections.woken
         self.postponed = connections.postponed
         self.stream = engine.replication.history.stream.pieces
 
@@ -256,7 +257,7 @@ cdef class Rounds(ClientTable):
             if fd < self.capacity and self.clients[fd].session != NULL:
                 if self.clients[fd].place != MAIN:  # epoll reports errors even without interest
                     self.recall(fd)
-                if events[i].events == EPOLLIN and self.is_simple(&self.clients[fd]):
+                if events[i].events == EPOLLIN and self.is_read_here(&self.clients[fd]):
                     self.read(fd)
                     continue
                 self.clients[fd].streak = 0
@@ -309,7 +310,7 @@ cdef class Rounds(ClientTable):
             if not self.only_has_output(<PyObject *>session):
                 return 0
         if self.woken:
-            self.fast_path.messages.end_round()
+            self.fast_path.end_messages()
         cdef list sessions = [<object>field_get(<PyObject *>connection, SESSION) for connection in self.answered]
         sessions += self.woken
         for session in sessions:
@@ -335,9 +336,11 @@ cdef class Rounds(ClientTable):
         """Whether a client has no request to continue with, and its socket is the main thread's."""
         cdef int fd = field_int(session, FD)
         cdef Client *client = &self.clients[fd] if 0 <= fd < self.capacity else NULL
-        if client == NULL or client.session != session or client.place != MAIN or Py_SIZE(field_get(session, WAITING)):
+        if client == NULL or client.session != session or client.place != MAIN or field_get(client.parser, SETTLED) != Py_True:
             return False
-        return field_get(session, ON_FAST_PATH) == Py_True and field_get(client.parser, SETTLED) == Py_True
+        if field_get(session, ON_FAST_PATH) == Py_True:
+            return not Py_SIZE(field_get(session, WAITING))
+        return self.fast_path.is_blocked(session)
 
     cdef int send_session(self, PyObject *session) except -1:
         cdef int fd = field_int(session, FD)
@@ -368,6 +371,9 @@ cdef class Rounds(ClientTable):
 
     cdef inline bint is_simple(self, Client *client) noexcept:
         return self.fast_path.accepts(<object>client.session) and self.is_drained(client)
+
+    cdef inline bint is_read_here(self, Client *client) noexcept:
+        return self.is_simple(client) or (self.fast_path.is_blocked(client.session) and self.is_drained(client))
 
     cdef inline bint is_drained(self, Client *client) noexcept:
         """Whether Python has none of a client's input or output buffered."""
@@ -511,6 +517,7 @@ cdef class Rounds(ClientTable):
             return 0
         try:
             self.flush_stats()  # INFO may be among the requests
+            self.fast_path.unblocked = self.unblocked
             self.fast_path.run(self.turns, self.count)
             for i in range(self.count):
                 turn = &self.turns[i]
@@ -521,11 +528,15 @@ cdef class Rounds(ClientTable):
                         (<set>(<object>turn.session).notable).add(<object>turn.session)
             if PyDict_GET_SIZE(<PyObject *>self.woken):
                 self.queue_replies()
+                resume_unblocked(self)
             self.end_round()
             self.send_replies()
             if self.threads is not None:
                 self.return_channels()
         finally:
+            self.fast_path.unblocked = None
+            if self.unblocked:
+                self.unblocked.clear()
             for i in range(self.count):
                 Py_XDECREF(self.turns[i].session)
                 Py_XDECREF(self.turns[i].owner)

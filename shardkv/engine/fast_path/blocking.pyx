@@ -4,7 +4,7 @@ The handler of a pop or a move runs that of the command that it is propagated as
 """
 
 from functools import partial
-from heapq import heappop
+from heapq import heappush
 
 cimport cython
 from cpython.object cimport Py_TYPE, PyObject, PyTypeObject
@@ -17,17 +17,20 @@ from ...commands.streams.reading import read_again
 from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
 from ...resp.replies import NO_REPLY, Encoded, NullArray
-from ...state.observers.blocking import Waiters
-from ...state.session import Blocked, Session
+from ...state.context import Context
+from ...state.observers.blocking import BlockedClients
+from ...state.observers.deadlines import OBSOLETE_KEPT, Deadlines
+from ...state.session import Blocked, Session, Waiters
 from ...values.lists import ListValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport Py_None, Py_True, PyList_GET_ITEM, field_get, field_offset, field_set
+from .borrowed cimport PyList_GET_ITEM, field, field_add, field_offset, field_set
 from .core cimport CommandEntry, FastPath, Handler
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
 from .replication cimport encode_words
 from .requests cimport Request, Word, new_request, word
+from .sessions cimport set_blocked
 from .streams.entries cimport Id, PyType_GenericAlloc, make_id, parse_id, read_id, write_id
 from .streams.reading cimport Reading, parse_reading
 
@@ -135,6 +138,7 @@ cdef int brpoplpush(FastPath fast_path, Request *request) except -1:
     return move(fast_path, request, word(b"RPOPLPUSH", 9))
 
 
+include "blocking_parts/deadlines.pxi"
 include "blocking_parts/waits.pxi"
 
 
@@ -164,7 +168,9 @@ cdef class Blocker:
         ):
             fast_path.called_python = True
             return self.plain(ctx, words)
-        self.waits.begin(ctx, tuple(keys), <long long>ceil(<double>float(timeout) * 1000), self.attempt, True)
+        blocked = new_wait(ctx, tuple(keys), self.attempt)
+        field_set(<PyObject *>blocked, NEEDS_KEY, True)
+        self.waits.begin(ctx, blocked, True, <long long>ceil(<double>float(timeout) * 1000))
         return NO_REPLY
 
     cdef bint are_missing(self, list keys) except -1:
@@ -200,7 +206,6 @@ cdef class StreamBlocker:
         cdef Request request = new_request()
         cdef Reading reading
         cdef size_t before = fast_path.size
-        cdef Id id
         if read_words(&request, self.known, words, texts) and not fast_path.applying_stream:
             request.start = request.end = texts[0].text  # as a nested request, it gets a null instead of a wait
             if parse_reading(&request, &reading) and reading.timeout >= 0 and fast_path.take(&request):
@@ -208,19 +213,22 @@ cdef class StreamBlocker:
                 fast_path.book_calls()  # its hits
                 if len(reply) > 5:
                     return Encoded(reply)
-                key = words[len(words) - 2]
-                if reading.group == NULL:
-                    after = make_id(id) if parse_id(reading.id, &id, 0) else ctx.db.get(key).last_id
-                    self.waits.begin(ctx, (key,), reading.timeout, read_again, None, after)
-                elif reading.least_idle < 0:
-                    self.waits.begin(ctx, (key,), reading.timeout, read_again, reading.group.text[: reading.group.size])
-                else:
-                    group = ctx.db.get(key).groups[reading.group.text[: reading.group.size]]
-                    again = next_look([group], reading.least_idle, ctx.now)
-                    self.waits.begin(ctx, (key,), reading.timeout, read_again, None, None, again)
+                self.block(ctx, words[len(words) - 2], &reading)
                 return NO_REPLY
         fast_path.called_python = True
         return self.plain(ctx, words)
+
+    cdef int block(self, ctx, bytes key, Reading *reading) except -1:
+        cdef Id id
+        blocked = new_wait(ctx, (key,), read_again)
+        if reading.group == NULL:
+            blocked.after = make_id(id) if parse_id(reading.id, &id, 0) else ctx.db.get(key).last_id
+        elif reading.least_idle < 0:
+            blocked.group = reading.group.text[: reading.group.size]
+        else:
+            group = ctx.db.get(key).groups[reading.group.text[: reading.group.size]]
+            blocked.again = next_look([group], reading.least_idle, ctx.now)
+        return self.waits.begin(ctx, blocked, blocked.group, reading.timeout, blocked.again)
 
 
 cdef int register(Waits waits, str name, Handler handler, kind, bint moves) except -1:

@@ -75,6 +75,8 @@ cdef class FastPath(Keyspace):
     cdef long hash_most, hash_longest, intset_most, set_most, set_longest, zset_most, zset_longest
     cdef long list_fill, node_size_most, node_count_most, sparse_most
     cdef object host, stopwatch, context, look_up, readiness, databases, stats, observer, messages, waiting, watches
+    cdef dict woken  #: where the host collects the sessions that ``World.wake`` is called for; None if unknown
+    cdef list unblocked  #: while it is a list: sessions whose wait has ended here, and that have further requests
     cdef dict entries
     cdef Names names
     # ---- the client whose turn it is
@@ -125,6 +127,10 @@ cdef class FastPath(Keyspace):
     cdef bint queueing(self, PyObject *session) noexcept
     cdef bint permits(self, PyObject *session, CommandEntry known, Request *request) except -1
     cdef long publish(self, bytes channel, Word payload) except -1
+    cdef bint is_blocked(self, PyObject *session) noexcept
+    cpdef bytes feed(self, session, bytes data, owner=*)
+    cdef int wake(self, object session) except -1
+    cdef int end_messages(self) except -1
     cdef int execute(self, Turn *turn, Request *request) except -1
     cdef int follow(self, Turn *turn, Request *request) except -1
     cdef int take(self, Request *request) except -1

@@ -35,10 +35,11 @@ from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 from ...acl.user import User
 from ...commands import TABLE
 from ...state.batch_time import BatchTime
+from ...state.clients.limits import REQUEST_BYTES, WORD_BYTES
 from ...state.context import Context
 from ...state.upgrades import outdated_replica
 from ...state.mode import Mode
-from ...state.session import Session
+from ...state.session import Blocked, Session
 from ...declaration.flags import Flags
 from ...declaration.rights import patterns_for
 from ...declaration.spec import CommandStats
@@ -137,6 +138,7 @@ include "core_parts/counting.pxi"
 include "core_parts/handover.pxi"
 include "core_parts/plain_commands.pxi"
 include "core_parts/permissions.pxi"
+include "core_parts/pipelines.pxi"
 include "core_parts/messages.pxi"
 include "core_parts/observers.pxi"
 include "core_parts/following.pxi"
@@ -372,6 +374,8 @@ cdef class FastPath(Keyspace):
                         entered = self.enter(turn)
                         if not entered and logs_in(self, turn.session, request):
                             invoke(self, turn, <CommandEntry>request.known, words_of(self, request))
+                        elif not entered and request.known != NULL and is_blocked(self, turn.session):
+                            hold_back(self, turn, request)
                         elif not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
                             fall_back(self, turn, request.start)
                         elif request.known != NULL:
@@ -574,6 +578,15 @@ cdef class FastPath(Keyspace):
     cdef long publish(self, bytes channel, Word payload) except -1:
         return publish(self, channel, payload)
 
+    cdef bint is_blocked(self, PyObject *session) noexcept:
+        return is_blocked(self, session)
+
+    cdef int wake(self, object session) except -1:
+        return wake(self, session)
+
+    cdef int end_messages(self) except -1:
+        return end_messages(self)
+
     cdef inline double time(self) except -1:
         return read_clock(self)
 
@@ -615,7 +628,7 @@ cdef class FastPath(Keyspace):
 
     # ---- without a socket
 
-    def feed(self, session, bytes data, owner=None):
+    cpdef bytes feed(self, session, bytes data, owner=None):
         """Run the requests in ``data`` and append their replies to ``session.out``. Returns the bytes that are left.
 
         With an ``owner`` the host takes what the fast path cannot run, so only an incomplete last request is left.

@@ -15,9 +15,10 @@ from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
 from ...state.mode import Mode
 from ...state.session import Blocked, Session
-from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
+from .borrowed cimport Py_None, field_add, field_get, field_int, field_offset, field_set
 from .core cimport CommandEntry, FastPath
 from .requests cimport KEPT_MOST, Request, Turn, Word, new_request
+from .sessions cimport set_blocked
 
 cdef enum:
     SLOTS = 16384
@@ -35,24 +36,10 @@ cdef Py_ssize_t FORWARDED = field_offset(Session, b"forwarded", b"bool")
 cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands", b"int")
 cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
 cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
-cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
-cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
-cdef Py_ssize_t QUEUES_ON_FAST_PATH = field_offset(Session, b"queues_on_fast_path", b"bool")
 cdef Py_ssize_t BLOCKED_DB = field_offset(Blocked, b"db", b"Database")
 cdef Py_ssize_t BLOCKED_COMMAND = field_offset(Blocked, b"command", b"Command")
 cdef Py_ssize_t BLOCKED_WORDS = field_offset(Blocked, b"words", b"list[bytes]")
 cdef Py_ssize_t BLOCKED_SINCE = field_offset(Blocked, b"since", b"int")
-
-#: ``Session.plain`` of a blocked client, until ``Session.refresh`` makes it False because something else has changed.
-cdef object UNREFRESHED = 0
-
-
-cdef inline void set_blocked(PyObject *session, object blocked, object plain) noexcept:
-    """Block or unblock a client of the fast path, with what ``Session.refresh`` concludes from that alone."""
-    field_set(session, BLOCKED, blocked)
-    field_set(session, PLAIN, plain)
-    field_set(session, ON_FAST_PATH, blocked is None)
-    field_set(session, QUEUES_ON_FAST_PATH, blocked is None)
 
 
 @cython.final
@@ -60,7 +47,6 @@ cdef class Run:
     """The requests of one client that it is blocked for."""
 
     cdef object session, blocked
-    cdef object plain  #: what the session was before
     cdef list parts
     cdef uint64_t number
     cdef Py_ssize_t size  #: bytes of the forwarded requests and of the other replies
@@ -285,20 +271,15 @@ cdef class Forwarding:
         field_add(session, COMMANDS, 1)
         field_set(session, FORWARDED, True)
         field_set(session, LAST_COMMAND, run.known.name)
-        run.plain = <object>field_get(session, PLAIN)
-        set_blocked(session, run.blocked, UNREFRESHED)
+        set_blocked(session, run.blocked)
         self.blocked[run.session] = run.blocked
         fast_path.stale, fast_path.stamped = True, False
         return 0
 
     cdef int unblock(self, Run run) except -1:
         """``BlockedClients.remove``."""
-        cdef PyObject *session = <PyObject *>run.session
-        cdef bint refreshed = field_get(session, PLAIN) != <PyObject *>UNREFRESHED
         del self.blocked[run.session]
-        set_blocked(session, None, run.plain)
-        if refreshed:
-            run.session.refresh()
+        set_blocked(<PyObject *>run.session, None)
         if len(self.spare) < SPARE_MOST:
             field_set(<PyObject *>run.blocked, BLOCKED_WORDS, None)
             self.spare.append(run.blocked)
@@ -331,7 +312,7 @@ cdef class Forwarding:
         if len(reply) >= fast_path.large_reply:
             fast_path.observer.answered(session, run.words, None, len(reply))
         if out:
-            fast_path.engine.world.wake(session)
+            fast_path.wake(session)
         else:
             answered.append(session)
         out.append(reply)

@@ -13,23 +13,19 @@ from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Entry, Key, KeyTable, expiry_of, find_entry
 from .borrowed cimport (
-    Py_None, Py_True, PyByteArray_AS_STRING, PyBytes_AS_STRING, allocate_bytes, field_get, field_int, field_offset, field_set,
+    Py_None, PyByteArray_AS_STRING, PyBytes_AS_STRING, allocate_bytes, field_get, field_int, field_offset, field_set,
 )
 from .core cimport TAKES_MEMORY, CommandEntry, FastPath
 from .inside cimport FastPathNestedCalls
 from .keyspace cimport VALUES, table_at
 from .output cimport FALLBACK, add_reply, digits
 from .requests cimport Request, Turn
-from .sessions cimport add_names_bytes
+from .sessions cimport add_names_bytes, set_queue
 
 cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
 cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
 cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
 cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
-cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
-cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
-cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
 cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes", b"int")
 cdef Py_ssize_t WATCHING = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
 cdef Py_ssize_t WATCHED_BYTES = field_offset(Session, b"watched_bytes", b"int")
@@ -76,9 +72,7 @@ cdef int multi(FastPath fast_path, Request *request) except -1:
     """Start queueing."""
     if field_get(fast_path.session, QUEUE) != Py_None:
         return FALLBACK
-    field_set(fast_path.session, QUEUE, [])
-    field_set(fast_path.session, PLAIN, False)
-    field_set(fast_path.session, ON_FAST_PATH, False)
+    set_queue(fast_path.session, [])
     fast_path.stale = True
     return add_reply(fast_path, b"+OK\r\n", 5)
 
@@ -166,10 +160,8 @@ cdef class Executor:
             if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
                 return self.plain(ctx, words)
             remove_watches(self.fast_path, session)
-        field_set(session, QUEUE, None)
+        set_queue(session, None)
         field_set(session, QUEUE_BYTES, 0)
-        field_set(session, ON_FAST_PATH, True)
-        field_set(session, PLAIN, field_get(session, RESTRICTED) != Py_True and field_get(session, TRACKING) == Py_None)
         cdef list replies = self.inside.execute(client, queue, self.run_queued)
         cdef Py_ssize_t size = 0
         for reply in replies:

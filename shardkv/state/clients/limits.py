@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from ..world import World
 
 #: The overhead of a queued request, and of each argument.
-_REQUEST_BYTES: Final = 90
-_WORD_BYTES: Final = 40
+REQUEST_BYTES: Final = 90
+WORD_BYTES: Final = 40
 #: What a request in MULTI takes in addition. It is counted once the queue has so many requests, or bytes of arguments.
 _QUEUED_BYTES: Final = 64
 _LONG_QUEUE: Final = 32
@@ -100,7 +100,7 @@ class ClientLimits:
     def hold(session: Session, requests: Iterable[list[bytes]]) -> None:
         """Account for requests added to ``session.waiting``."""
         session.waiting_bytes += sum(
-            _REQUEST_BYTES + sum(map(len, words)) + _WORD_BYTES * len(words) for words in requests
+            REQUEST_BYTES + sum(map(len, words)) + WORD_BYTES * len(words) for words in requests
         )
 
     def bound_input(self, session: Session) -> bool:
@@ -140,7 +140,7 @@ class ClientLimits:
             return 0
         if known != id(queue) or counted > len(queue):
             counted = size = 0
-        size += sum(_QUEUED_BYTES + _REQUEST_BYTES + _WORD_BYTES * len(words) for _, words in queue[counted:])
+        size += sum(_QUEUED_BYTES + REQUEST_BYTES + WORD_BYTES * len(words) for _, words in queue[counted:])
         self._queues[session] = id(queue), len(queue), size
         return size
 

@@ -7,11 +7,9 @@ after the command, transaction or script that touched them.
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Callable, Iterator
-from heapq import heapify, heappop, heappush
 from itertools import islice
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from ...cluster.proxy.waiting import Timeout
 from ...declaration.flags import Flags
@@ -27,10 +25,11 @@ from ..faults import FAULTS, log_fault
 from ..readiness import Readiness
 from ..replication.propagation import Propagation
 from ..replication.redirection import belongs_to_primary
-from ..session import Blocked, Session
+from ..session import Blocked, Need, Place, Session, Waiters
 from ..sharding.sharding import Sharding
 from ..statistics.statistics import Statistics
 from ..world import World
+from .deadlines import Deadlines
 from .observed_keys import ObservedKeys
 from .push_messages import Messages
 
@@ -38,27 +37,12 @@ if TYPE_CHECKING:
     from ...keyspace.database import Database
 
 
-#: How many obsolete entries the deadline heap may always keep.
-_ENDED_KEPT: Final = 64
 #: The polling interval of a client that could be served, but has to wait for a pause or a migration.
 _RETRY_MS: Final = 10
 #: About what a wait takes, and each key that is waited for, in bytes. The length of requests is sampled from so many.
 _WAIT_BYTES: Final = 500
 _KEY_BYTES: Final = 700
 _SAMPLES: Final = 16
-
-#: What a client waits for at a key: True for the key to exist, the name of a consumer group, or None for anything else.
-Need: TypeAlias = bool | bytes | None
-#: A database's number and a key.
-Place: TypeAlias = tuple[int, bytes]
-
-
-class Waiters(OrderedDict[Session, Need]):
-    """The clients of one key, in order. A plain dict would be slow to find its first after many deletions."""
-
-    __slots__ = ("needs",)
-
-    needs: dict[Need, int]  #: how many clients have each need
 
 
 class FastWaits(Protocol):
@@ -67,11 +51,11 @@ class FastWaits(Protocol):
     def serve_key(self, place: Place, waiters: Waiters) -> bool:
         """``BlockedClients._serve_key``. It may have served the first clients even if it returns False."""
 
-    def serve(self, session: Session, blocked: Blocked) -> bool:
-        """End a wait as ``BlockedClients._try`` would."""
+    def serve(self, session: Session, blocked: Blocked, waiters: Waiters) -> bool:
+        """End the wait of one of these clients as ``BlockedClients._try`` would."""
 
-    def time_out(self, deadlines: list[tuple[int, int, Session, Blocked]], now: int) -> None:
-        """End the waits whose timeouts are due, up to the first one that it leaves to Python."""
+    def time_out(self, due: list[tuple[Session, Blocked]], now: int) -> bool:
+        """End those of these waits whose timeouts have come, up to the first one that it leaves to Python."""
 
 
 class BlockedClients:
@@ -79,7 +63,6 @@ class BlockedClients:
 
     __slots__ = (
         "_access",
-        "_begun",
         "_blocked",
         "_by_key",
         "_call",
@@ -127,10 +110,9 @@ class BlockedClients:
         self._blocked: dict[Session, Blocked] = {}
         self._by_key: SharedField[dict[Place, Waiters]] = {}
         self._has_stand_ins = False  #: a session with the ID 0 may be waiting for a client of another node
-        self.timed = 0  #: clients that have a timeout
+        self.timed: SharedField[int] = 0  #: clients that have a timeout
         self.group_readers: dict[Place, int] = {}  #: clients in XREADGROUP, which the deletion of their key unblocks
-        self._begun = 0  #: a sequence number that orders equal deadlines
-        self._deadlines: list[tuple[int, int, Session, Blocked]] = []
+        self._deadlines = Deadlines()
         self.ready: SharedField[dict[Place, None]] = {}
         self.deferred: dict[Place, None] = {}  #: ready, but their next client waits for a locked key
         self.on_fast_path: FastWaits | None = None
@@ -158,10 +140,7 @@ class BlockedClients:
     @property
     def deadline(self) -> int | None:
         """The earliest time at which a wait ends, in Unix milliseconds."""
-        heap = self._deadlines
-        while heap and self._blocked.get(heap[0][2]) is not heap[0][3]:
-            heappop(heap)  # that wait has ended already
-        return heap[0][0] if heap else None
+        return self._deadlines.first
 
     def add(self, session: Session, blocked: Blocked) -> None:
         """Block a client."""
@@ -169,33 +148,30 @@ class BlockedClients:
         session.refresh()
         self._blocked[session] = blocked
         self._has_stand_ins |= not session.id
-        self._plan(session, blocked)
+        self._plan(session, blocked, blocked.again)
         self.timed += blocked.deadline is not None
         need = blocked.needs_key or blocked.group
-        for key in blocked.keys:
-            place = (blocked.db.index, key)
-            waiters = self._by_key.get(place)
-            if waiters is None:
-                waiters = self._by_key[place] = Waiters()
-                waiters.needs = {}
+        blocked.among = tuple([self._waiters_at((blocked.db.index, key)) for key in blocked.keys])
+        for waiters in blocked.among:
             waiters[session] = need
             _count(waiters.needs, need, 1)
             if blocked.command.name == "xreadgroup":
-                _count(self.group_readers, place, 1)
-            self._observed.add(key)
+                _count(self.group_readers, waiters.place, 1)
 
-    def _plan(self, session: Session, blocked: Blocked) -> None:
-        """Schedule the timeout or the next retry."""
-        if blocked.deadline is not None or blocked.again is not None:
-            self._remember(session, blocked, min(at for at in (blocked.deadline, blocked.again) if at is not None))
+    def _waiters_at(self, place: Place) -> Waiters:
+        """The clients of a key count as one observer of it."""
+        waiters = self._by_key.get(place)
+        if waiters is None:
+            waiters = self._by_key[place] = Waiters()
+            waiters.place, waiters.needs = place, {}
+            self._observed.add(place[1])
+        return waiters
 
-    def _remember(self, session: Session, blocked: Blocked, deadline: int) -> None:
-        """Add a deadline. The heap is rebuilt when most of its entries are obsolete."""
-        self._begun += 1
-        heappush(self._deadlines, (deadline, self._begun, session, blocked))
-        if len(self._deadlines) > 2 * len(self._blocked) + _ENDED_KEPT:
-            self._deadlines = [entry for entry in self._deadlines if self._blocked.get(entry[2]) is entry[3]]
-            heapify(self._deadlines)
+    def _plan(self, session: Session, blocked: Blocked, retry_at: int | None) -> None:
+        """Schedule the timeout or the next retry, whichever comes first."""
+        for due in (blocked.deadline, retry_at):
+            if due is not None:
+                self._deadlines.add(session, blocked, due)
 
     def remove(self, session: Session) -> None:
         """Unblock a client without a reply."""
@@ -203,15 +179,14 @@ class BlockedClients:
         if blocked is None:
             return
         self.timed -= blocked.deadline is not None
-        for key in blocked.keys:
-            place = (blocked.db.index, key)
-            waiters = self._by_key[place]
+        self._deadlines.remove(session, blocked)
+        for waiters in blocked.among:
             _count(waiters.needs, waiters.pop(session), -1)
             if blocked.command.name == "xreadgroup":
-                _count(self.group_readers, place, -1)
-            self._observed.remove(key)
+                _count(self.group_readers, waiters.place, -1)
             if not waiters:
-                del self._by_key[place]
+                del self._by_key[waiters.place]
+                self._observed.remove(waiters.place[1])
         session.blocked = None
         session.refresh()
 
@@ -299,10 +274,10 @@ class BlockedClients:
             if self._is_locked(blocked):
                 self.deferred[place] = None
                 return
-            if self.on_fast_path is not None and self.on_fast_path.serve(session, blocked):
+            if self.on_fast_path is not None and self.on_fast_path.serve(session, blocked, waiters):
                 continue
             if self._must_wait(session, blocked):
-                self._remember(session, blocked, self._time.now + _RETRY_MS)
+                self._plan(session, blocked, self._time.now + _RETRY_MS)
             else:
                 self._try(session, blocked)
 
@@ -360,22 +335,26 @@ class BlockedClients:
 
     def time_out(self, now: int) -> None:
         """Handle the timeouts and retries that are due."""
-        if self.on_fast_path is not None:
-            self.on_fast_path.time_out(self._deadlines, now)
-        while (deadline := self.deadline) is not None and deadline <= now:
-            _, _, session, blocked = heappop(self._deadlines)
-            if blocked.deadline is not None and blocked.deadline <= now:
-                self.end(session, blocked.on_timeout)
-            elif self._must_wait(session, blocked) or (blocked.keys and self._is_locked(blocked)):
-                self._remember(session, blocked, now + _RETRY_MS)
-            else:
-                self.retry(session, blocked)
+        while due := self._deadlines.earliest(now):
+            if self.on_fast_path is None or not self.on_fast_path.time_out(due, now):
+                for session, blocked in due:
+                    if blocked.due is not None and blocked.due <= now:  # an earlier one may have ended this wait
+                        self._handle_due(session, blocked, now)
+
+    def _handle_due(self, session: Session, blocked: Blocked, now: int) -> None:
+        self._deadlines.remove(session, blocked)
+        if blocked.deadline is not None and blocked.deadline <= now:
+            self.end(session, blocked.on_timeout)
+        elif self._must_wait(session, blocked) or (blocked.keys and self._is_locked(blocked)):
+            self._plan(session, blocked, now + _RETRY_MS)
+        else:
+            self.retry(session, blocked)
 
     def retry(self, session: Session, blocked: Blocked) -> None:
         """Try a blocked client although none of its keys was touched."""
         self._try(session, blocked)
         if session.blocked is blocked:
-            self._plan(session, blocked)
+            self._plan(session, blocked, blocked.again)
         self.serve()
 
     def refuse(self, why: Callable[[Session, Blocked], ReplyError | None]) -> None:

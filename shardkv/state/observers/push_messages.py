@@ -82,7 +82,7 @@ class Messages:
         #: deferred messages and invalidations of the client being served
         self._served: tuple[list[bytes], list[bytes]] | None = None
         self._leaves_events = False  #: see ``leave_events_to_primary``
-        self._round_open = False  #: keys have changed that are to be broadcast at the end of the round
+        self._round_open: SharedField[bool] = False  #: changed keys are to be broadcast at the end of the round
 
     def configure(self) -> None:
         """Call after ``notify-keyspace-events`` or a client's tracking has changed."""

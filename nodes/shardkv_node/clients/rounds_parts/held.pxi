@@ -59,7 +59,7 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
         client == NULL
         or client.connection != connection
         or client.place == RUNNING  # the channel is needed for the next reply
-        or field_get(client.session, ON_FAST_PATH) != Py_True
+        or not (field_get(client.session, ON_FAST_PATH) == Py_True or rounds.fast_path.is_blocked(client.session))
         or len(data) >= rounds.fast_path.long_output
     ):
         return 0

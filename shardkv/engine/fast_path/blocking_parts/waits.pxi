@@ -1,14 +1,31 @@
 # ``BlockedClients`` without its Python calls; part of blocking.pyx. The state stays in that object.
 
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
-cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
-cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
-cdef Py_ssize_t QUEUES_ON_FAST_PATH = field_offset(Session, b"queues_on_fast_path", b"bool")
 cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t UNHINDERED = field_offset(Session, b"unhindered", b"bool")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
-cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
-cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef Py_ssize_t OUT = field_offset(Session, b"out", b"list[bytes]")
+cdef Py_ssize_t WAITING = field_offset(Session, b"waiting", b"deque[list[bytes]]")
+cdef Py_ssize_t RESP3 = field_offset(Session, b"resp3", b"bool")
+cdef Py_ssize_t REPLY_OFF = field_offset(Session, b"reply_off", b"bool")
+cdef Py_ssize_t NO_TOUCH = field_offset(Session, b"no_touch", b"bool")
+cdef Py_ssize_t CALL_SESSION = field_offset(Context, b"session", b"Session")
+cdef Py_ssize_t CALL_DB = field_offset(Context, b"db", b"Database")
+cdef Py_ssize_t CALL_COMMAND = field_offset(Context, b"command", b"Command")
+cdef Py_ssize_t CALL_WORDS = field_offset(Context, b"words", b"list[bytes]")
+cdef Py_ssize_t KEYS = field_offset(Blocked, b"keys", b"tuple[bytes, ...]")
+cdef Py_ssize_t DEADLINE = field_offset(Blocked, b"deadline", b"int | None")
+cdef Py_ssize_t ATTEMPT = field_offset(Blocked, b"attempt", b"Callable[[Any], Any]")
+cdef Py_ssize_t ON_TIMEOUT = field_offset(Blocked, b"on_timeout", b"Any")
+cdef Py_ssize_t DB = field_offset(Blocked, b"db", b"Database")
+cdef Py_ssize_t COMMAND = field_offset(Blocked, b"command", b"Command")
+cdef Py_ssize_t WORDS = field_offset(Blocked, b"words", b"list[bytes]")
+cdef Py_ssize_t SINCE = field_offset(Blocked, b"since", b"int")
+cdef Py_ssize_t SPENT = field_offset(Blocked, b"spent", b"float")
+cdef Py_ssize_t NEEDS_KEY = field_offset(Blocked, b"needs_key", b"bool")
+cdef Py_ssize_t ELSEWHERE = field_offset(Blocked, b"elsewhere", b"bool")
+cdef Py_ssize_t AMONG = field_offset(Blocked, b"among", b"tuple[Waiters, ...]")
+cdef Py_ssize_t PLACE = field_offset(Waiters, b"place", b"Place")
+cdef Py_ssize_t NEEDS = field_offset(Waiters, b"needs", b"dict[Need, int]")
+cdef Py_ssize_t TIMED = field_offset(BlockedClients, b"timed", b"int")
+cdef object NULL_ARRAY = NullArray
 cdef object pop_waiter = Waiters.pop
 #: The descriptor of each field of a ``Blocked``, with its usual value.
 cdef list USUAL_FIELDS = [
@@ -17,24 +34,18 @@ cdef list USUAL_FIELDS = [
 ]
 
 
-cdef object new_wait():
-    cdef tuple field
+cdef object new_wait(ctx, tuple keys, attempt):
+    """The ``Blocked`` that ``Context.block`` makes for the running command."""
+    cdef tuple usual
     blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
-    for field in USUAL_FIELDS:
-        Py_TYPE(field[0]).tp_descr_set(field[0], blocked, field[1])  # a slot takes any value
+    for usual in USUAL_FIELDS:
+        Py_TYPE(usual[0]).tp_descr_set(usual[0], blocked, usual[1])  # a slot takes any value
+    field_set(<PyObject *>blocked, KEYS, keys)
+    field_set(<PyObject *>blocked, ATTEMPT, attempt)
+    field_set(<PyObject *>blocked, DB, field(ctx, CALL_DB))
+    field_set(<PyObject *>blocked, COMMAND, field(ctx, CALL_COMMAND))
+    field_set(<PyObject *>blocked, WORDS, field(ctx, CALL_WORDS))
     return blocked
-
-
-cdef int unblock(PyObject *session) except -1:
-    """Clear ``Session.blocked``, with the part of ``Session.refresh`` that depends on it."""
-    field_set(session, BLOCKED, None)
-    if field_get(session, UNHINDERED) != Py_True or field_get(session, QUEUE) != Py_None:
-        (<object>session).refresh()
-        return 0
-    field_set(session, ON_FAST_PATH, True)
-    field_set(session, QUEUES_ON_FAST_PATH, True)
-    field_set(session, PLAIN, field_get(session, RESTRICTED) != Py_True and field_get(session, TRACKING) == Py_None)
-    return 0
 
 
 cdef bint read_words(Request *request, CommandEntry known, list words, Word *texts) except -1:
@@ -63,104 +74,98 @@ cdef class Waits:
     """Implements ``FastWaits``, where nothing but watches is concerned."""
 
     cdef FastPath fast_path
-    cdef object waiting, observed, locks, xreadgroup
+    cdef object waiting, deadlines, observed, locks, xreadgroup
     cdef dict blocked, by_key, group_readers
 
     def __init__(self, FastPath fast_path):
         self.fast_path, self.waiting, self.observed = fast_path, fast_path.waiting, fast_path.engine.observers.observed
         self.blocked, self.by_key, self.group_readers = self.waiting._blocked, self.waiting._by_key, self.waiting.group_readers
-        self.locks, self.xreadgroup = (
-            fast_path.engine.sharding.locks,
-            fast_path.engine.commands.names.table["xreadgroup"],
-        )
+        self.deadlines, self.locks = self.waiting._deadlines, fast_path.engine.sharding.locks
+        self.xreadgroup = fast_path.engine.commands.names.table["xreadgroup"]
 
-    cdef int begin(self, ctx, tuple keys, long long milliseconds, attempt, need, after=None, again=None) except -1:
-        """``Context.block`` and ``BlockedClients.add``, for a client of the fast path."""
-        session, db, now, waiting = ctx.session, ctx.db, ctx.now, self.waiting
-        blocked = new_wait()
-        blocked.keys, blocked.attempt, blocked.db, blocked.since, blocked.after = keys, attempt, db, now, after
-        blocked.command, blocked.words, blocked.again = ctx.command, ctx.words, again
-        blocked.needs_key, blocked.group = need is True, None if need is True else need
-        field_set(<PyObject *>session, BLOCKED, blocked)
-        field_set(<PyObject *>session, PLAIN, False)
-        field_set(<PyObject *>session, ON_FAST_PATH, False)
-        field_set(<PyObject *>session, QUEUES_ON_FAST_PATH, False)
+    cdef int begin(self, ctx, blocked, need, long long milliseconds, retry_at=None) except -1:
+        """``BlockedClients.add`` for a client of the fast path, after ``new_wait``. 0 ``milliseconds`` are forever."""
+        session, index, now = field(ctx, CALL_SESSION), field(field(blocked, DB), INDEX), ctx.now
+        field_set(<PyObject *>blocked, SINCE, now)
+        set_blocked(<PyObject *>session, blocked)
         self.blocked[session] = blocked
-        due = again
+        due = retry_at
         if milliseconds:
-            blocked.deadline = deadline = now + milliseconds
-            due = deadline if again is None else min(deadline, again)
-            waiting.timed += 1
+            deadline = now + milliseconds
+            due = deadline if retry_at is None else min(deadline, retry_at)
+            field_set(<PyObject *>blocked, DEADLINE, deadline)
+            field_add(<PyObject *>self.waiting, TIMED, 1)
         if due is not None:
             self.fast_path.called_python |= due - now < SOON
-            waiting._remember(session, blocked, due)
-        for key in keys:
-            place = (<object>field_get(<PyObject *>db, INDEX), key)
-            waiters = self.by_key.get(place)
-            if waiters is None:
-                waiters = self.by_key[place] = Waiters()
-                waiters.needs = {}
+            add_deadline(self.deadlines, session, blocked, due)
+        cdef tuple among = tuple([self.waiters_at((index, key)) for key in <tuple>field(blocked, KEYS)])
+        field_set(<PyObject *>blocked, AMONG, among)
+        for waiters in among:
             waiters[session] = need
-            count(waiters.needs, need, 1)
-            if ctx.command is self.xreadgroup:
-                count(self.group_readers, place, 1)
-            if self.observed.declared:
-                count(self.fast_path.observed, key, 1)
-            else:
-                self.observed.add(key)
+            count(<dict>field(waiters, NEEDS), need, 1)
+            if field(blocked, COMMAND) is self.xreadgroup:
+                count(self.group_readers, field(waiters, PLACE), 1)
         return 0
+
+    cdef object waiters_at(self, tuple place):
+        """``BlockedClients._waiters_at``."""
+        waiters = self.by_key.get(place)
+        if waiters is None:
+            waiters = self.by_key[place] = Waiters()
+            waiters.place, waiters.needs = place, {}
+            if self.observed.declared:
+                count(self.fast_path.observed, place[1], 1)
+            else:
+                self.observed.add(place[1])
+        return waiters
 
     cdef int finish(self, session, blocked, CommandEntry known, bytes reply, double seconds) except -1:
         """``BlockedClients.end``. The last attempt has taken ``seconds``."""
         cdef FastPath fast_path = self.fast_path
         del self.blocked[session]
-        if blocked.deadline is not None:
-            self.waiting.timed -= 1
-        index = blocked.db.index
-        for key in <tuple>blocked.keys:
-            place = (index, key)
-            waiters = self.by_key[place]
-            count(waiters.needs, pop_waiter(waiters, session), -1)
+        if field(blocked, DEADLINE) is not None:
+            field_add(<PyObject *>self.waiting, TIMED, -1)
+        remove_deadline(self.deadlines, session, blocked)
+        for waiters in <tuple>field(blocked, AMONG):
+            place = <tuple>field(waiters, PLACE)
+            count(<dict>field(waiters, NEEDS), pop_waiter(waiters, session), -1)
             if known.command is self.xreadgroup:
                 count(self.group_readers, place, -1)
-            count(fast_path.observed, key, -1)
             if not waiters:
                 del self.by_key[place]
-        unblock(<PyObject *>session)
-        cdef double spent = <double>blocked.spent + seconds
+                count(fast_path.observed, place[1], -1)
+        set_blocked(<PyObject *>session, None)
+        cdef double spent = <double>field(blocked, SPENT) + seconds
         fast_path.count_calls(known, 1, spent * 1e6)
-        fast_path.book_calls()
         if spent >= fast_path.slow:
             fast_path.observer.held_up("command-unblocking", seconds)
             fast_path.observer.note_slow(session, known.command, blocked.words, spent)
         if len(reply) >= fast_path.large_reply:
             fast_path.observer.answered(session, blocked.words, None, len(reply))
-        (<list>session.out).append(reply)
-        fast_path.engine.world.wake(session)
-        return 0
+        (<list>field(session, OUT)).append(reply)
+        if fast_path.unblocked is not None and field(session, WAITING):
+            fast_path.unblocked.append(session)
+        return fast_path.wake(session)
 
     cdef inline bint is_usual(self, session, blocked, CommandEntry known) except -1:
         cdef FastPath fast_path = self.fast_path
         if not known.delegates or fast_path.applying_stream or fast_path.timed or not fast_path.readiness.skips_checks:
             return False
-        return not (blocked.elsewhere or session.reply_off or session.no_touch)
+        return not (field(blocked, ELSEWHERE) or field(session, REPLY_OFF) or field(session, NO_TOUCH))
 
-    def time_out(self, list deadlines, long long now):
+    def time_out(self, list due, now):
         cdef CommandEntry known
-        cdef tuple first
-        while deadlines:
-            first = deadlines[0]
-            session, blocked = first[2], first[3]
-            if self.blocked.get(session) is not blocked:
-                heappop(deadlines)
-                continue
-            if first[0] > now or first[0] != blocked.deadline or blocked.on_timeout is not NullArray:
-                return
-            known = self.fast_path.entry_of_command(blocked.command)
-            if not self.is_usual(session, blocked, known):
-                return
-            heappop(deadlines)
-            self.finish(session, blocked, known, b"_\r\n" if session.resp3 else b"*-1\r\n", 0)
+        try:
+            for session, blocked in due:
+                deadline, known = field(blocked, DEADLINE), self.fast_path.entry_of_command(field(blocked, COMMAND))
+                if deadline is None or deadline > now or field(blocked, ON_TIMEOUT) is not NULL_ARRAY:
+                    return False
+                if not self.is_usual(session, blocked, known):
+                    return False
+                self.finish(session, blocked, known, b"_\r\n" if field(session, RESP3) else b"*-1\r\n", 0)
+            return True
+        finally:
+            self.fast_path.book_calls()
 
     def serve_key(self, tuple place, waiters):
         cdef Request found = new_request()
@@ -169,12 +174,12 @@ cdef class Waits:
         while waiters and not (self.locks.holds or self.fast_path.locked):
             session = next(iter(waiters))
             blocked, need = self.blocked[session], waiters[session]
-            if not self.open(blocked.db) or not self.fast_path.locate(&found):
+            if not self.open(field(blocked, DB)) or not self.fast_path.locate(&found):
                 return False
             if not is_met(need, found.value):
-                return len(<dict>waiters.needs) == 1
+                return len(<dict>field(waiters, NEEDS)) == 1
             blocked.woken_by = key
-            if not self.serve(session, blocked):
+            if not self.serve(session, blocked, waiters):
                 return False
         return not waiters
 
@@ -185,17 +190,17 @@ cdef class Waits:
         fast_path.keeps_keys = False
         return not (fast_path.reports_changes or fast_path.propagation_size)
 
-    cpdef bint serve(self, session, blocked) except -1:
-        cdef CommandEntry known = self.fast_path.entry_of_command(blocked.command)
+    cpdef bint serve(self, session, blocked, waiters) except -1:
+        cdef CommandEntry known = self.fast_path.entry_of_command(field(blocked, COMMAND))
         cdef bint served = (
             self.is_usual(session, blocked, known)
-            and self.open(blocked.db)
-            and self.try_handler(session, blocked, known)
+            and self.open(field(blocked, DB))
+            and self.try_handler(session, blocked, known, len(waiters) == 1)
         )
         self.fast_path.called_python |= not served
         return served
 
-    cdef bint try_handler(self, session, blocked, CommandEntry known) except -1:
+    cdef bint try_handler(self, session, blocked, CommandEntry known, bint waits_alone) except -1:
         cdef FastPath fast_path = self.fast_path
         cdef Word[WORDS_MAX] texts
         cdef Request request = new_request()
@@ -204,9 +209,9 @@ cdef class Waits:
         cdef bint propagated = fast_path.propagated, resp3 = fast_path.resp3, wrote
         cdef char[48] position
         cdef Id after
-        if not read_words(&request, known, blocked.words, texts) or not fast_path.permits(
-            <PyObject *>session, known, &request
-        ):
+        if not read_words(&request, known, <list>field(blocked, WORDS), texts):
+            return False
+        if not fast_path.permits(<PyObject *>session, known, &request):
             return False
         if blocked.after is not None:
             id = blocked.after
@@ -214,7 +219,7 @@ cdef class Waits:
             texts[request.count - 1] = word(position, write_id(position, after) - position)
         cdef double started = fast_path.time()
         # The client's own wait is no reason to report the change.
-        own = blocked.woken_by if fast_path.observed.get(blocked.woken_by) == 1 else None
+        own = blocked.woken_by if waits_alone and fast_path.observed.get(blocked.woken_by) == 1 else None
         if own is not None:
             del fast_path.observed[own]
         fast_path.session, fast_path.resp3, fast_path.propagated = <PyObject *>session, session.resp3, False
@@ -223,13 +228,8 @@ cdef class Waits:
                 return False
             reply, wrote = fast_path.out[before : fast_path.size], fast_path.propagated
         finally:
-            fast_path.session, fast_path.resp3, fast_path.size, fast_path.propagated, fast_path.stale = (
-                outer,
-                resp3,
-                before,
-                propagated,
-                True,
-            )
+            fast_path.session, fast_path.resp3, fast_path.propagated = outer, resp3, propagated
+            fast_path.size, fast_path.stale = before, True
             if own is not None:
                 fast_path.observed[own] = 1
         if fast_path.propagation_size:
@@ -237,6 +237,7 @@ cdef class Waits:
         if wrote:
             session.written = fast_path.propagation.offset()
         self.finish(session, blocked, known, reply, fast_path.time() - started)
+        fast_path.book_calls()
         return True
 
 

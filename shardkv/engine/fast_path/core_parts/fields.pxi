@@ -7,7 +7,7 @@ cdef struct SessionSlots:
 cdef struct ContextSlots:
     Py_ssize_t session, db, dirty, effects, inside, command, words, client, requester
 cdef struct MessagesSlots:
-    Py_ssize_t held, channels, tracking, wanted
+    Py_ssize_t held, channels, tracking, wanted, round_open
 cdef struct StatsSlots:
     Py_ssize_t hits, misses, commands
 cdef struct CommandStatsSlots:
@@ -57,6 +57,7 @@ MESSAGES.held = field_offset(Messages, b"held", b"Session | None")
 MESSAGES.channels = field_offset(Messages, b"channels", b"Channels[Session]")
 MESSAGES.tracking = field_offset(Messages, b"tracking", b"InvalidationTable")
 MESSAGES.wanted = field_offset(Messages, b"wanted", b"Wanted | None")
+MESSAGES.round_open = field_offset(Messages, b"_round_open", b"bool")
 STATS.hits = field_offset(Stats, b"hits", b"int")
 STATS.misses = field_offset(Stats, b"misses", b"int")
 STATS.commands = field_offset(Stats, b"commands", b"int")

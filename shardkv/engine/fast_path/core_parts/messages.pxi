@@ -57,7 +57,7 @@ cdef long spread(FastPath fast_path, PyObject *sessions, Word *items, int count)
         elif field_get(session, SESSION.ends) != Py_True:
             out = <list>field_get(session, SESSION.out)
             if not out:  # otherwise it is due to be sent already
-                fast_path.engine.world.wake(<object>session)
+                fast_path.wake(<object>session)
             out.append(data)
     return PyDict_GET_SIZE(sessions)
 
@@ -109,4 +109,21 @@ cdef int notice(FastPath fast_path, bytes key, str event) except -1:
         publish(fast_path, event_channel(fast_path, b"__keyspace@", word_of(key)), word_of(name))
     if wanted.by_event:
         publish(fast_path, event_channel(fast_path, b"__keyevent@", word_of(name)), word_of(key))
+    return 0
+
+
+cdef int wake(FastPath fast_path, object session) except -1:
+    """``World.wake``."""
+    if fast_path.woken is None:
+        fast_path.engine.world.wake(session)
+    else:
+        fast_path.woken[session] = None
+    return 0
+
+
+cdef int end_messages(FastPath fast_path) except -1:
+    """``Messages.end_round``, which seldom has anything to do."""
+    cdef PyObject *messages = <PyObject *>fast_path.messages
+    if field_get(messages, MESSAGES.held) != Py_None or field_get(messages, MESSAGES.round_open) == Py_True:
+        fast_path.messages.end_round()
     return 0

@@ -1,0 +1,37 @@
+# Continues with the requests that clients have sent while they were blocked. Part of rounds.pyx.
+
+cdef enum:
+    # Requests behind one that blocks again are encoded anew at every turn, so longer pipelines are left to the reactor.
+    RESUMED_MOST = 16
+    RESUMED_BYTES_MOST = 4096
+
+cdef Py_ssize_t WAITING_BYTES = field_offset(Session, b"waiting_bytes", b"int")
+
+
+cdef int resume_unblocked(Rounds rounds) except -1:
+    """``Reader.serve_woken`` for the clients that the batch has unblocked. The batch's replies must have left the fast
+    path's buffer."""
+    cdef Client *client
+    cdef int fd
+    for session in rounds.unblocked:  # it grows if these requests unblock further clients
+        fd = field_int(<PyObject *>session, FD)
+        client = &rounds.clients[fd] if 0 <= fd < rounds.capacity else NULL
+        if client == NULL or client.session != <PyObject *>session or not may_resume(rounds, client):
+            continue
+        waiting = <object>field_get(client.session, WAITING)
+        data = b"".join([encode_words(words) for words in waiting])
+        waiting.clear()
+        field_set(client.session, WAITING_BYTES, 0)
+        rounds.fast_path.feed(session, data, <object>client.connection)
+    return 0
+
+
+cdef bint may_resume(Rounds rounds, Client *client) except -1:
+    cdef PyObject *waiting = field_get(client.session, WAITING)
+    cdef Py_ssize_t size = 0
+    if client.place != MAIN or not 0 < Py_SIZE(waiting) <= RESUMED_MOST or not rounds.is_simple(client):
+        return False
+    for words in <object>waiting:
+        for each in words:
+            size += len(each)
+    return size <= RESUMED_BYTES_MOST and not PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST))
