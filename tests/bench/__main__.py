@@ -12,6 +12,7 @@ import platform
 import re
 import sys
 import time
+import traceback
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict
 from pathlib import Path
@@ -82,7 +83,7 @@ def _parser() -> argparse.ArgumentParser:
     add = parser.add_argument
     for name, about in TABLES.items():
         add(f"--{name}", dest="tables", action="append_const", const=name, help=_FUNCTION.sub("", about))
-    add("--quick", action="store_true", help="one round with little data, which never fails; alone: a part of --speed")
+    add("--quick", action="store_true", help="one round with little data and no limits; alone: a part of --speed")
     add("--short", action="store_true", help="the short runs of --quick, but all tests and rounds")
     add("--rounds", type=int, help="runs of each test, of which the median counts (3; quick: 1)")
     add("--depth", type=int, action="append", choices=sorted(THOROUGH), help="only this pipeline depth")
@@ -94,7 +95,7 @@ def _parser() -> argparse.ArgumentParser:
     add("--json", action="store_true", help="print JSON")
     add("--markdown", action="store_true", help="print Markdown, which is the default")
     add("--goals", action="store_true", help="also exit with 1 if a goal is missed")
-    add("--report-only", action="store_true", help="always exit with 0")
+    add("--report-only", action="store_true", help="exit with 0 whatever the figures are")
     return parser
 
 
@@ -118,9 +119,13 @@ def main(words: Sequence[str] | None = None) -> int:
     found, complaints = {}, []
     for table in chosen.tables or (["speed"] if only_speed else [name for name in TABLES if name != "steady"]):
         figures = found[table] = []
-        for figure in function_of(table)(plan):
-            figures.append(figure)
-            print(f"--{table}:", *filter(None, cells(table, figure)), sep="  ", file=sys.stderr, flush=True)
+        try:
+            for figure in function_of(table)(plan):
+                figures.append(figure)
+                print(f"--{table}:", *filter(None, cells(table, figure)), sep="  ", file=sys.stderr, flush=True)
+        except Exception as error:  # the other tables are still worth their time
+            traceback.print_exc()
+            complaints.append(f"failed: {table}: {error!r:.200}")
         failing = ("worse", "missed") if chosen.goals else ("worse",)
         complaints += [
             f"{each.verdict(table)}: {table}: {each.name}" for each in figures if each.verdict(table) in failing
@@ -130,7 +135,8 @@ def main(words: Sequence[str] | None = None) -> int:
             print(as_markdown(table, figures), end="\n\n", flush=True)
     summary = json.dumps({"machine": _machine(), "tables": found, "missed": complaints}, default=asdict, indent=2)
     print(summary if chosen.json else "\n".join([f"Measured on {_machine()}.", *complaints]))
-    return 1 if complaints and not (chosen.report_only or chosen.quick) else 0
+    broken = any(each.startswith("failed") for each in complaints)
+    return 1 if broken or (complaints and not (chosen.report_only or chosen.quick)) else 0
 
 
 if __name__ == "__main__":
