@@ -28,6 +28,7 @@ THIRD_COMMIT = "06737c1659f9ad0bfebea84abd8eae3fe9a2957d"
 FOURTH_COMMIT = "3272ca44761e41e2b32a1dec9d2ddecc73e0305d"
 FIFTH_COMMIT = "783d850f945740515840a6585a4bf38745d9cb99"
 SIXTH_COMMIT = "9e05262bf8a7e89cb71c682754405016a6d25527"
+SEVENTH_COMMIT = "02b1e65ede5e2f2ac9d62e4f09bf6e239a257b58"
 
 
 @cache
@@ -91,6 +92,13 @@ class SixthReleasedNode(ReleasedNode):
 
     commit = SIXTH_COMMIT
     version = "0.5.0"
+
+
+class SeventhReleasedNode(ReleasedNode):
+    """A node of the seventh release, the first with standbys; also not compiled."""
+
+    commit = SEVENTH_COMMIT
+    version = "0.6.0"
 
 
 #: The releases without those modules; the second runs only in ``make wire-long``.
