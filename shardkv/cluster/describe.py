@@ -90,7 +90,7 @@ def info_text(
 def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = False) -> list[Reply]:
     """CLUSTER SLOTS: ``[first, last, primary, replica ...]`` for every run of slots, ascending.
 
-    Failed replicas and those without data are left out: clients would send reads there.
+    Replicas that have failed, are loading or have no data are left out: clients would send reads there.
     """
     runs = [(start, end, node) for node in view.nodes.values() for start, end in ranges_of(node.slots)]
     runs.sort(key=lambda run: run[0])
@@ -102,7 +102,7 @@ def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = F
             *(
                 _endpoint_reply(replica, settings, tls)
                 for replica in view.replicas_of(node.id)
-                if not replica.failing and _offset(replica, seen)
+                if _health(replica, seen) == b"online"
             ),
         ]
         for start, end, node in runs
@@ -131,23 +131,25 @@ def _endpoint_reply(node: Node, settings: Settings, tls: bool) -> list[Reply]:
 
 
 def shards_reply(view: ClusterView, seen: Seen, settings: Settings) -> list[Reply]:
-    """CLUSTER SHARDS: for every primary its slots and the nodes of its shard."""
-    shards: list[Reply] = []
-    for primary in view.nodes.values():
-        if not primary.is_primary or primary.flags & HANDSHAKE:
-            continue
-        members = [primary, *view.replicas_of(primary.id)]
-        shards.append(
-            {
-                b"slots": [edge for run in ranges_of(primary.slots) for edge in run],
-                b"nodes": [_member_reply(node, seen, settings) for node in members],
-            }
-        )
-    return shards
+    """CLUSTER SHARDS: the slots and the nodes of each shard, its primary first. A primary that was replaced stays in
+    its shard, although it becomes a replica only when it returns."""
+    primaries = [node for node in view.nodes.values() if node.is_primary and not node.flags & HANDSHAKE]
+    owners = {node.shard_id: node for node in primaries if node.slots and node.shard_id}
+    members: dict[NodeId, list[Node]] = {}
+    for primary in sorted(primaries, key=lambda node: not node.slots):
+        owner = primary if primary.slots else owners.get(primary.shard_id, primary)
+        members.setdefault(owner.id, []).extend([primary, *view.replicas_of(primary.id)])
+    return [
+        {
+            b"slots": [edge for run in ranges_of(primary.slots) for edge in run],
+            b"nodes": [_member_reply(node, seen, settings) for node in members[primary.id]],
+        }
+        for primary in primaries
+        if primary.id in members
+    ]
 
 
 def _member_reply(node: Node, seen: Seen, settings: Settings) -> dict[bytes, Any]:
-    offset = _offset(node, seen)
     reply: dict[bytes, Any] = {b"id": node.id.encode()}
     if node.port:
         reply[b"port"] = node.port
@@ -158,12 +160,15 @@ def _member_reply(node: Node, seen: Seen, settings: Settings) -> dict[bytes, Any
     if node.hostname:
         reply[b"hostname"] = node.hostname.encode()
     reply[b"role"] = b"replica" if node.is_replica else b"master"
-    reply[b"replication-offset"] = offset
-    reply[b"health"] = b"fail" if node.failing else b"loading" if node.is_replica and not offset else b"online"
+    reply[b"replication-offset"] = seen.get(node.id, _UNHEARD).offset
+    reply[b"health"] = _health(node, seen)
     if node.zone:
         reply[b"availability-zone"] = node.zone.encode()
     return reply
 
 
-def _offset(node: Node, seen: Seen) -> int:
-    return seen[node.id].offset if node.id in seen else 0
+def _health(node: Node, seen: Seen) -> bytes:
+    if node.failing:
+        return b"fail"
+    heard = seen.get(node.id, _UNHEARD)
+    return b"loading" if node.is_replica and (heard.loading or not heard.offset) else b"online"

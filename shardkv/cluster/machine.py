@@ -54,7 +54,7 @@ from shardkv.resp.replies import Reply
 
 from .administration import known, perform
 from .admission import admit_link, admit_message
-from .bus.messages import COUNTER_NAMES, Header
+from .bus.messages import COUNTER_NAMES, Header, Pong
 from .core import Core
 from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
@@ -303,11 +303,13 @@ class ClusterMachine:
 
     def _progress(self, event: Progress) -> None:
         core = self._core
-        core.data = event
+        core.data, was_loading = event, core.position.loading
         core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
         if core.view.me.is_replica:
             core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
             core.replica_lag.reached(event.offset, linked=event.linked)
+            if core.position.loading != was_loading:
+                core.broadcast(Pong(core.header))  # all nodes tell clients which replicas they can read from
         elif (
             core.manual.pausing_for is not None and not event.transferring and not admits(core, core.manual.pausing_for)
         ):
@@ -359,10 +361,11 @@ class ClusterMachine:
 
     def liveness(self) -> dict[NodeId, Liveness]:
         """When each node was last heard from, by id, including this node."""
-        seen = {self.view.myself: Liveness(offset=self._core.data.offset, keys=self._core.data.keys)}
-        for peer in self._core.peers.values():
-            up = peer.link is not None
-            seen[peer.id] = Liveness(peer.ping_sent, peer.pong_received, peer.offset, up, peer.keys)
+        core = self._core
+        seen = {self.view.myself: Liveness(offset=core.data.offset, keys=core.data.keys, loading=core.position.loading)}
+        for peer in core.peers.values():
+            up, loading = peer.link is not None, peer.position is not None and peer.position.loading
+            seen[peer.id] = Liveness(peer.ping_sent, peer.pong_received, peer.offset, up, peer.keys, loading)
         return seen
 
     def failure_reports(self, node: NodeId) -> int:

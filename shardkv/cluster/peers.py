@@ -104,3 +104,4 @@ class Liveness:
     offset: int = 0
     connected: bool = True
     keys: int = 0
+    loading: bool = False

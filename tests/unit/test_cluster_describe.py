@@ -117,3 +117,17 @@ def test_cluster_replicas_are_lines_of_nodes() -> None:
         replicas_lines(a_view(), SEEN, "x")
     with pytest.raises(ReplyError, match=r"^ERR The specified node is not a master$"):
         replicas_lines(a_view(), SEEN, C)
+
+
+def test_a_replica_that_loads_new_data_is_not_offered() -> None:
+    seen = {**SEEN, C: Liveness(offset=14, loading=True)}
+    assert [node[2] for node in slots_reply(a_view(), seen, Settings())[0][2:]] == [A.encode()]
+    assert shards_reply(a_view(), seen, Settings())[0][b"nodes"][1][b"health"] == b"loading"
+
+
+def test_a_replaced_primary_stays_in_its_shard_and_an_empty_one_has_its_own() -> None:
+    replaced, empty = Node("d" * 40, shard_id=B), Node("e" * 40, shard_id="e" * 40)
+    view = a_view().amend(B, shard_id=B).with_nodes([replaced, empty]).flag(replaced.id, on=FAIL)
+    shards = shards_reply(view, SEEN, Settings())
+    assert [[node[b"id"][:1] for node in shard[b"nodes"]] for shard in shards] == [[b"a", b"c"], [b"b", b"d"], [b"e"]]
+    assert [node[b"health"] for node in shards[1][b"nodes"]] == [b"online", b"fail"]
