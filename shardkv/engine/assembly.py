@@ -54,6 +54,7 @@ from ..state.session import Session
 from ..state.sharding.routing import Routes
 from ..state.sharding.sharding import Sharding
 from ..state.statistics.instruments import Instruments
+from ..state.statistics.slot_counts import SlotCounts
 from ..state.statistics.statistics import Statistics
 from ..state.statistics.stats import Stats
 from ..state.world import World
@@ -87,7 +88,8 @@ def assemble(
     messages = Messages(config, world, call, sessions, interests)
 
     instruments = Instruments(config, world, rng, call, readiness, time, names, stats)
-    ctx.statistics = statistics = Statistics(config, readiness, time, names, stats, sharding, messages, instruments)
+    slot_counts = partial(SlotCounts, time, names, messages, history, primary)
+    ctx.statistics = statistics = Statistics(config, readiness, stats, sharding, instruments, slot_counts)
 
     monitors = Monitors(call, readiness, time, messages)
     observed = ObservedKeys(interests)

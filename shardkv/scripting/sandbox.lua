@@ -530,7 +530,7 @@ function tables.insert(t, ...)
   local count = select("#", ...)
   if type(t) == "table" then
     if count == 1 then
-      t[#t + 1] = (...)
+      native_insert(t, (...))
       return
     end
     local size = #t
@@ -544,6 +544,11 @@ function tables.insert(t, ...)
   end
 end
 
+--- Passes on any number of results. A tail call of `rethrow` would hide the caller's name from `complain`.
+local function results(...)
+  return ...
+end
+
 function tables.remove(t, place, ...)
   if type(t) == "table" then
     local size = #t
@@ -552,9 +557,9 @@ function tables.remove(t, place, ...)
     end
   end
   if place == nil then
-    return (rethrow("remove", native_pcall(native_remove, t)))
+    return results(rethrow("remove", native_pcall(native_remove, t)))
   end
-  return (rethrow("remove", native_pcall(native_remove, t, place, ...)))
+  return results(rethrow("remove", native_pcall(native_remove, t, place, ...)))
 end
 
 function tables.sort(t, less)
@@ -571,7 +576,7 @@ function tables.sort(t, less)
 end
 
 function tables.foreach(t, f)
-  return (rethrow("foreach", native_pcall(table.foreach, reals[t] or t, f)))
+  return results(rethrow("foreach", native_pcall(table.foreach, reals[t] or t, f)))
 end
 
 function tables.maxn(t)

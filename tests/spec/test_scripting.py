@@ -504,3 +504,18 @@ def test_coroutines_leave_nothing_in_the_interpreter(kv: EngineClient) -> None:
         return collectgarbage('count')"""
     kilobytes = kv("EVAL", script, 0, 1)
     assert kv("EVAL", script, 0, 20_000) < kilobytes + 100
+
+
+def test_the_table_library_ignores_metatables_and_can_return_nothing(kv: EngineClient) -> None:
+    ordered = "setmetatable({}, {__newindex = function(t, k, v) table.insert(t, k) rawset(t, k, v) end})"
+    assert kv("EVAL", f"local t = {ordered} t.a = 1 return t", 0) == ["a"]
+    for call in ("remove({})", "remove({1}, 5)", "foreach({}, type)"):
+        assert kv("EVAL", f"return select('#', table.{call})", 0) == 0
+
+
+def test_resetstat_resets_the_count_of_evicted_scripts(kv: EngineClient) -> None:
+    for number in range(501):
+        kv("EVAL", f"return {number}", 0)
+    assert "evicted_scripts:1\r" in kv("INFO", "stats")
+    kv("CONFIG", "RESETSTAT")
+    assert "evicted_scripts:0\r" in kv("INFO", "stats")

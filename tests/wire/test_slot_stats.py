@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.processes import wait_for
+from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 from tests.wire.test_cluster import Start, state_of
 
@@ -45,3 +45,16 @@ def test_each_byte_of_a_request_and_its_reply_counts_once(cluster_nodes: Start) 
         client.must("CONFIG", "SET", "cluster-slot-stats-enabled", "no")
         reply: Any = client.must("CLUSTER", "SLOT-STATS", "SLOTSRANGE", SLOT, SLOT)
         assert reply == [[SLOT, [b"key-count", 1]]]
+
+
+def test_a_write_counts_once_more_for_each_replica(cluster_nodes: Start) -> None:
+    (node,) = cluster_nodes(1, cluster_slot_stats_enabled="yes", repl_diskless_sync_delay=0)
+    with node.client() as client, Node() as replica, replica.client() as other:
+        client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        other.must("REPLICAOF", "127.0.0.1", node.port)
+        wait_for(lambda: state_of(node) == "ok" and client("WAIT", 1, 100) == 1)
+        client.must("SET", "elsewhere", "after the stream's SELECT")
+        client.must("SET", "x{b}", "1")
+        assert traffic(client) == (30, 5 + 30)
+        client.must("EVAL", "redis.call('SET',KEYS[1],1) return 1", 1, "x{b}")
+        assert traffic(client)[1] == 4 + 30

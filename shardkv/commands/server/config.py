@@ -171,5 +171,6 @@ def reset_stats(ctx: Context) -> None:
     if ctx.statistics.slot_counts is not None:
         ctx.statistics.slot_counts.stats.reset()
     ctx.keys.memory.reset_stats()
+    ctx.scripts.cache.evicted = 0
     for database in ctx.keys.databases.opened:
         database.freeing.freed = 0

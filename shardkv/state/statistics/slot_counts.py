@@ -1,7 +1,7 @@
 """Per-slot statistics (``cluster-slot-stats-enabled``). The fast path counts the requests that its paths answer.
 
 A request adds its CPU time and its bytes in and out to the slot of its keys. A transaction includes MULTI and EXEC, and
-SPUBLISH includes the messages to local subscribers. Replication traffic is not counted.
+SPUBLISH includes the messages to local subscribers. A write includes what it sends to each replica.
 """
 
 from __future__ import annotations
@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from ...declaration.spec import Command
+    from ...replication.history import History
+    from ...replication.primary import Primary
     from ..session import Blocked, Session
 
 _SLOTS: Final = 16384
@@ -32,9 +34,11 @@ Queue = list[tuple["Command", list[bytes]]]
 class SlotCounts:
     """The counters of one engine."""
 
-    __slots__ = ("_messages", "_names", "_time", "stats")
+    __slots__ = ("_history", "_messages", "_names", "_primary", "_time", "stats")
 
-    def __init__(self, time: BatchTime, names: Names, messages: Messages) -> None:
+    def __init__(self, time: BatchTime, names: Names, messages: Messages, history: History, primary: Primary) -> None:
+        self._history = history
+        self._primary = primary
         self._time = time
         self._names = names
         self._messages = messages
@@ -44,11 +48,12 @@ class SlotCounts:
         """Call ``perform``, and count the request if it ran or was queued."""
         queue, carried_out, before = session.queue, session.commands, len(session.out)
         queued = len(queue) if queue is not None else 0
-        started = self._time.stopwatch()
+        offset, started = self._history.offset, self._time.stopwatch()
         perform(session, words)
         seconds = self._time.stopwatch() - started
         if session.commands != carried_out:
-            self._count(session, words, queue, seconds, sum(map(len, session.out[before:])))
+            replicated = (self._history.offset - offset) * len(self._primary.replicas)
+            self._count(session, words, queue, seconds, sum(map(len, session.out[before:])) + replicated)
         elif queue is not None and len(queue) > queued:
             command, request = queue[-1]
             self._add(command, request, 0.0, request_size(request), 0)

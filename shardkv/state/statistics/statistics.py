@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-from functools import partial
+from collections.abc import Callable
 
 from ...config import Config
-from ..batch_time import BatchTime
-from ..command_lookup import Names
-from ..observers.push_messages import Messages
 from ..readiness import CheckReason, Readiness
 from ..sharding.sharding import Sharding
 from .instruments import Instruments
@@ -22,12 +19,10 @@ class Statistics:
         self,
         config: Config,
         readiness: Readiness,
-        time: BatchTime,
-        names: Names,
         stats: Stats,
         sharding: Sharding,
-        messages: Messages,
         instruments: Instruments,
+        new_slot_counts: Callable[[], SlotCounts],
     ) -> None:
         self._config = config
         self._readiness = readiness
@@ -35,7 +30,7 @@ class Statistics:
         self.stats = stats
         self.instruments = instruments
         self.slot_counts: SlotCounts | None = None
-        self._new_slot_counts = partial(SlotCounts, time, names, messages)
+        self._new_slot_counts = new_slot_counts
         #: by the type names of COMMANDLOG
         self.command_logs = {
             b"slow": instruments.slow_log,

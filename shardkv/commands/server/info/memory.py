@@ -6,7 +6,7 @@ figures add to it what the pages of the process's heap hold beyond their blocks.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from ....resp.info_text import human
 from ....state.context import Context
@@ -17,6 +17,9 @@ from .fields import Fields, two_decimals
 
 if TYPE_CHECKING:
     from ....state.scripting.scripts import Scripts
+
+#: About what a link of the cluster bus takes without its buffers, in bytes.
+_LINK_BYTES: Final = 1000
 
 
 def memory(ctx: Context, facts: Facts) -> Fields:
@@ -64,7 +67,7 @@ def memory(ctx: Context, facts: Facts) -> Fields:
         ("mem_fragmentation_bytes", rss - used),
         *_buffers(ctx),
         *_slot_migrations(ctx),
-        ("mem_cluster_links", 0),
+        ("mem_cluster_links", _cluster_links(ctx)),
         ("mem_aof_buffer", ctx.readiness.aof.buffered),
         ("mem_allocator", heap.ALLOCATOR),
         ("active_defrag_running", ctx.config.active_defrag_cycle_max if ctx.keys.compaction.running else 0),
@@ -97,6 +100,12 @@ def _buffers(ctx: Context) -> Fields:
         ("mem_clients_slaves", sum(held)),
         ("mem_clients_normal", normal),
     ]
+
+
+def _cluster_links(ctx: Context) -> int:
+    """The bytes of the cluster bus's links, with the messages that they have yet to send."""
+    cluster = ctx.sharding.cluster
+    return 0 if cluster is None else sum(_LINK_BYTES + link.send_buffer_allocated for link in cluster.links())
 
 
 def _slot_migrations(ctx: Context) -> Fields:

@@ -91,12 +91,18 @@ cdef inline int restart_clocks(FastPath fast_path) except -1:
     return 0
 
 
+cdef inline long long stream_end(FastPath fast_path) except -1:
+    """The replication offset once the buffered writes are propagated."""
+    return <long long>fast_path.propagation.offset() + fast_path.propagation_size
+
+
 cdef int take_timed(FastPath fast_path, Turn *turn, Request *request) except -1:
     """``FastPath.take`` for a slow log with a low threshold, and for the statistics by slot."""
     cdef CommandEntry known = <CommandEntry>request.known
     cdef size_t before = fast_path.size
     if fast_path.slot_counts is not None and request.key == NULL and not known.keyless:
         return FALLBACK  # its slot is not known here
+    cdef long long offset = 0 if fast_path.slot_counts is None else stream_end(fast_path)
     cdef double started = read_clock(fast_path)
     if not fast_path.take(request):
         return FALLBACK
@@ -104,5 +110,6 @@ cdef int take_timed(FastPath fast_path, Turn *turn, Request *request) except -1:
     if seconds >= fast_path.slow:
         fast_path.observer.took(<object>turn.session, known.command, words_of(fast_path, request), seconds)
     if fast_path.slot_counts is not None and request.key != NULL:
-        fast_path.slot_counts.stats.add(request.slot, seconds, request.end - request.start, fast_path.size - before)
+        sent = fast_path.size - before + (stream_end(fast_path) - offset) * len(fast_path.propagation.replicas)
+        fast_path.slot_counts.stats.add(request.slot, seconds, request.end - request.start, sent)
     return DONE
