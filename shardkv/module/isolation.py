@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Set
 from typing import Any, Final, TypeAlias
 
+from ..config.redaction import redact
 from ..declaration.flags import KeyUse
 from ..errors import ReplyError
 from ..persist.rdb.payload import dump
@@ -144,7 +145,8 @@ def _payload(ctx: Context, key: bytes) -> bytes | None:
             Value.copy(value)
         return dump(value, ctx.config, key, whole=True)
     except FAULTS as error:
-        ctx.log("warning", f"The key {key[:64]!r} is deleted: the failed command left it unusable ({error!r})")
+        name, cause = redact(ctx.config, repr(key[:64])), redact(ctx.config, repr(error))
+        ctx.log("warning", f"The key {name} is deleted: the failed command left it unusable ({cause})")
         ctx.delete(key)
         return None
 

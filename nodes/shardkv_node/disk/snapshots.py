@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, BinaryIO, Final, TypeAlias
 import trio
 
 from shardkv.cluster import slot_state
+from shardkv.config.redaction import redact
 from shardkv.engine.engine import Engine
 from shardkv.keyspace.database import Database
 from shardkv.persist.aof.rewriting import CommandSnapshot
@@ -325,7 +326,8 @@ class Snapshots:
             known = self._engine.keys.databases.open(index)
             for key in database:
                 if known.get(key) is not None:
-                    raise LoadFault(f"The key {key[:64]!r} of the snapshot {self.path} is in database {index} already")
+                    shown = redact(self._engine.config, repr(key[:64]))
+                    raise LoadFault(f"The key {shown} of the snapshot {self.path} is in database {index} already")
 
     def _loaded(self, loader: RdbLoader) -> None:
         state, remarks = self.state, loader.remarks

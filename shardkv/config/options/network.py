@@ -184,12 +184,7 @@ class Process(Table, title="general"):
         "legacy",
         "The timestamp format in the log.",
     )
-    hide_user_data_from_log = Option(
-        Flag(),
-        False,
-        "Whether keys and values are kept out of the log.",
-        no_effect="keys and values are never logged",
-    )
+    hide_user_data_from_log = Option(Flag(), False, "Whether keys and values are kept out of the log.")
     syslog_enabled = Option(Flag(), False, "Whether the log goes to syslog, too.", mutable=IMMUTABLE)
     syslog_ident = Option(Text(kept=True), "redis", "The program's name in syslog.", mutable=IMMUTABLE)
     syslog_facility = Option(

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from ...config.redaction import redact
 from ...errors import ReplyError
 from ...resp.parser import RequestParser
 from ...resp.sizes import request_size
@@ -204,7 +205,8 @@ class PrimaryFeed:
             shown = words[0][:64].decode("utf-8", "backslashreplace")
             raise Diverged(
                 f"This node cannot follow its primary, which may be of a newer version: '{shown}' failed with "
-                f"'{error.text[:200]}'. It requests a full sync and cannot be promoted until that is done."
+                f"'{redact(self._engine.config, error.text[:200])}'. It requests a full sync and cannot be promoted "
+                "until that is done."
             )
 
 

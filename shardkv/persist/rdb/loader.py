@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from ...config.redaction import redact
 from ...extensions import is_compiled
 from ...keyspace.database import CHECKED_OUT_MAX
 from ...keyspace.extended_values import EXTENDED_TYPES
@@ -153,7 +154,7 @@ class RdbLoader:
         self.repaired += 1
         if len(self.repairs) < _REPAIRS_TOLD:
             index = self._begin_database().index
-            shown = key[:64].decode("utf-8", "backslashreplace")
+            shown = redact(self._config, key[:64].decode("utf-8", "backslashreplace"))
             self.repairs.append(f"the key '{shown}' in database {index} was repaired: {reason}")
 
     def _leave_out(self, key: bytes) -> None:

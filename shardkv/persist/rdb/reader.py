@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
+from ...config.redaction import redact
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ...values.corruption import Malformed
 from . import opcodes
@@ -160,7 +161,7 @@ class RdbReader:
                         expires = idle = freq = None
                         continue
                     except Malformed as malformed:
-                        raise Malformed(f"{malformed}, in the key {key[:64]!r}") from None
+                        raise Malformed(f"{malformed}, in the key {redact(config, repr(key[:64]))}") from None
                 elif kind == opcodes.EXPIRE_MS:
                     expires, at = read_time(data, at + 1)
                     continue

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from copy import copy
 
+from ...config.redaction import redact
 from ...keyspace.slots import key_slot
 from ...module import Context, ReplyError
 from .aggregation import NAMES, Aggregator
@@ -60,7 +61,8 @@ def _planned(ctx: Context, key: bytes, policy: str) -> dict[bytes, tuple[Aggrega
         if ctx.peek(name) is None:
             planned[name] = Aggregator(kind, duration, alignment), retention
         else:
-            ctx.log("warning", f"A rule of ts-compaction-policy is skipped because the key {name!r} exists")
+            shown = redact(ctx.config, repr(name))
+            ctx.log("warning", f"A rule of ts-compaction-policy is skipped because the key {shown} exists")
     return planned
 
 
