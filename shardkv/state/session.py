@@ -131,6 +131,7 @@ class Session:
     is_primary: SharedField[bool] = False
     replica: SharedField[Replica | None] = None  #: set by REPLCONF or PSYNC
     written: SharedField[int] = 0  #: the replication offset after its last write
+    aof_period: SharedField[int] = 0  #: the ``SyncedWrites.period`` of its last write
     # ---- pub/sub and tracking: ordered sets
     channels: SharedField[dict[bytes, None]] = field(default_factory=dict)
     patterns: SharedField[dict[bytes, None]] = field(default_factory=dict)

@@ -6,8 +6,9 @@ import errno
 import os
 from pathlib import Path
 from random import Random
+from unittest.mock import Mock
 
-from shardkv_node.disk.durable_files import Disk, Unsynced
+from shardkv_node.disk.durable_files import Disk, FileLock, Unsynced
 
 
 class Crash(BaseException):
@@ -37,10 +38,17 @@ class FaultyDisk(Disk):
         if self.power:
             for path, synced in self._synced.items():
                 if path.exists() and path.stat().st_size > synced:
-                    os.truncate(path, self._rng.randint(synced, path.stat().st_size))
+                    size = path.stat().st_size
+                    os.truncate(path, self._rng.randint(synced, size))
+                    if self._rng.random() < 0.5:
+                        os.truncate(path, size)  # the length has reached the disk, so the lost bytes are zeros
         for descriptor in list(self._paths):
             self.close(descriptor)
         raise Crash
+
+    def lock(self, path: Path) -> FileLock:
+        """See Disk. Tests load the files of a node that still exists in their process, so this locks nothing."""
+        return Mock(FileLock)
 
     def close(self, descriptor: int) -> None:
         """See Disk. After the end everything is closed."""

@@ -102,6 +102,11 @@ class Logged:
         self.log.writer.commit()
         return reply
 
+    def is_confirmed(self) -> bool:
+        """Whether WAITAOF counts the last write as on disk."""
+        self.log.writer.confirm_if_clean()
+        return bool(self.kv("WAITAOF", 0, 0, 0)[0])
+
     def digest(self) -> bytes:
         """The digest of all data."""
         return self.kv.raw("DEBUG", "DIGEST")
@@ -153,6 +158,7 @@ class Story:
         logged.log.options_changed(frozenset({"appendonly"}))
 
     def _write(self, logged: Logged, count: int, *, promised: bool = True) -> None:
+        self._ask_waitaof(logged)
         for _ in range(count):
             self._number += 1
             if self._number % 3 == 0:
@@ -164,20 +170,36 @@ class Story:
             else:
                 logged.kv("RPUSH", "list", self._number)
             self.history.append(logged.digest())
+            self._ask_waitaof(logged)
             logged.log.writer.commit()
             if promised and not self._power:
                 self.promised = len(self.history) - 1
+            if self._number % 4 == 1:
+                trio.run(_sync, logged)
+            self._ask_waitaof(logged)
+
+    def _ask_waitaof(self, logged: Logged) -> None:
+        if logged.is_confirmed():
+            self.promised = len(self.history) - 1
 
 
 def _steps(folder: Path, policy: str, preamble: bool) -> int:
     disk = FaultyDisk(Random(0))
     story = Story(folder, disk, policy, preamble)
     story.play()
+    assert story.promised > 10, "WAITAOF has confirmed too little"
     assert _recovered(folder, preamble).digest() == story.history[-1]
     return disk.steps
 
 
-POLICIES: Final = [("always", False), ("always", True), ("everysec", False), ("everysec", True), ("no", False)]
+POLICIES: Final = [
+    ("always", False),
+    ("always", True),
+    ("everysec", False),
+    ("everysec", True),
+    ("no", False),
+    ("no", True),
+]
 
 
 @pytest.mark.parametrize(("policy", "power"), POLICIES)
@@ -215,7 +237,7 @@ def _crash_at_steps(tmp_path: Path, policy: str, power: bool, preamble: bool, fi
         found.children.finish()
         found.log.close()
         assert _recovered(folder, preamble).kv("GET", "after") == "the crash"
-        assert len(list((folder / "appendonlydir").iterdir())) == 3
+        assert len(list((folder / "appendonlydir").iterdir())) == 4  # with the manifest and the lock
 
 
 # ---- a disk that is full
@@ -329,6 +351,7 @@ def test_a_file_that_was_left_and_cannot_be_synced_does_not_refuse_writes_for_ev
 
 
 async def _sync(logged: Logged) -> None:
+    logged.log.writer.flushing._last = 0.0  # a second later
     await logged.log.writer.sync_in_background()
 
 
@@ -343,7 +366,78 @@ def test_under_everysec_a_failed_fsync_refuses_writes_until_it_works_and_trigger
     with pytest.raises(ReplyError, match="MISCONF Errors writing to the AOF file: Input"):
         logged.do("SET", "b", 2)
     disk.unsyncable = False
-    logged.log.writer.flushing._last = 0.0  # a second later
     trio.run(_sync, logged)
     assert logged.do("SET", "b", 2) == "OK"
     assert logged.kv.engine.readiness.aof.scheduled
+
+
+# ---- WAITAOF
+
+
+@pytest.mark.parametrize("compiled", [False, True])
+@pytest.mark.parametrize(
+    "requests",
+    [
+        ["SET a 1"],
+        ["SORT list STORE sorted"],
+        ["MULTI", "INCR a", "EXEC"],
+        ["EVAL redis.call('INCR','a') 0"],
+        ["EVAL redis.set_repl(redis.REPL_AOF);redis.call('INCR','a') 0"],
+        ["BLPOP jobs 0"],
+    ],
+    ids=lambda requests: requests[0],
+)
+def test_waitaof_confirms_a_write_after_the_next_fsync(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, compiled: bool, requests: list[str]
+) -> None:
+    monkeypatch.setattr(EngineClient, "uses_fast_path", compiled)
+    logged = Logged(tmp_path, FaultyDisk(Random(0)), "everysec")
+    other = logged.kv.other()
+    other("RPUSH", "list", 1)
+    for _ in range(2):
+        logged.kv.pipeline(*map(str.split, requests))
+        other("RPUSH", "jobs", 1)
+        logged.kv.taken()
+        logged.log.writer.commit()
+        assert not logged.is_confirmed()
+        trio.run(_sync, logged)
+        other("INCR", "later")
+        assert logged.is_confirmed()
+
+
+def test_an_fsync_does_not_confirm_a_write_that_came_while_it_ran(tmp_path: Path) -> None:
+    class BusyDisk(FaultyDisk):
+        meanwhile: Callable[[], object] | None = None
+
+        def sync(self, descriptor: int) -> None:
+            super().sync(descriptor)
+            if self.meanwhile is not None:
+                trio.from_thread.run_sync(self.meanwhile)
+
+    disk = BusyDisk(Random(0))
+    logged = Logged(tmp_path, disk, "everysec")
+    logged.do("SET", "a", 1)
+    disk.meanwhile = lambda: (logged.kv("SET", "b", 2), logged.log.writer.commit(force=True))
+    trio.run(_sync, logged)
+    assert not logged.is_confirmed()
+
+
+@pytest.mark.parametrize("in_background", [False, True])
+def test_after_a_failed_fsync_only_a_later_rewrite_confirms_a_write(tmp_path: Path, in_background: bool) -> None:
+    disk = FaultyDisk(Random(0))
+    logged = Logged(tmp_path, disk, "everysec")
+    logged.log.rewrite()
+    logged.do("SET", "a", 1)
+    disk.unsyncable = True
+    if in_background:
+        trio.run(_sync, logged)
+    else:
+        logged.log.writer.sync_now()
+    assert logged.log.state.sync_fault
+    disk.unsyncable = False
+    trio.run(_sync, logged)
+    logged.children.finish()
+    assert not logged.is_confirmed()
+    logged.log.rewrite()
+    logged.children.finish()
+    assert logged.is_confirmed()

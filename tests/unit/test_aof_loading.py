@@ -14,6 +14,7 @@ from shardkv_node.disk.loading import LoadFault
 
 from shardkv.config import Config
 from shardkv.engine.fast_path import make_fast_path
+from shardkv.persist.aof.checking import FileCheck
 from shardkv.persist.aof.checksums import RunningChecksum
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import encode
@@ -302,3 +303,33 @@ def test_a_resume_point_holds_only_for_the_exact_bytes_of_all_files(tmp_path: Pa
     assert point_of(SET_A, first.replace(SET_B, SET_A) + last) is None
     assert point_of(SET_A, first.replace(SET_B, b"") + last) is None
     assert point_of(SET_A, first + last[: last.index(b"#C:")]) is None  # as version 0.5 writes it
+
+
+@pytest.mark.parametrize("zeros", [1, 700, 300_000])
+@pytest.mark.parametrize("torn", [b"", b"*", SET_A[:-3], SET_A[:-1], b"#TS:17", MULTI + SET_A])
+def test_zeros_at_the_end_are_a_truncated_tail(tmp_path: Path, torn: bytes, zeros: int) -> None:
+    sound = encode([[b"SET", b"blank", bytes(zeros)]])
+    log = Log(tmp_path, b"", sound + torn + bytes(zeros))
+    check = FileCheck()
+    check.feed(log.file(1))
+    check.finish()
+    assert check.damage is not None
+    assert (check.sound, check.damage.torn, check.damage.reason) == (len(sound), True, "the file ends in zeros")
+    kv = log.load()
+    assert (kv("DBSIZE"), kv("STRLEN", "blank"), log.file(1)) == (1, zeros, sound)
+
+
+@pytest.mark.parametrize("zeros", [1, 300_000])
+def test_zeros_before_further_commands_are_damage(tmp_path: Path, zeros: int) -> None:
+    assert "Bad file format" in _refused(Log(tmp_path, b"", SET_A + bytes(zeros) + SET_A))
+    assert "Bad file format" in _refused(Log(tmp_path, b"", SET_A + bytes(zeros), SET_A))
+
+
+@pytest.mark.parametrize("hidden", [False, True])
+def test_the_keys_of_a_refused_command_can_be_hidden_from_the_log(tmp_path: Path, hidden: bool) -> None:
+    config = Config()
+    config.assign(Config.hide_user_data_from_log, hidden)
+    log = Log(tmp_path, encode([[b"SET", b"ada", b"1"], [b"LPUSH", b"ada", b"1"]]))
+    log.load(config)
+    (line,) = [line for line in log.told if "LPUSH" in line]
+    assert ("ada" not in line) == hidden

@@ -106,7 +106,7 @@ def test_a_flipped_bit_is_never_taken_for_a_torn_tail_unless_it_is_in_the_last_c
         (b"*1\r\n$4\r\nPINGxx", 12, "a bulk string of 4 bytes is not terminated"),
         (b"*1\r\n$536870913\r\n", 4, "invalid length b'$536870913'"),
         (b"*" + b"1" * 40, 0, "unterminated length line"),
-        (b"\0\0\0\0", 0, "expected '*' and a number"),
+        (b"\0\0\0\0*", 0, "expected '*' and a number"),
     ],
 )
 def test_damage_is_reported_with_its_offset(damage: bytes, offset: int, reason: str) -> None:

@@ -48,7 +48,8 @@ def rewritten(client: Client) -> None:
 
 def log_files(server: Server) -> dict[str, bytes]:
     """The AOF's files by name."""
-    return {path.name: path.read_bytes() for path in sorted((server.folder / FOLDER).iterdir())}
+    paths = sorted((server.folder / FOLDER).iterdir())
+    return {path.name: path.read_bytes() for path in paths if path.suffix != ".lock"}
 
 
 def fill(client: Client) -> None:
@@ -383,7 +384,7 @@ def test_history_that_was_kept_goes_as_soon_as_it_may(start_node: StartNode) -> 
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "h", "h", "h", "h", "i"]
         client.must("CONFIG", "SET", "aof-disable-auto-gc", "no")
         assert [line.split()[-1] for line in manifest.read_text().splitlines()] == ["b", "i"]
-        wait_for(lambda: len(list(manifest.parent.iterdir())) == 3)
+        wait_for(lambda: sum(path.suffix != ".lock" for path in manifest.parent.iterdir()) == 3)
 
 
 def test_debug_loadaof_replaces_the_functions(start_node):
@@ -393,3 +394,35 @@ def test_debug_loadaof_replaces_the_functions(start_node):
         client.must("DEBUG", "LOADAOF")
         assert client("FCALL", "one", 0) == 1
     assert "refused" not in node.log
+
+
+def test_only_one_node_writes_an_aof(folder: Path) -> None:
+    options = {**LOGGED, "dir": str(folder)}
+    with Node(**options) as first, first.client() as one:
+        one.must("SET", "k", "v")
+        files = log_files(first)
+        with pytest.raises(ServerFault, match="another node is writing"):
+            Node(**options).start()
+        with Node(**{**options, "appendonly": "no"}) as second, second.client() as two:
+            assert isinstance(two("BGREWRITEAOF"), Refusal)
+            assert isinstance(two("CONFIG", "SET", "appendonly", "yes"), Refusal)
+            assert log_files(first) == files
+            one.must("CONFIG", "SET", "appendonly", "no")
+            two.must("CONFIG", "SET", "appendonly", "yes")
+            rewritten(two)
+            with Node(**options, appendfilename="other.aof") as third, third.client() as three:
+                assert three("SET", "k", "v") == "OK"
+
+
+def test_waitaof_waits_for_an_fsync_or_for_the_end_of_the_aof() -> None:
+    with Node(**LOGGED, appendfsync="no") as node, node.client() as client, node.client() as other:
+        assert client.pipeline([["INCR", "n"], ["WAITAOF", 1, 0, 150]]) == [1, [0, 0]]
+        for policy in ("everysec", "always"):
+            other.must("CONFIG", "SET", "appendfsync", policy)
+            assert client.pipeline([["INCR", "n"], ["WAITAOF", 1, 0, 0]])[1] == [1, 0]
+        other.must("CONFIG", "SET", "appendfsync", "no")
+        client.must("INCR", "n")
+        client.send_bytes(request("WAITAOF", 1, 0, 0))
+        wait_for(lambda: b"blocked_clients:1" in other.must("INFO", "clients"))
+        other.must("CONFIG", "SET", "appendonly", "no")
+        assert client.read() == Refusal("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")

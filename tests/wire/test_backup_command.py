@@ -86,7 +86,7 @@ def test_a_bad_preload_file_stops_the_start(start_node: Start, content: bytes | 
 
 
 def test_a_corrupt_tail_is_cut_only_within_the_limit(start_node: Start, tmp_path: Path) -> None:
-    sound, tail = request("SET", "a", 1), request("MULTI") + request("SET", "b", 1) + bytes(50)
+    sound, tail = request("SET", "a", 1), request("MULTI") + request("SET", "b", 1) + b"?" * 50
     (tmp_path / "appendonly.aof").write_bytes(sound + tail)
     with pytest.raises(ServerFault, match="Bad file format"):
         start_node(dir=str(tmp_path), appendonly="yes", aof_load_corrupt_tail_max_size=len(tail) - 1)

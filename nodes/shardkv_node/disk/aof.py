@@ -68,9 +68,9 @@ class AppendOnly:
         self._disk = disk or Disk()
         self.state = engine.readiness.aof
         self.reactor: Reactor | None = None  #: its replies wait for the AOF write
-        held_up = engine.statistics.instruments.held_up
+        held_up, synced = engine.statistics.instruments.held_up, engine.replication.propagation.synced
         self.writer = AofWriter(
-            self._config, self.state, self._disk, log, engine.readiness.check_disk, on_fatal, held_up
+            self._config, self.state, synced, self._disk, log, engine.readiness.check_disk, on_fatal, held_up
         )
         self.writer.child_is_working = lambda: children.running is not None
         if self._config.cluster_enabled:
@@ -98,6 +98,10 @@ class AppendOnly:
             self._preloaded = preload_source(config.preload_file, Path(config.dir), self._disk, self._log)
             self._log("warning", f"preload-file is set: {config.preload_file} replaces the data, at every start")
         if config.appendonly or self._preloaded is None:
+            try:
+                self.folder.lock()
+            except OSError as error:
+                raise self._cannot_open(error) from error
             self.folder.read()
             self.folder.tidy()
         source = self._preloaded or self.folder
@@ -141,11 +145,13 @@ class AppendOnly:
         try:
             self._start()
         except OSError as error:
-            raise LoadFault(f"The AOF in {self.folder.folder} cannot be opened: {error.strerror or error}") from error
+            raise self._cannot_open(error) from error
+
+    def _cannot_open(self, error: OSError) -> LoadFault:
+        return LoadFault(f"The AOF in {self.folder.folder} cannot be opened: {error.strerror or error}")
 
     def _start(self) -> None:
         folder = self.folder
-        self._disk.make_folder(folder.folder)
         manifest = folder.manifest
         if not manifest.parts or self._preloaded is not None:
             manifest = manifest.rewritten(preamble=self._config.aof_use_rdb_preamble, appending=False)
@@ -164,6 +170,9 @@ class AppendOnly:
         self._rewriter.drop_history()
         self.state.size = self.state.base_size = folder.total_size
         self.state.enabled = True
+        # A process that was killed leaves its last writes in the kernel's cache.
+        if fresh or self.writer.sync_now():
+            self.writer.synced.confirm_base(self.writer.synced.end_period())
         self._record()
 
     def _record(self) -> None:
@@ -205,6 +214,7 @@ class AppendOnly:
                 self._switch_on()
             else:
                 self._switch_off()
+                self.folder.unlock()
         elif "dir" in names and state.enabled:
             # The AOF follows the directory: rewrite it at the new location.
             self._switch_off()
@@ -246,6 +256,7 @@ class AppendOnly:
             self.rewrite()
         except OSError as error:
             state.enabled = state.awaiting_base = False
+            self.folder.unlock()
             self._log(
                 "warning",
                 "Redis needs to enable the AOF but can't trigger a background AOF rewrite operation. Check the above "
@@ -283,6 +294,7 @@ class AppendOnly:
         if self.writer.is_open:
             self.writer.note_offset()
             self.writer.commit()
+            self.writer.confirm_if_clean()
             if self.writer.needs_sync:
                 nursery.start_soon(self.writer.sync_in_background)
         self._rewriter.start_if_due()
@@ -347,3 +359,4 @@ class AppendOnly:
         self.backup.fail("the node shut down")
         self.writer.note_offset()
         self.writer.close()
+        self.folder.unlock()

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import glob
 import os
 from collections.abc import Callable
 from pathlib import Path
@@ -11,11 +13,11 @@ from shardkv.config.quoting import to_bytes
 from shardkv.persist.aof import manifest as manifests
 from shardkv.persist.aof.manifest import Manifest, ManifestFault, Part
 
-from .durable_files import Disk, Unsynced
+from .durable_files import Disk, FileLock, Unsynced
 from .loading import LoadFault
 
-#: Temporary files that a crash may have left behind.
-_LEFTOVERS: Final = ("temp-rewriteaof-*.aof", "temp-*.incr", "*.manifest.tmp-*")
+#: Temporary files that a crash may have left behind. ``{}`` is the name of the AOF, since nodes can share a folder.
+_LEFTOVERS: Final = ("temp-rewriteaof-*.aof", "temp-{}.incr", "{}.manifest.tmp-*")
 
 
 class AofFolder:
@@ -27,6 +29,31 @@ class AofFolder:
         self._disk = disk
         self._log = log
         self._unsynced = ""  #: the directory fsync error last logged
+        self._lock: FileLock | None = None
+        self.is_locked = False  #: this node may change the files
+
+    # ---- the lock
+
+    def lock(self) -> None:
+        """Make the folder, and keep other nodes from writing this AOF. Raises OSError."""
+        self._disk.make_folder(self.folder)
+        if self.is_locked:
+            return
+        path = self.path(self.manifest.name)
+        try:
+            self._lock = self._disk.lock(path)
+        except BlockingIOError:
+            reason = f"another node is writing {path}. Give each node its own dir, appenddirname or appendfilename"
+            raise OSError(errno.EBUSY, reason) from None
+        except OSError as error:  # a file system without locks, for example
+            self._log("warning", f"The AOF {path} cannot be locked against other nodes: {error.strerror}")
+        self.is_locked = True
+
+    def unlock(self) -> None:
+        """Let other nodes write this AOF."""
+        if self._lock is not None:
+            self._lock.release()
+        self._lock, self.is_locked = None, False
 
     # ---- at the start
 
@@ -64,7 +91,7 @@ class AofFolder:
         """Delete crash leftovers and history files."""
         try:
             for pattern in _LEFTOVERS:
-                for path in self.folder.glob(pattern):
+                for path in self.folder.glob(pattern.format(glob.escape(self.manifest.name))):
                     self.delete(path)
         except OSError as error:
             self._log("warning", f"Can't scan {self.folder} for leftover files: {error.strerror}")

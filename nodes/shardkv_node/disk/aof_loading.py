@@ -1,8 +1,8 @@
 """Loads the AOF by replaying its files in order.
 
-A file may start with an RDB preamble. After a crash, the last file may end inside a command or transaction; it is
-truncated there if ``aof-load-truncated`` allows. Other corruption fails the load and leaves the file unchanged, unless
-it is within the last ``aof-load-corrupt-tail-max-size`` bytes.
+A file may start with an RDB preamble. After a crash, the last file may end inside a command or transaction, or in
+zeros; it is truncated there if ``aof-load-truncated`` allows. Other corruption fails the load and leaves the file
+unchanged, unless it is within the last ``aof-load-corrupt-tail-max-size`` bytes.
 """
 
 from __future__ import annotations
@@ -209,6 +209,8 @@ class AofLoader:
         """Log the commands that failed in the replay although they succeeded originally."""
         self.is_intact &= not replay.refusals
         for words, text in replay.refused:
+            if self._engine.config.hide_user_data_from_log:
+                words, text = words[:1], text.partition(" ")[0]
             shown = b" ".join(words)[:120].decode("utf-8", "backslashreplace")
             self._log("warning", f"A command of the AOF file {path.name} is refused: {text}: {shown!r}")
         if replay.refusals > len(replay.refused):
@@ -268,7 +270,8 @@ class _Commands:
             raise AofFault(
                 reader.offset, "the file ends within a command, and is not the last one of the node's own AOF"
             )
-        self._loader.cut(self._path, self._valid_size)
+        if not (reader.zeros and self._loader.cut_corrupt(self._path, self._valid_size)):
+            self._loader.cut(self._path, self._valid_size)
         self._replay.forget_transaction()
 
     def _feed(self, data: bytes) -> None:

@@ -19,6 +19,7 @@ from shardkv.persist.aof.checksums import Checksum, RunningChecksum
 from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.rewriting import CommandSnapshot
 from shardkv.persist.aof.state import REWRITING_CHILD
+from shardkv.persist.aof.synced import SyncPoint
 from shardkv.state.sharding import ledger
 from shardkv.state.sharding.revisions import replicated
 
@@ -77,6 +78,8 @@ class AofRewriter:
         state, config = self._state, self._config
         if self._children.running is not None:
             return
+        if state.enabled and self._writer.synced.has_gap and not state.sync_fault:
+            state.scheduled = True  # also after a rewrite that has failed to close the gap
         growth = state.grown(config.auto_aof_rewrite_percentage, config.auto_aof_rewrite_min_size)
         if not state.scheduled and growth is None:
             return
@@ -102,15 +105,15 @@ class AofRewriter:
         preamble = self._config.aof_use_rdb_preamble
         try:
             if self._state.awaiting_base:
-                self.folder = self._find_folder()
-            self._disk.make_folder(self.folder.folder)
+                self._open_configured_folder()
+            self.folder.lock()
             if self._state.enabled:
                 self._begin_increment()
             base = self.new_base()
             child = self._children.start(
                 REWRITING_CHILD,
                 partial(self._write_in_child, base),
-                partial(self._ended, preamble),
+                partial(self._ended, preamble, self._writer.synced.end_period()),
                 total=base.total,
             )
         except OSError as error:
@@ -119,6 +122,7 @@ class AofRewriter:
                 self._stop_recording()
                 self.discard_temporary()
             self._log("warning", f"Can't rewrite append only file in background: {error.strerror or error}")
+            self._unlock_if_off()
             raise
         self._log("notice", f"Background append only file rewriting started by pid {child.pid}")
 
@@ -137,7 +141,7 @@ class AofRewriter:
         path = folder.path(manifest.current)
         # The next file's data must not reach the disk before the previous file's.
         if not self._writer.sync_now():
-            raise OSError(errno.EIO, f"the AOF cannot be written: {self._state.write_fault or self._state.sync_fault}")
+            raise OSError(errno.EIO, f"the AOF cannot be written: {self._state.write_fault or 'its fsync fails'}")
         self._disk.close(self._disk.open_to_append(path))
         try:
             folder.store(manifest)
@@ -147,14 +151,20 @@ class AofRewriter:
         self._writer.open(path)
         self._log("notice", f"Creating AOF incr file {path.name} on background rewrite")
 
-    def _find_folder(self) -> AofFolder:
-        """Open the currently configured directory and read its manifest. Raises OSError."""
-        folder = self._make_folder()
+    def _open_configured_folder(self) -> None:
+        """Lock the currently configured directory and read its manifest. Raises OSError."""
+        self.folder.unlock()
+        self.folder = self._make_folder()
+        self.folder.lock()
         try:
-            folder.read()
+            self.folder.read()
         except LoadFault as fault:
             raise OSError(errno.EIO, str(fault)) from fault
-        return folder
+
+    def _unlock_if_off(self) -> None:
+        """With ``appendonly no``, the node holds the lock only during a rewrite."""
+        if not self._state.enabled:
+            self.folder.unlock()
 
     def new_base(self) -> Snapshot | CommandSnapshot:
         """All databases as they are now."""
@@ -200,7 +210,7 @@ class AofRewriter:
     def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
         report.result = self.write_base(self._temporary_base(os.getpid()), base, report)
 
-    def _ended(self, preamble: bool, outcome: Outcome) -> None:
+    def _ended(self, preamble: bool, point: SyncPoint, outcome: Outcome) -> None:
         """When the child exits, install its output as the base, or discard it."""
         state = self._state
         temporary = self._temporary_base(outcome.pid)
@@ -215,6 +225,8 @@ class AofRewriter:
             self._writer.follow_base(Checksum(*outcome.result))
             state.base_size = state.size = self.folder.total_size
             state.awaiting_base = False
+            if state.enabled:
+                self._writer.synced.confirm_base(point)
         else:
             self.folder.delete(temporary)
             if state.awaiting_base:
@@ -225,6 +237,7 @@ class AofRewriter:
         if ok:
             self.drop_history()
             self._log("notice", "Background AOF rewrite finished successfully")
+        self._unlock_if_off()
 
     def _install(self, temporary: Path, preamble: bool) -> None:
         """Install the child's output as the base. On OSError the AOF is unchanged."""
@@ -274,6 +287,8 @@ class AofRewriter:
     def discard_temporary(self) -> None:
         """Delete the incremental file of an AOF that never got its first base."""
         self._writer.abandon()
+        if not self.folder.is_locked:
+            return
         path = self.folder.path(self.folder.manifest.temporary_increment)
         self._log("notice", f"Removing the temp incr aof file {path.name}")
         self.folder.delete(path)

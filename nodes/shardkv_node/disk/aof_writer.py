@@ -12,10 +12,11 @@ import trio
 
 from shardkv.extensions import SharedField
 from shardkv.persist.aof.checksums import Checksum, RunningChecksum
-from shardkv.persist.aof.flushing import ALWAYS, EVERYSEC, Flushing, Sync
+from shardkv.persist.aof.flushing import ALWAYS, Flushing, Sync
 from shardkv.persist.aof.marks import MarkWriter, ResumePoint
 from shardkv.persist.aof.records import Recorder
 from shardkv.persist.aof.state import AofState
+from shardkv.persist.aof.synced import SyncedWrites, SyncPoint
 
 from ..process import clock
 from .durable_files import Disk
@@ -31,13 +32,14 @@ class AofWriter:
 
     __slots__ = (
         "_changed", "_config", "_disk", "_held_up", "_log", "_on_fatal", "_retired", "checksum", "child_is_working",
-        "descriptor", "flushing", "marks", "position", "recorder", "state", "unwritten",
+        "descriptor", "flushing", "marks", "position", "recorder", "state", "synced", "unwritten",
     )  # fmt: skip
 
     def __init__(
         self,
         config: Config,
         state: AofState,
+        synced: SyncedWrites,
         disk: Disk,
         log: Callable[[str, str], None],
         changed: Callable[[], None],
@@ -53,6 +55,7 @@ class AofWriter:
         self.checksum: SharedField[RunningChecksum] = RunningChecksum()
         self._config = config
         self.state: SharedField[AofState] = state
+        self.synced = synced
         self._disk = disk
         self._log = log
         self._changed = changed
@@ -108,6 +111,7 @@ class AofWriter:
         self._forget()
 
     def _forget(self) -> None:
+        self.synced.reset()
         self.recorder.give()
         self.recorder.begin_file()
         self.unwritten = []
@@ -159,7 +163,7 @@ class AofWriter:
             self._log("warning", "AOF write error looks solved. The server can write again.")
             self._changed()
         if flushing.sync(self._config.appendfsync, now, paused=self._paused) is Sync.NOW:
-            self._sync_before_replies(descriptor, now)
+            self._sync_before_replies(descriptor)
 
     def note_offset(self) -> None:
         """Have the next ``commit`` write the annotations, if they have changed without a record."""
@@ -234,32 +238,42 @@ class AofWriter:
     def _paused(self) -> bool:
         return self._config.no_appendfsync_on_rewrite and self.child_is_working()
 
-    def _sync_before_replies(self, descriptor: int, now: float) -> None:
-        try:
-            with clock.measured(self._held_up, "aof-fsync-always"):
-                self._disk.sync(descriptor)
-        except OSError as error:
+    def _sync_before_replies(self, descriptor: int) -> None:
+        with clock.measured(self._held_up, "aof-fsync-always"):
+            fault = self._sync_and_wait(descriptor)
+        if fault:
             self._log(
                 "warning",
-                f"Can't persist AOF for fsync error when the AOF fsync policy is 'always': {error.strerror}. "
-                "Exiting...",
+                f"Can't persist AOF for fsync error when the AOF fsync policy is 'always': {fault}. Exiting...",
             )
             self._on_fatal()
-            return
-        self.flushing.synced_all(now)
 
     def sync_now(self) -> bool:
         """Flush and fsync. Logs a failure and returns whether it succeeded."""
         self.commit(force=True)
-        if self.descriptor is None:
-            return True
-        try:
-            self._disk.sync(self.descriptor)
-        except OSError as error:
-            self._log("warning", f"Fail to fsync the AOF file: {error.strerror}.")
-            return False
-        self.flushing.synced_all(clock.stopwatch())
-        return not self.unwritten
+        return self.descriptor is None or not (self._sync_and_wait(self.descriptor) or self.unwritten)
+
+    def _sync_and_wait(self, descriptor: int) -> str:
+        point = self._end_period()
+        fault = self._try_sync(descriptor)
+        if not fault:
+            self.flushing.synced_all(clock.stopwatch())
+        self._record_sync(fault, point)
+        return fault
+
+    def _end_period(self) -> SyncPoint | None:
+        """What an fsync would cover if it began now; None if some writes are not in the file yet."""
+        return None if self.recorder or self.unwritten else self.synced.end_period()
+
+    def confirm_if_clean(self) -> None:
+        """Confirm what has added nothing to the file since the last fsync, such as PUBLISH or the primary's pings."""
+        if self.flushing.synced == self.flushing.size:
+            self._confirm(self._end_period())
+
+    def _confirm(self, point: SyncPoint | None) -> None:
+        # The kernel reports an error only once, perhaps to the fsync that is still running.
+        if point is not None and not self.state.syncing:
+            self.synced.confirm(point)
 
     @property
     def needs_sync(self) -> bool:
@@ -267,8 +281,7 @@ class AofWriter:
         return not self.state.syncing and (bool(self._retired) or self._sync_is_due(clock.stopwatch()))
 
     def _sync_is_due(self, now: float) -> bool:
-        policy = self._config.appendfsync
-        due = policy == EVERYSEC and self.flushing.sync(policy, now, paused=self._paused) is Sync.ASIDE
+        due = self.flushing.sync(self._config.appendfsync, now, paused=self._paused) is not Sync.NO
         # After an error writes are refused, so there may be no new data. Retry anyway to clear the error.
         return due or bool(self.state.sync_fault)
 
@@ -278,19 +291,20 @@ class AofWriter:
         for left in retired:
             fault = await _in_thread(self._retire, left)
             if fault:
-                self._synced(fault)
+                self._record_sync(fault, None)
+        self.commit()
         flushing, descriptor, now = self.flushing, self.descriptor, clock.stopwatch()
-        if descriptor is None or not self._sync_is_due(now):
+        if descriptor is None or self.state.syncing or not self._sync_is_due(now):
             return
+        point = self._end_period()
         flushing.began(now)
         self.state.syncing = True
         try:
             fault = await self._sync_own(descriptor)
         finally:
             self.state.syncing = False
-        if flushing is self.flushing:
-            flushing.ended(ok=not fault)
-            self._synced(fault)
+        flushing.ended(ok=not fault)
+        self._record_sync(fault, point)
 
     async def _sync_own(self, descriptor: int) -> str:
         try:
@@ -309,15 +323,18 @@ class AofWriter:
             return error.strerror or str(error)
         return ""
 
-    def _synced(self, fault: str) -> None:
-        """Record the result of an fsync."""
+    def _record_sync(self, fault: str, point: SyncPoint | None) -> None:
+        """Record the result of an fsync that began at ``point``. Every fsync of an incremental file ends here."""
+        if fault:
+            self.synced.report_gap()
+        else:
+            self._confirm(point)
         state = self.state
         if fault == state.sync_fault:
             return
         if fault:
             self._log("warning", f"Fail to fsync the AOF file: {fault}")
         else:
-            # After a failed fsync the kernel may have dropped the data without reporting it again.
             self._log("warning", "AOF fsync works again. Rewriting the AOF, because it may have a gap.")
             state.scheduled = True
         state.sync_fault = fault

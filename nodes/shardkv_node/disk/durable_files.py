@@ -191,9 +191,13 @@ class Disk:
         """Replace a file's content atomically."""
         write_atomically(path, data)
 
+    def lock(self, path: Path) -> FileLock:
+        """Lock a name. Raises BlockingIOError if another process has locked it."""
+        return FileLock(path)
+
 
 class FileLock:
-    """An exclusive lock beside a file, held as long as the process lives, so that two nodes cannot share a nodes.conf.
+    """An exclusive lock beside a file, so that two nodes cannot share a nodes.conf or an AOF.
 
     The lock is on a file of its own since the guarded one is replaced by renames.
     """

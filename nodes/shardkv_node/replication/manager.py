@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import socket
-from collections import deque
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Final
 
@@ -30,38 +29,6 @@ if TYPE_CHECKING:
 TICK_SECONDS: Final = 0.1
 
 
-class LoggedOffset:
-    """Tracks the replication offset up to which the AOF is fsynced."""
-
-    def __init__(self, engine: Engine, append_only: AppendOnly) -> None:
-        self._engine = engine
-        self._append_only = append_only
-        self._marks: deque[tuple[int, int]] = deque()  #: pairs of (AOF file size, replication offset)
-        self._reached = 0
-
-    @property
-    def offset(self) -> int | None:
-        """The offset, None without an AOF."""
-        self.look()
-        return self._reached if self._append_only.state.enabled else None
-
-    def look(self) -> None:
-        """Record the current file size and offset, and advance to the last pair that is fsynced."""
-        writer, marks = self._append_only.writer, self._marks
-        if not writer.is_open or self._append_only.state.awaiting_base:
-            return
-        size, synced = writer.flushing.size, writer.flushing.synced
-        if marks and marks[-1][0] > size:
-            marks.clear()  # a new file has started
-        if not writer.recorder and not self._append_only.state.buffered:
-            offset = self._engine.replication.history.offset
-            if marks and marks[-1][0] == size:
-                marks.pop()  # the stream advanced without an AOF write (PING)
-            marks.append((size, offset))
-        while marks and marks[0][0] <= synced:
-            self._reached = marks.popleft()[1]
-
-
 class ReplicationManager:
     """Implements ``shardkv.state.replication.transport.Transport``."""
 
@@ -83,7 +50,8 @@ class ReplicationManager:
         self.client = ReplicaClient(engine, reactor, log, tls, append_only.writer.commit)
         self.sender = SnapshotSender(engine, reactor, snapshots, children, log)
         self.client.loaded.append(append_only.restart_after_sync)
-        self._logged = LoggedOffset(engine, append_only)
+        self._synced = engine.replication.propagation.synced
+        self._synced.on_progress = self._serve_waits_soon
         self._could_not_log = False
         self.role_changed: Callable[[], None] = lambda: None
         engine.replication.downstream.transport = self
@@ -118,13 +86,23 @@ class ReplicationManager:
 
     def _tick(self) -> None:
         self._engine.time.begin(clock.unix_ms())
-        fsynced = self._logged.offset
         if self._replication.feed_in is not None:
-            self._replication.feed_in.fsynced = fsynced
+            self._replication.feed_in.fsynced = self.aof_offset()
         if self._could_not_log and not self.client.cannot_log:
             self.client.resume_stream()
         self._could_not_log = self.client.cannot_log
         self._replication.tick()
+        self._reactor.flush_woken()
+
+    def _serve_waits_soon(self) -> None:
+        """An fsync can end in the middle of a round, so the clients in WAITAOF get their replies after it."""
+        if self._replication.acks.has_waits:
+            start_unless_stopping(self.sender.nursery, self._serve_waits)
+            self._reactor.yield_soon()
+
+    async def _serve_waits(self) -> None:
+        self._engine.time.begin(clock.unix_ms())
+        self._replication.acks.serve_waits()
         self._reactor.flush_woken()
 
     def _aux_fields(self) -> Iterator[tuple[bytes, bytes]]:
@@ -187,4 +165,4 @@ class ReplicationManager:
 
     def aof_offset(self) -> int | None:
         """See ``Transport``."""
-        return self._logged.offset
+        return self._synced.on_disk.offset if self._append_only.state.enabled else None

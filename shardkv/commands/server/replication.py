@@ -15,9 +15,10 @@ from ...errors import ReplyError, SyntaxFault
 from ...replication import comparison
 from ...replication.primary import Phase, Replica
 from ...replication.replica import FOLLOWS, READS, READS_EXTENDED
-from ...resp.numbers import parse_int, parse_int_or
+from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
+from ...state.replication.acknowledgements import NO_LOCAL_AOF
 from ...state.sharding import ledger, revisions
 from ...values.corruption import Malformed
 from .comparison import answer_as_replica
@@ -324,7 +325,7 @@ def wait(ctx: Context, count: int, timeout: bytes) -> Any:
             "configured to be writable (which is not the default) writes to replicas are just local and are not "
             "propagated."
         )
-    milliseconds = wait_timeout(timeout)
+    milliseconds = wait_timeout(timeout, ctx.now)
     reached = replication.acks.reached(ctx.session)
     if reached >= count or ctx.inside:
         return reached
@@ -354,7 +355,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
         raise ReplyError("ERR value is out of range, must be between 0 and 1")
     if count < 0:
         raise ReplyError("ERR value is out of range, must be positive")
-    milliseconds = wait_timeout(timeout)
+    milliseconds = wait_timeout(timeout, ctx.now)
     replication = ctx.replication
     if replication.is_replica:
         raise ReplyError(
@@ -362,7 +363,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
             "local and are not propagated."
         )
     if local and not ctx.config.appendonly:
-        raise ReplyError("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+        raise ReplyError(NO_LOCAL_AOF)
     here, there = replication.acks.fsynced(ctx.session)
     if (here >= local and there >= count) or ctx.inside:
         return [here, there]
@@ -372,7 +373,7 @@ def waitaof(ctx: Context, local: int, count: int, timeout: bytes) -> Any:
     return reply
 
 
-def wait_timeout(word: bytes) -> int:
+def wait_timeout(word: bytes, now: int = 0) -> int:
     """Parse a timeout in milliseconds; 0 means none. Raises ReplyError."""
     try:
         number = parse_int(word)
@@ -380,6 +381,8 @@ def wait_timeout(word: bytes) -> int:
         raise ReplyError("ERR timeout is not an integer or out of range") from None
     if number < 0:
         raise ReplyError("ERR timeout is negative")
+    if number > INT64_MAX - now:
+        raise ReplyError("ERR timeout is out of range")
     return number
 
 

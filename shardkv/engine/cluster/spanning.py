@@ -193,6 +193,6 @@ class Spanning:
         assert self._ctx.sharding.cluster is not None
         view = self._ctx.sharding.cluster.view
         slots = {view.owners[slot]: slot for slot in session.written_to.values()}
-        if session.written and view.me.slots:
+        if session.aof_period and view.me.slots:
             slots[view.myself] = view.me.slots.bit_length() - 1
         return plans.least_acknowledged((_MARK, words), slots.values(), encode_error(refusal.text))

@@ -45,6 +45,7 @@ from ...declaration.rights import patterns_for
 from ...declaration.spec import CommandStats
 from ...errors import ReplyError
 from ...observation.durations import DIGITS, FINE, FINE_SCALE, LONGEST
+from ...persist.aof.synced import SyncedWrites
 from ...pubsub.channels import Channels
 from ...pubsub.tracking import KEY_BYTES, TWO_READERS, InvalidationTable, Tracking
 from ...replication.stream import GETACK
@@ -59,6 +60,7 @@ from ...state.observers.blocking import BlockedClients
 from ...state.observers.interests import Interest
 from ...state.observers.push_messages import Messages
 from ...state.observers.watch import Watches
+from ...state.replication.propagation import Propagation
 from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
 from ...state.statistics.stats import Stats
 from ..gate_checks import SUBSCRIBER_COMMANDS
@@ -409,10 +411,9 @@ cdef class FastPath(Keyspace):
             self.flush_propagation()
         if self.propagated:
             self.propagated = False
-            written = self.propagation.offset()
             for i in range(count):
                 if turns[i].wrote:
-                    field_set(turns[i].session, SESSION.written, written)
+                    note_write(self, turns[i].session)
         if self.has_forwarded:
             self.has_forwarded = False
             self.forwarding.send()

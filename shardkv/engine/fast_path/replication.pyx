@@ -17,6 +17,7 @@ from ...declaration.spec import Command
 from ...keyspace.database import Database
 from ...persist.aof.marks import MarkWriter
 from ...persist.aof.records import Recorder
+from ...persist.aof.synced import SyncedWrites
 from ...replication.backlog import BLOCK, Backlog
 from ...replication.history import History
 from ...replication.primary import Phase, Replica
@@ -60,6 +61,9 @@ cdef Py_ssize_t DIRTY = field_offset(Call, b"dirty", b"int")
 cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects", b"Effects | None")
 cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
 cdef Py_ssize_t SESSION_WRITTEN = field_offset(Session, b"written", b"int")
+cdef Py_ssize_t SESSION_PERIOD = field_offset(Session, b"aof_period", b"int")
+cdef Py_ssize_t SYNCED = field_offset(Propagation, b"synced", b"SyncedWrites")
+cdef Py_ssize_t PERIOD = field_offset(SyncedWrites, b"period", b"int")
 cdef Py_ssize_t COMMAND = field_offset(Call, b"command", b"Command")
 cdef Py_ssize_t ROAMS = field_offset(Command, b"roams", b"bool")
 cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order", b"AwaitCopies")
@@ -225,6 +229,7 @@ cdef class FastPathReplication:
             pending += [(field(field(ctx, DB), INDEX), words)] if effects is None else effects
         self.send_pending(pending, field_get(field_get(<PyObject *>ctx, COMMAND), ROAMS) != Py_True)
         field_set(field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field(self.history, OFFSET))
+        field_set(field_get(<PyObject *>ctx, SESSION), SESSION_PERIOD, field(field(self.plain, SYNCED), PERIOD))
         return 0
 
     cdef int send_pending(self, list pending, bint together) except -1:

@@ -83,7 +83,8 @@ class FileCheck:
         if self.damage is not None:
             return
         if not whole:
-            self.damage = Damage(self.sound, "the file ends within a command", torn=True)
+            where = "in zeros" if self._aof.zeros else "within a command"
+            self.damage = Damage(self.sound, f"the file ends {where}", torn=True)
         elif self._transaction_at is not None:
             self.damage = Damage(self.sound, "the file ends within a transaction", torn=True)
 

@@ -6,6 +6,8 @@ tail, as after a crash) or invalid data.
 
 A command whose declared length exceeds the rest of the file also counts as torn, unless complete commands follow it up
 to the end. Then its length is corrupt, and the damage is in the middle of the file.
+
+Zeros at the end of the file are a torn tail too, because a file system can record a file's new length before its data.
 """
 
 from __future__ import annotations
@@ -73,18 +75,19 @@ class AofReader:
         self.offset = offset
         self.timed = False  #: the latest timestamp applies at ``offset``
         self._rest = b""
+        self.zeros = 0  #: how many follow ``_rest``. They are parsed only if other bytes follow them
         self._need = 0
         self._fault: AofFault | None = None  #: an error that follows the commands returned
 
     @property
     def stands_between(self) -> bool:
         """Whether the reader is at a command boundary."""
-        return not self._rest and self._fault is None
+        return not self.held and self._fault is None
 
     @property
     def held(self) -> int:
         """The bytes of an incomplete command."""
-        return len(self._rest)
+        return len(self._rest) + self.zeros
 
     def skip(self, size: int) -> None:
         """Skip complete commands that were parsed elsewhere."""
@@ -95,6 +98,7 @@ class AofReader:
         returned."""
         if self._fault is not None:
             raise self._fault
+        data = self._hold_zeros(data)
         rest = self._rest + data if self._rest else data
         if len(rest) < self._need:
             self._rest = rest
@@ -127,6 +131,15 @@ class AofReader:
             raise self._fault
         return runs
 
+    def _hold_zeros(self, data: bytes) -> bytes:
+        """Move the zeros at the end of a chunk to the beginning of the next one that has other bytes."""
+        kept = data.rstrip(b"\0")
+        if not kept:
+            self.zeros += len(data)
+            return b""
+        earlier, self.zeros = self.zeros, len(data) - len(kept)
+        return bytes(earlier) + kept
+
     def held_back(self) -> list[Run]:
         """At the end of input, the commands still in the buffer. Raises AofFault like ``feed``."""
         self._need = 0
@@ -137,7 +150,7 @@ class AofReader:
         if self._fault is not None:
             raise self._fault
         if not self._rest:
-            return True
+            return not self.zeros
         later = complete_commands_after(self._rest)
         if later is not None:
             raise AofFault(

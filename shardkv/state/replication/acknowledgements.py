@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ...cluster.quorum.in_sync import Copy
+from ...errors import ReplyError
+from ...persist.aof.synced import SyncedWrites
 from ..batch_time import BatchTime
 from ..statistics.stats import Stats
 from .downstream import Downstream
@@ -13,13 +15,23 @@ from .full_sync import Synchronizing
 
 if TYPE_CHECKING:
     from ..observers.blocking import BlockedClients
-    from ..session import Session
+    from ..session import Blocked, Session
+
+NO_LOCAL_AOF: Final = "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
+
+
+class _Wait(NamedTuple):
+    """What one request waits for. It is void as soon as its client is no longer blocked in that request."""
+
+    blocked: Blocked
+    replicas: int
+    local_aofs: int  #: -1 for WAIT
 
 
 class Acknowledgements:
     """Handles REPLCONF ACK on a primary."""
 
-    __slots__ = ("_downstream", "_failover", "_stats", "_syncs", "_time", "_waiting", "_waits")
+    __slots__ = ("_downstream", "_failover", "_stats", "_synced", "_syncs", "_time", "_waiting", "_waits")
 
     def __init__(
         self,
@@ -29,6 +41,7 @@ class Acknowledgements:
         downstream: Downstream,
         syncs: Synchronizing,
         failover: Failover,
+        synced: SyncedWrites,
     ) -> None:
         self._time = time
         self._stats = stats
@@ -36,7 +49,13 @@ class Acknowledgements:
         self._downstream = downstream
         self._syncs = syncs
         self._failover = failover
-        self._waits: dict[Session, tuple[int, int, int]] = {}  #: offset, replicas and local AOFs that each client needs
+        self._synced = synced
+        self._waits: dict[Session, _Wait] = {}
+
+    @property
+    def has_waits(self) -> bool:
+        """Whether a client may be blocked in WAIT or WAITAOF."""
+        return bool(self._waits)
 
     def forget(self, session: Session) -> None:
         """Drop a disconnected client."""
@@ -84,7 +103,8 @@ class Acknowledgements:
 
     def wait(self, session: Session, count: int, logs: int) -> None:
         """Register a client blocked in WAIT (``logs`` is -1) or WAITAOF, and request acknowledgements."""
-        self._waits[session] = (session.written, count, logs)
+        assert session.blocked is not None
+        self._waits[session] = _Wait(session.blocked, count, logs)
         self._downstream.ask()
 
     def reached(self, session: Session) -> int:
@@ -93,20 +113,22 @@ class Acknowledgements:
 
     def fsynced(self, session: Session) -> tuple[int, int]:
         """How many AOFs have fsynced a client's last write: the local one (0 or 1), and those of replicas."""
-        here = self._downstream.transport.aof_offset()
-        return int(here is not None and here >= session.written), self._downstream.primary.fsynced(session.written)
+        here = self._synced.on_disk.period >= session.aof_period
+        # A replica without an AOF stays at 0, which is also the offset of the writes before the first replica came.
+        return int(here), self._downstream.primary.fsynced(max(session.written, 1))
 
     def serve_waits(self) -> None:
         """Unblock the clients that have enough acknowledgements."""
-        for session, (_, count, logs) in list(self._waits.items()):
-            blocked = session.blocked
-            if blocked is None:
+        for session, (blocked, count, logs) in list(self._waits.items()):
+            if session.blocked is not blocked:
                 del self._waits[session]
                 continue
             reply: Any
             if logs < 0:
                 reply = self.reached(session)
                 enough = reply >= count
+            elif logs and self._downstream.transport.aof_offset() is None:
+                reply, enough = ReplyError(NO_LOCAL_AOF), True
             else:
                 here, there = self.fsynced(session)
                 reply, enough = [here, there], here >= logs and there >= count

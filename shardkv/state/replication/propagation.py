@@ -18,12 +18,14 @@ from hiredis import Reader
 from ...extensions import SharedField
 from ...keyspace.database import Database
 from ...persist.aof.records import Recorder
+from ...persist.aof.synced import SyncedWrites
 from ...replication.history import History
 from ...resp.request_bytes import pack_request
 from ..call import Call
 
 if TYPE_CHECKING:
     from ..keys.databases import Databases
+    from ..session import Session
 
 Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]
 
@@ -48,6 +50,7 @@ class Propagation:
         "recorder",
         "sinks",
         "stream_sink",
+        "synced",
     )
 
     def __init__(self, history: History, databases: Databases) -> None:
@@ -57,6 +60,7 @@ class Propagation:
         self.listeners: SharedField[list[Sink]] = []  #: the sinks that also get PUBLISH
         self.stream_sink: SharedField[Sink | None] = None  #: the one that feeds the replication stream
         self.recorder: SharedField[Recorder | None] = None  #: the AOF's, if its ``take`` is among the sinks
+        self.synced: SharedField[SyncedWrites] = SyncedWrites(lambda: history.offset)
         #: optional functions of sinks, for many encoded commands in one database
         self.encoded: dict[Sink, Callable[[Database, bytes], None]] = {}
         self.audience: SharedField[int] = EVERYBODY  #: the current targets; see redis.set_repl
@@ -113,7 +117,11 @@ class Propagation:
             self.add_effects(ctx, words)
         self.flush(together=not ctx.command.roams)
         if self.sinks:
-            ctx.session.written = self._history.offset
+            self.note_write(ctx.session)
+
+    def note_write(self, session: Session) -> None:
+        """Make a client's WAIT and WAITAOF cover all that has been propagated so far."""
+        session.written, session.aof_period = self._history.offset, self.synced.period
 
     def flush(self, *, together: bool = True) -> None:
         """Send the pending effects, as one transaction if ``together``."""

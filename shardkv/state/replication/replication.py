@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from ...acl.node_login import login_of
 from ...config import Config
+from ...config.redaction import redact
 from ...errors import ReplyError
 from ...persist.aof.marks import ResumePoint
 from ...replication.primary import (
@@ -100,7 +101,7 @@ class Replication:
             world, readiness, time, downstream, sharding.migrating_keys, self.replicate_from, self.promote
         )
         self.syncs = Synchronizing(config, world, readiness, time, sessions, sharding, downstream, lambda: self.stale)
-        self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover)
+        self.acks = Acknowledgements(time, stats, waiting, downstream, self.syncs, self.failover, propagation.synced)
         self.stopping = Stopping(config, world, readiness, time, sessions, waiting, downstream, sharding)
         clients.on_disconnect = self.gone
         readiness.on_unpause = self._unpaused
@@ -328,6 +329,7 @@ class Replication:
         if self.feed_in is not None:
             self.feed_in.restart()
             self.feed_in.session.db = self._keys.databases.open(selected)
+            self.feed_in.fsynced = None
 
     def online(self) -> None:
         """The link is up."""
@@ -362,10 +364,10 @@ class Replication:
     def disagreed(self, words: list[bytes], error: ReplyError) -> None:
         """Report a command that succeeded on the primary and failed here."""
         self._stats.unexpected_errors += 1
-        name = words[0].decode("ascii", "backslashreplace")
+        name, text = words[0].decode("ascii", "backslashreplace"), redact(self._config, error.text)
         self._log(
             "warning",
-            f"== CRITICAL == This replica is sending an error to its master: '{error.text}' after processing the "
+            f"== CRITICAL == This replica is sending an error to its master: '{text}' after processing the "
             f"command '{name}'",
         )
         if self._config.propagation_error_behavior != "ignore" and self._config.replica_read_only:

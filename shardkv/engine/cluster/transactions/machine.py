@@ -539,7 +539,7 @@ class Machine:
 
     def _mark(self, session: Session | None, message: Mark) -> Answer:
         if session is not None:
-            session.written = self._ctx.replication.history.offset
+            self._ctx.replication.propagation.note_write(session)
         return DONE
 
     # ---- records without a coordinator

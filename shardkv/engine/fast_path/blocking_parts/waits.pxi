@@ -236,6 +236,7 @@ cdef class Waits:
             fast_path.flush_propagation()
         if wrote:
             session.written = fast_path.propagation.offset()
+            session.aof_period = fast_path.propagation.plain.synced.period
         self.finish(session, blocked, known, reply, fast_path.time() - started)
         fast_path.book_calls()
         return True

@@ -1,7 +1,7 @@
 # Offsets of the __slots__ fields that the fast path accesses directly; part of core.pyx.
 
 cdef struct SessionSlots:
-    Py_ssize_t db, plain, on_fast_path, resp3, waiting, out, last_seen, last_command, commands, written, ends
+    Py_ssize_t db, plain, on_fast_path, resp3, waiting, out, last_seen, last_command, commands, written, aof_period, ends
     Py_ssize_t queues_on_fast_path, queue, queue_broken, watch_broken, queue_bytes
     Py_ssize_t id, readonly, restricted, user, tracking, channels, patterns, shard_channels, mode
 cdef struct ContextSlots:
@@ -30,6 +30,7 @@ SESSION.last_command = field_offset(Session, b"last_command", b"str")
 SESSION.commands = field_offset(Session, b"commands", b"int")
 SESSION.ends = field_offset(Session, b"close_after_reply", b"bool")
 SESSION.written = field_offset(Session, b"written", b"int")
+SESSION.aof_period = field_offset(Session, b"aof_period", b"int")
 SESSION.queues_on_fast_path = field_offset(Session, b"queues_on_fast_path", b"bool")
 SESSION.queue = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
 SESSION.queue_broken = field_offset(Session, b"queue_broken", b"bool")
@@ -67,3 +68,5 @@ CALLS.failed = field_offset(CommandStats, b"failed", b"int")
 
 cdef Py_ssize_t IN_SCRIPT = field_offset(Context, b"in_script", b"bool")
 cdef Py_ssize_t READY = field_offset(BlockedClients, b"ready", b"dict[Place, None]")
+cdef Py_ssize_t SYNCED_WRITES = field_offset(Propagation, b"synced", b"SyncedWrites")
+cdef Py_ssize_t AOF_PERIOD = field_offset(SyncedWrites, b"period", b"int")

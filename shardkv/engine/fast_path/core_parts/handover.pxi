@@ -24,7 +24,15 @@ cdef int hand_over(FastPath fast_path, Turn *turn) except -1:
         fast_path.flush_propagation()
     if turn.wrote:
         turn.wrote = False
-        field_set(turn.session, SESSION.written, fast_path.propagation.offset())
+        note_write(fast_path, turn.session)
+    return 0
+
+
+cdef inline int note_write(FastPath fast_path, PyObject *session) except -1:
+    """``Propagation.note_write``."""
+    cdef PyObject *synced = field_get(<PyObject *>fast_path.propagation.plain, SYNCED_WRITES)
+    field_set(session, SESSION.written, fast_path.propagation.offset())
+    field_set(session, SESSION.aof_period, <object>field_get(synced, AOF_PERIOD))
     return 0
 
 
