@@ -18,7 +18,7 @@ from .failure_detection import suspect
 from .gossip import may_gossip, notify_replicas, ping, ping_random_peer, ping_without_gossip
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .peers import Peer
-from .voters.leases import RENEWAL
+from .retries import RENEWAL
 from .write_lease import partners
 
 if TYPE_CHECKING:

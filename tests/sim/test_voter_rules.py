@@ -66,7 +66,7 @@ def voters_restart_during_a_lease(seed):
     world.restart("n1", "n2")
     world.wait(0.3)
     assert world.order("n1", Failover(force=True)) == OK
-    world.until(lambda: world.writer() == "n1", 15.2, "n1 serves")
+    world.until(lambda: world.writer() == "n1", 16.2, "n1 serves")
 
 
 def replaced_primary_meets_a_voter_whose_view_is_old(seed):

@@ -21,6 +21,7 @@ from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.in_sync import InSync
+from ..retries import next_attempt
 from .position import Position
 from .state import Comparison
 
@@ -30,7 +31,8 @@ if TYPE_CHECKING:
 _PATIENCE = 5
 """How many node timeouts a primary without an in-sync set waits for a better replica to take over. Only the time in
 which an election is possible counts."""
-_ASK_EVERY = 0.2
+_CALL_SECONDS = 0.2
+"""For how long a replica may stand for election after it has last found that it has the most data."""
 _INSIST_EVERY = 0.5
 
 
@@ -103,7 +105,7 @@ def _compare_without_primary(core: Core) -> None:
     set without hearing so, or it may have the most data of a set that the primary was not in."""
     _ask_for_copies(core)
     if _survey(core) == ([], None) and not core.data.loading:
-        core.election.call(core.now + _ASK_EVERY)
+        core.election.call(core.now + _CALL_SECONDS)
 
 
 def _ask_for_copies(core: Core) -> None:
@@ -116,7 +118,7 @@ def _ask_for_copies(core: Core) -> None:
         comparison.version, comparison.copy_ids = noted.since, {}
         comparison.asked_since = comparison.ask_at = core.now
     if core.now >= comparison.ask_at:
-        comparison.ask_at = core.now + _ASK_EVERY
+        comparison.ask_at = next_attempt(core, comparison.asked_since)
         core.broadcast(question)
     comparison.due = comparison.ask_at
 

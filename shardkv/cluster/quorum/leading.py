@@ -13,7 +13,8 @@ from ..bus.messages import SyncAck, SyncRequest
 from ..effects import AwaitCopies
 from ..nodes import HANDSHAKE
 from ..phases import Phase
-from ..voters.leases import DRIFT, RENEWAL
+from ..retries import RENEWAL, next_attempt
+from ..voters.leases import DRIFT
 from .durability import guarding_set, learn
 from .in_sync import Copy, InSync
 from .selection import choose, note_choice, usable
@@ -30,7 +31,6 @@ _PATIENCE = 2
 """Those replies wait for this many more node timeouts. By then the former leader's lease has ended."""
 _GATHERING = 2.0
 """After the agreement, writes wait this many seconds for ``min-replicas-to-write`` before they are refused."""
-_ASK_SOON = 0.05
 _ASK_AGAIN = 0.2
 _NEVER = float("inf")
 
@@ -147,7 +147,7 @@ def _request_leadership(core: Core) -> None:
     if core.now < lead.ask_at:
         lead.due = lead.ask_at
         return
-    lead.ask_at = lead.due = core.now + (_ASK_SOON if core.now < lead.since + _GRACE else _ASK_AGAIN)
+    lead.ask_at = lead.due = next_attempt(core, lead.since)
     mine = Copy(view.myself, core.data.copy_id)
     if not stands:
         lead.claim, lead.acks = view.current_epoch + 1, {}

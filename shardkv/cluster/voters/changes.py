@@ -23,6 +23,7 @@ from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import VotersAck, VotersRequest
 from ..nodes import FAILING, HANDSHAKE, NodeId
+from ..retries import next_attempt
 from ..slot_claims import announce
 from ..write_lease import leased_until
 from .ballots import ballot_refusal, cast_vote
@@ -37,7 +38,6 @@ if TYPE_CHECKING:
 
 _ROUND = 0.5
 """An election is tried again in a new epoch after a random time between this many seconds and twice as many."""
-_ASK_AGAIN = 0.05
 _PATIENCE = 5.0
 """A step may take this many seconds more than a node timeout."""
 
@@ -129,7 +129,7 @@ def change_voters(core: Core) -> None:
     if change.elected:
         _await_records(core, change)
     if core.change is not None and change.epoch and core.now >= change.due:
-        change.due = core.now + _ASK_AGAIN
+        change.due = next_attempt(core, change.asked_since)
         request = VotersRequest(core.header, change.epoch)
         for node in core.view.nodes.values():
             if node.id not in change.acks and (change.elected or core.view.votes(node)):
@@ -144,6 +144,7 @@ def _has_majority(core: Core, change: Change) -> bool:
 def _hold_election(core: Core, change: Change) -> None:
     if not change.epoch or core.now >= change.election_ends_at:
         change.epoch, change.acks, change.due = core.view.current_epoch + 1, {}, core.now
+        change.asked_since = core.now
         change.election_ends_at = core.now + _ROUND * (1 + core.rng.random())
         core.view = core.view.in_epoch(change.epoch)
         if _vote(core, core.view.myself, change.epoch, change.known):

@@ -22,17 +22,15 @@ from ..bus.messages import LeaseGrant, LeaseRequest
 from ..migration.losses import prepare_to_serve
 from ..nodes import Node
 from ..promises import LEASE_MAX
+from ..retries import RENEWAL, next_attempt
 from .records import Holder
 
 if TYPE_CHECKING:
     from ..core import Core
     from ..peers import Peer
 
-RENEWAL = 0.25
-"""The interval between two renewals of a lease, as a fraction of the node timeout."""
 DRIFT = 0.05
 """The allowance for clock drift, as a fraction of a lease."""
-_ASK_AGAIN = 0.05
 _NEVER = float("inf")
 
 
@@ -57,14 +55,14 @@ def renew_lease(core: Core) -> None:
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
     for voter in view.voter_list.ids:
         core.send_to(voter, request)
-    _schedule(core)
+    leases.due = next_attempt(core, leases.since)
+    _await_renewal(core)
 
 
-def _schedule(core: Core) -> None:
-    """Ask again soon unless a majority has answered the last request."""
-    timeout = core.settings.node_timeout
-    answered = backed_until(core) >= _end_of(core, core.leases.asked_at)
-    core.leases.due = core.leases.asked_at + (timeout * RENEWAL if answered else min(timeout * RENEWAL, _ASK_AGAIN))
+def _await_renewal(core: Core) -> None:
+    """A primary that has a lease asks only at the regular interval, however late the answers are."""
+    if core.now < backed_until(core):
+        core.leases.due = core.leases.asked_at + core.settings.node_timeout * RENEWAL
 
 
 def _end_of(core: Core, asked_at: float) -> float:
@@ -87,7 +85,7 @@ def receive_lease_grant(core: Core, voter: Peer, grant: LeaseGrant) -> None:
     if core.view.myself not in leases.held:
         _back_myself(core)  # the grant may be from its predecessor, which has stepped down then
     _check_health(core)
-    _schedule(core)
+    _await_renewal(core)
 
 
 def _check_health(core: Core) -> None:

@@ -55,6 +55,8 @@ class Change:
     """The epoch of the present step, or 0 if the step has not begun."""
     acks: dict[NodeId, None] = field(default_factory=dict)
     """The nodes that have voted. After the election, it has those that have stored the list instead."""
+    asked_since: float = 0.0
+    """When the present step began."""
     election_ends_at: float = 0.0
     recorded_at: float = float("inf")
     """When a majority had recorded the list."""
