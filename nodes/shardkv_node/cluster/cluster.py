@@ -575,6 +575,7 @@ class ClusterNode:
         """See ``ClusterPort``."""
         if slots & self.machine.taking:
             self._taking.append((slots, callback))
+            self._report_progress_soon()  # writes to these slots wait meanwhile
         else:
             callback()
 
