@@ -221,14 +221,20 @@ async def _why_closed(address: Address, access: Access) -> str:
     """The likely reason why a node has closed a connection before its first reply, as the end of a sentence."""
     if access.tls is not None:  # TLS 1.3 checks the client only after its handshake has ended
         return " after the TLS handshake: it probably wants a client certificate from its CA (--cert and --key)"
+    if await speaks_tls(address, access.timeout):
+        return ": it speaks TLS there (use --tls, with --cacert, --cert and --key as needed)"
+    return ""
+
+
+async def speaks_tls(address: Address, seconds: float) -> bool:
+    """Whether a port presents a certificate within that time."""
     trusting_none = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # so the handshake ends at the node's certificate
     try:
-        with trio.move_on_after(access.timeout):
+        with trio.move_on_after(seconds):
             await trio.aclose_forcefully(await open_stream(address, Access(tls=trusting_none)))
     except (OSError, trio.BrokenResourceError) as error:
-        if isinstance(error.__cause__, ssl.SSLCertVerificationError):
-            return ": it speaks TLS there (use --tls, with --cacert, --cert and --key as needed)"
-    return ""
+        return isinstance(error.__cause__, ssl.SSLCertVerificationError)
+    return False
 
 
 async def open_stream(address: Address, access: Access) -> Stream:

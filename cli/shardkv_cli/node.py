@@ -6,12 +6,11 @@ import gc
 import os
 import sys
 from collections.abc import Sequence
-from glob import glob
-from pathlib import Path
 from typing import Final
 
 from shardkv_node.process import sigterm
 
+from .config_files import read_files
 from .platforms import NO_NODES
 
 COMPLETE: Final = "_SHARDKV_NODE_COMPLETE"  #: set by a shell that requests completion
@@ -68,17 +67,6 @@ def start(words: Sequence[str]) -> int:
     except KeyboardInterrupt:
         return 130
     return 1
-
-
-def read_files(pattern: str) -> list[tuple[str, str]]:
-    """The files that a name or glob stands for, with their texts. Raises OSError; a glob may match nothing."""
-    from shardkv.config.texts import read_text
-
-    if any(mark in pattern for mark in "*?["):
-        names = sorted(glob(pattern))
-    else:
-        names = [pattern]
-    return [(name, read_text(Path(name).read_bytes())) for name in names]
 
 
 def read_stdin() -> str:

@@ -33,6 +33,17 @@ def cores() -> int:
     return os.cpu_count() or 1
 
 
+def host_memory() -> int:
+    """The bytes of physical memory, or the lowest limit of this process's control groups if that is less."""
+    limits = [os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")]
+    with suppress(OSError):
+        group = Path((_PROC / "self/cgroup").read_text().partition("0::/")[2].strip())
+        for folder in (group, *group.parents):
+            with suppress(OSError, ValueError):  # a group without a limit has the word "max"
+                limits.append(int(("/sys/fs/cgroup" / folder / "memory.max").read_text()))
+    return min(limits)
+
+
 def start_time(pid: int) -> str | None:
     """The system's own text for when a process began; None if there is none with this pid, or only its zombie."""
     if _has_proc():

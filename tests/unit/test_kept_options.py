@@ -6,7 +6,7 @@ import os
 import shlex
 from pathlib import Path
 
-from shardkv_cli.keeping.kept_options import merged
+from shardkv_cli.launcher.kept_options import merged
 from shardkv_cli.launcher.launch import plan_launch, prepare
 
 

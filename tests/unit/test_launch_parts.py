@@ -16,14 +16,17 @@ from hypothesis import given
 from hypothesis import strategies as st
 from shardkv_cli.exits import Failure
 from shardkv_cli.launcher.backoff import Backoff
-from shardkv_cli.launcher.launch import launch, plan_launch, prepare, probe_host
+from shardkv_cli.launcher.launch import launch, plan_for_folder, prepare
+from shardkv_cli.launcher.plan import NodeSpec, plan_launch
 from shardkv_cli.launcher.processes import Identity, identify, read_record, write_record
+from shardkv_cli.launcher.remarks import folder_remarks, memory_remarks
 from shardkv_cli.launcher.secret import cluster_secret
-from shardkv_cli.launcher.supervise import NodeSpec, last_line
+from shardkv_cli.launcher.supervise import last_line
 from shardkv_cli.node import read_files
 from shardkv_node.app import configure
 
 from shardkv.config import Config, cmdline
+from tests.support.production import configuration
 
 
 def test_the_wait_doubles_up_to_its_limit_while_runs_are_short() -> None:
@@ -89,7 +92,7 @@ def test_further_ports_count_up_as_the_first_ones_do(tmp_path: Path) -> None:
     ],
 )
 def test_nodes_are_looked_for_where_they_listen(options: tuple[str, ...], host: str) -> None:
-    assert probe_host(options) == host
+    assert plan_launch(1, 7000, Path(), options).nodes[0].probe.host == host
 
 
 @pytest.mark.parametrize(
@@ -97,9 +100,14 @@ def test_nodes_are_looked_for_where_they_listen(options: tuple[str, ...], host: 
     [
         (["--port", "65000"], "no room for the bus"),
         (["--nodes", "0"], "range"),
-        (["stray"], "neither an option"),
+        (["stray"], "stray cannot be read: No such file"),
+        (["/"], "cannot be read: Is a directory"),
+        (["-x"], "neither an option"),
+        (["--port", "0"], "need a tls-port"),
+        (["--tls-port", "many"], "tls-port"),
+        (["--nodes", "3", "--metrics-port", "7002"], "would both be 7002"),
         (["--cluster-auth-secret", "x"], "process list"),
-        (["--cluster-port", "9"], "cannot be given to all nodes"),
+        (["--pidfile", "pid"], "cannot be given to all nodes"),
     ],
 )
 def test_a_launch_that_cannot_be_is_a_usage_error(words: list[str], text: str) -> None:
@@ -234,3 +242,61 @@ def test_launch_shortens_the_node_timeout_only_if_no_other_host_can_join(
     for plan in (plan_launch(1, 7000, tmp_path, ()), plan_launch(1, 7000, tmp_path, options)):
         prepare(plan)
     assert configured(plan.nodes[0]).cluster_node_timeout == (2000 if is_short else 15000)
+
+
+def launched(folder, *words, nodes=None, port=None):
+    """Write the files of a launch, and return the options of its nodes."""
+    plan, _ = plan_for_folder(nodes, port, folder, list(map(str, words)), ("run-node",))
+    prepare(plan)
+    for node in plan.nodes:
+        (node.home / "nodes.conf").touch()
+    return list(map(configured, plan.nodes))
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_each_node_gets_the_next_number_of_every_port_in_the_production_configuration(tmp_path, encoding):
+    file = tmp_path / "my node[1].conf"
+    file.write_text(
+        configuration(tmp_path) + "cluster-announce-tls-port 443\ndaemonize yes\n", encoding, newline="\r\n"
+    )
+    for nodes in (launched(tmp_path, file, nodes=3), launched(tmp_path)):
+        ports = [(c.port, c.tls_port, c.endpoint_port, c.metrics_port, c.cluster_announce_tls_port) for c in nodes]
+        assert ports == [(0, 7000 + n, 6379 + n, 9121 + n, 443 + n) for n in range(3)]
+        assert {(c.cluster_auth_secret, c.cluster_auth_secret_file, c.daemonize) for c in nodes} == {
+            (b"first-secret", "", False)
+        }
+    assert not (tmp_path / "cluster-secret").exists()
+
+
+def test_a_second_launch_keeps_the_nodes_and_the_options_and_reads_the_file_again(tmp_path):
+    file = tmp_path / "node.conf"
+    file.write_text(f"port 8000\nhz 11\nmaxclients 50\ndir {tmp_path}\n")
+    launched(None, file, "--requirepass", "x", "--hz", 12, nodes=5, port=9000)
+    file.write_text("port 8000\nhz 11\nmaxclients 60\n")
+    nodes = [(c.port, c.requirepass, c.hz, c.maxclients) for c in launched(tmp_path)]
+    assert nodes == [(9000 + n, b"x", 12, 60) for n in range(5)]
+    assert "not started: 9003, 9004" in next(folder_remarks(plan_launch(3, 9000, tmp_path, ())))
+    file.unlink()
+    with pytest.raises(ValueError, match="cannot be read"):
+        launched(tmp_path)
+
+
+def test_launch_refuses_to_drop_the_password_that_up_has_given(tmp_path):
+    prepare(plan_launch(1, 7000, tmp_path, ()), "requirepass x\n")
+    with pytest.raises(Failure, match="last ran with a password"):
+        launched(tmp_path)
+    assert launched(tmp_path, "--requirepass", "")[0].requirepass == b""
+
+
+def test_a_secret_that_the_folder_has_used_stays_in_force_with_a_warning(tmp_path):
+    launched(tmp_path, nodes=1)
+    (file := tmp_path / "node.conf").write_text("cluster-auth-secret another\n")
+    assert launched(tmp_path, file)[0].cluster_auth_secret_file == str(tmp_path / "cluster-secret")
+    assert "delete that file" in next(folder_remarks(plan_launch(1, None, tmp_path, (), file=file)))
+
+
+def test_the_launcher_warns_if_its_nodes_may_need_more_memory_than_the_host_has(tmp_path):
+    plan = plan_launch(3, None, tmp_path, (), file=Path(__file__).parents[2] / "examples/node.conf")
+    [need] = memory_remarks(plan, 16 * 2**30)
+    assert "9,516 MB together" in need  # three times the example of docs/sizing.md
+    assert "has only 8,192 MB" in list(memory_remarks(plan, 8 * 2**30))[1]

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from shardkv_cli.keeping.kept_options import begin_aofs
+from shardkv_cli.launcher.kept_options import begin_aofs
 from shardkv_cli.launcher.processes import read_record
 
 from tests.support.forks import run_admin

@@ -19,7 +19,10 @@ from ..access import Access
 from ..address import Address
 from ..cluster.newborn import Place, newborn_files
 from ..exits import Failure
-from ..launcher.launch import NODES_CONF, LaunchPlan, plan_launch, prepare
+from ..launcher.kept_options import kept_file_and_port
+from ..launcher.launch import prepare
+from ..launcher.node_files import NODES_CONF
+from ..launcher.plan import LaunchPlan, plan_launch
 
 #: The node options that enable per-slot load statistics.
 COUNTING: Final = ("--cluster-slot-stats-enabled", "yes")
@@ -72,7 +75,8 @@ def plan_home(
     if earlier and roles:
         roles = ["previous role"] * earlier + ["spare"] * (len(roles) - earlier)
     newborn = None if earlier or joins or shape.hosts > 1 else shape
-    return Home(plan_launch(len(roles), port, folder, options, command), roles, newborn)
+    file, _ = kept_file_and_port(folder)
+    return Home(plan_launch(len(roles), port, folder, options, command, file), roles, newborn)
 
 
 def options_of(host: str | None, access: Access, options: Sequence[str]) -> list[str]:

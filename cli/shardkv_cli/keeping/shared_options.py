@@ -15,7 +15,7 @@ from shardkv.config import Config, ConfigFault, cmdline
 
 from ..cluster.configuration import EQUAL_OPTIONS
 from ..exits import Failure
-from ..launcher.launch import NODES_CONF
+from ..launcher.node_files import NODES_CONF
 
 
 def share(folder: Path, homes: Sequence[Path], options: Sequence[str], earlier: Sequence[str]) -> None:

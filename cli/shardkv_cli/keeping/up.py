@@ -16,10 +16,13 @@ from ..address import HIGHEST_PORT, Address, address_word
 from ..cluster.plan import FEWEST_PRIMARIES, FEWEST_VOTERS
 from ..cluster.single_endpoint import endpoint_port_option, single_endpoint_option, with_single_endpoint
 from ..exits import run
-from ..launcher import background
-from ..launcher.launch import NODE_COMMAND, LaunchPlan, require_idle, runs, start
+from ..launcher import background, kept_options
+from ..launcher.launch import require_idle, runs, start
+from ..launcher.plan import NODE_COMMAND, LaunchPlan
+from ..launcher.remarks import memory_remarks
+from ..platforms import host_memory
 from ..render import errors_as_json
-from . import detached, kept_options, shared_options
+from . import detached, shared_options
 from .companion import Companion, require_cluster, run_keeper_only
 from .dry_run import show_dry_run
 from .gathering import gather
@@ -125,8 +128,9 @@ def up(
     with errors_as_json(as_json, command="up", result="failed"):
         if seed is not None:
             run(lambda: require_cluster(seed, access))
-        shared, remarks = kept_options.merged(folder, options, password=access.password is not None)
-        kept, _ = kept_options.merged(folder, (), password=access.password is not None)
+        file, _ = kept_options.kept_file_and_port(folder)
+        merge = partial(kept_options.merged, folder, password=access.password is not None, config_file=file)
+        (shared, remarks), (kept, _) = merge(options), merge(())
         try:
             words = [*options_of(host, access, shared), *(COUNTING if keeping.on else ()), *shared]
             home = plan_home(shape, port, folder.absolute(), words, command, joins=seed is not None)
@@ -149,7 +153,7 @@ def up(
             companion = Companion(keeper_of, gathering, seed, home.plan.folder, keeping.on, as_json, joined)
             return start(home.plan, as_json, prepare, companion.go_along)
 
-        for remark in remarks if home.roles else ():
+        for remark in (*remarks, *memory_remarks(home.plan, host_memory())) if home.roles else ():
             click.echo(remark, err=True)
         if dry_run:
             show_dry_run(home, None if seed is None else keeper_of([seed], list), as_json)

@@ -1,154 +1,50 @@
-"""``shardkv-node launch``: the per-host launcher. The plan of the processes is pure; ``supervise`` carries it out."""
+"""``shardkv-node launch``: the per-host launcher. ``plan`` describes the processes, and ``supervise`` runs them."""
 
 from __future__ import annotations
 
 import errno
-import glob
+import os
 import shlex
 import socket
 import sys
 from collections.abc import Awaitable, Callable, Sequence
-from dataclasses import dataclass
 from functools import partial
-from itertools import pairwise
+from itertools import count
 from pathlib import Path
 from typing import Any
 
 import click
 import trio
 
-from shardkv.config import ConfigFault, cmdline, fault_line
 from shardkv.config.quoting import quote
 
 from ..access import json_option
-from ..address import HIGHEST_PORT, Address
-from ..cluster.view import BUS_OFFSET
+from ..address import HIGHEST_PORT
 from ..exits import Failure, run
-from ..platforms import cores, listener_on
+from ..platforms import cores, host_memory, listener_on
 from ..render import emit, errors_as_json, show
-from . import background
-from .node_files import LAUNCH_CONF, NODE_CONF, write_files
+from . import background, kept_options
+from .node_files import LAUNCH_CONF, NODES_CONF, ports_in, write_launch_conf, write_node_confs
+from .plan import DEFAULT_PORT, NODE_COMMAND, LaunchPlan, plan_launch, read_options
 from .processes import read_record, remove_record, write_record
+from .remarks import folder_remarks, memory_needed, memory_remarks
 from .secret import SECRET_FILE, cluster_secret
-from .supervise import LOG, Launcher, NodeSpec
-
-NODES_CONF = "nodes.conf"
-# Options that every node must have for itself, and one that must not be seen in a process list.
-RESERVED = {
-    "--cluster-port": "all nodes of a host would share it; the bus port is the port + 10000",
-    "--cluster-auth-secret": f"it would be visible in the process list; write it to DIR/{SECRET_FILE} (mode 0600)",
-    "--unixsocket": "all nodes of a host would share it",
-    "--pidfile": "all nodes of a host would share it",
-}
-# Port options that apply to the first node. The other nodes use the following ports.
-OWN_PORTS = ("--metrics-port", "--tls-port", "--endpoint-port")
-#: Options that can open a node to other hosts, as can ``--bind``.
-OPENING = {"--requirepass", "--user", "--aclfile", "--protected-mode", "--include", "--cluster-announce-ip"}
-#: With -P, modules are not looked up in the current folder.
-NODE_COMMAND = (sys.executable, "-P", "-m", "shardkv_cli.node")
-
-
-@dataclass(frozen=True, slots=True)
-class LaunchPlan:
-    """The processes of one host. ``folder`` is absolute; below it each node has a folder named by its port."""
-
-    folder: Path
-    nodes: tuple[NodeSpec, ...]
-    local: bool  #: no other host can reach the nodes
-    options: tuple[str, ...] = ()  #: for all of them
-
-
-def plan_launch(
-    nodes: int, port: int, folder: Path, options: Sequence[str], command: Sequence[str] = NODE_COMMAND
-) -> LaunchPlan:
-    """The command lines of ``nodes`` processes on consecutive ports. Pure; raises ValueError for invalid arguments."""
-    if port + nodes - 1 + BUS_OFFSET > HIGHEST_PORT:
-        highest = HIGHEST_PORT - BUS_OFFSET
-        raise ValueError(
-            f"ports {port} to {port + nodes - 1} leave no room for the bus (port + 10000): {highest} at most"
-        )
-    if options and not options[0].startswith("--"):
-        raise ValueError(f"{options[0]!r} is neither an option of launch nor of a node")
-    for word in options:
-        name = word.partition("=")[0].lower()
-        if name in RESERVED:
-            raise ValueError(f"{name} cannot be given to all nodes: {RESERVED[name]}")
-    try:
-        cmdline.parse(options)
-    except ConfigFault as fault:
-        raise ValueError(fault_line(fault)) from None
-    host = probe_host(options)
-    return LaunchPlan(
-        folder,
-        tuple(
-            spec_of(Address(host, port + number), folder, command, options_of(number, options))
-            for number in range(nodes)
-        ),
-        is_local(options),
-        tuple(options),
-    )
-
-
-def options_of(number: int, options: Sequence[str]) -> list[str]:
-    """The shared options for the node with this number, with its own ports."""
-    words = list(options)
-    for place, word in enumerate(words[1:], 1):
-        if words[place - 1].lower() in OWN_PORTS and word.isdecimal() and int(word):
-            words[place] = str(int(word) + number)
-    return words
-
-
-def spec_of(probe: Address, folder: Path, command: Sequence[str], options: Sequence[str]) -> NodeSpec:
-    """One node: its own file comes first, then launch.conf, and last what it does not share with the others."""
-    home = folder / str(probe.port)
-    own = {"--include": glob.escape(str(folder / LAUNCH_CONF)), "--port": str(probe.port), "--dir": str(home)}
-    own |= {name.lower(): word for name, word in pairwise(options) if name.lower() in OWN_PORTS}
-    words = [word for pair in own.items() for word in pair]
-    return NodeSpec(probe, home, (*command, str(home / NODE_CONF), *words), tuple(options))
-
-
-def bound_addresses(options: Sequence[str]) -> list[str]:
-    """The addresses of the last ``--bind``."""
-    bound: list[str] = []
-    taking = False
-    for word in options:
-        if word.startswith("--"):
-            taking = word == "--bind"
-            bound = [] if taking else bound
-        elif taking:
-            bound += [address.removeprefix("-") for address in word.split()]
-    return bound
-
-
-def is_local(options: Sequence[str]) -> bool:
-    """Whether nodes with these options serve only this host."""
-    if bound := bound_addresses(options):
-        return set(bound) <= {"127.0.0.1", "::1"} and "--cluster-announce-ip" not in options
-    return OPENING.isdisjoint(word.lower() for word in options)
-
-
-def probe_host(options: Sequence[str]) -> str:
-    """Where on this host the nodes answer: loopback, unless ``--bind`` names only other addresses."""
-    bound = bound_addresses(options)
-    if not bound or {"127.0.0.1", "0.0.0.0", "*"} & set(bound):
-        return "127.0.0.1"
-    return "::1" if bound[0] in ("::", "::*") else bound[0]
+from .supervise import LOG, Launcher
 
 
 def require_free_ports(plan: LaunchPlan) -> None:
     """Raises Failure if a port of the plan is in use."""
     for node in plan.nodes:
         # On macOS a listener on all addresses does not keep another one from 127.0.0.1, only from all addresses.
-        hosts = [node.probe.host] if "--bind" in node.options else [node.probe.host, "0.0.0.0"]
-        for port in (node.probe.port, node.bus_port):
+        hosts = [node.probe.host] if "bind" in plan.given else [node.probe.host, "0.0.0.0"]
+        names = {port: name for name, port in node.ports.items()}
+        if not plan.config.cluster_port:
+            names[node.bus_port] = "tls-port" if plan.config.tls_cluster else "port"
+        for port, name in names.items():
             if any(is_busy(host, port) for host in hosts):
                 holder = listener_on(port)
                 by = f" by {holder}" if holder else ""
-                raise Failure(f"port {port} is already in use{by}; choose other ports with --port")
-        for name, word in pairwise(node.options):
-            port = int(word) if name.lower() in OWN_PORTS and word.isdecimal() else 0
-            if 0 < port <= HIGHEST_PORT and any(is_busy(host, port) for host in hosts):
-                raise Failure(f"port {port} is already in use; choose other ports with {name}")
+                raise Failure(f"port {port} is already in use{by}; choose other ports with --{name}")
 
 
 def runs(plan: LaunchPlan) -> bool:
@@ -170,15 +66,26 @@ def require_idle(plan: LaunchPlan) -> None:
 
 def is_busy(host: str, port: int) -> bool:
     """Whether a listener on this port would be refused now."""
-    family, kind, protocol, _, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
-    with socket.socket(family, kind, protocol) as trial:
-        trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # ignore connections in TIME_WAIT
-        try:
+    try:
+        family, kind, protocol, _, where = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0]
+        with socket.socket(family, kind, protocol) as trial:
+            trial.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # ignore connections in TIME_WAIT
             trial.bind(where)
             trial.listen(1)
-        except OSError as error:
-            return error.errno == errno.EADDRINUSE  # the node reports other errors in more detail
+    except OSError as error:
+        return error.errno == errno.EADDRINUSE  # the node reports other errors in more detail
     return False
+
+
+def own_secret_file(plan: LaunchPlan) -> Path | None:
+    """The folder's secret file, or None if the nodes use a configured secret.
+
+    A file that exists stays in force, because the nodes of other hosts may have a copy of it.
+    """
+    path, config = plan.folder / SECRET_FILE, plan.config
+    if config.cluster_auth_secret_file:
+        return path if config.cluster_auth_secret_file == str(path) else None
+    return path if os.path.lexists(path) or not config.cluster_auth_secret else None
 
 
 def prepare(plan: LaunchPlan, lines: str = "", options: Sequence[str] | None = None) -> None:
@@ -187,17 +94,17 @@ def prepare(plan: LaunchPlan, lines: str = "", options: Sequence[str] | None = N
     try:
         for node in plan.nodes:
             node.home.mkdir(parents=True, exist_ok=True)
-        cluster_secret(plan.folder)
-        own = {
-            "cluster-enabled": "yes",
-            "cluster-config-file": NODES_CONF,
-            "logfile": LOG,
-            "cluster-auth-secret-file": quote(str(plan.folder / SECRET_FILE)),
-            "cluster-seeds": " ".join(node.seed for node in plan.nodes),  # in case this host's addresses change
-        }
+        own = {"cluster-enabled": "yes", "cluster-config-file": NODES_CONF, "logfile": LOG}
+        if plan.file is not None:  # the file may have been written for a node that runs by itself
+            own |= {"daemonize": "no", "supervised": "no", "pidfile": '""'}
+        if secret_file := own_secret_file(plan):
+            cluster_secret(plan.folder)
+            own["cluster-auth-secret-file"] = quote(str(secret_file))
+        if "cluster-seeds" not in plan.given:
+            own["cluster-seeds"] = " ".join(node.seed for node in plan.nodes)  # in case this host's addresses change
         lines = "".join(f"{name} {value}\n" for name, value in own.items()) + lines
-        homes = [node.home for node in plan.nodes]
-        write_files(plan.folder, homes, lines, plan.options if options is None else options, local=plan.local)
+        write_launch_conf(plan.folder, plan.file, plan.port, lines, plan.options if options is None else options)
+        write_node_confs([node.home for node in plan.nodes], lines, plan.given, local=plan.local)
     except OSError as error:
         raise Failure(f"{error.filename or plan.folder}: {error.strerror}") from None
 
@@ -207,7 +114,9 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
     return {
         "command": "launch",
         "dir": str(plan.folder),
-        "secret_file": str(plan.folder / SECRET_FILE),
+        "file": plan.file and str(plan.file),
+        "secret_file": str(own_secret_file(plan) or plan.config.cluster_auth_secret_file) or None,
+        "memory_needed": memory_needed(plan),
         "options": list(plan.options),
         "nodes": [
             {
@@ -228,17 +137,23 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
         "auto_envvar_prefix": "SHARDKV_LAUNCH",
         "ignore_unknown_options": True,
     },
-    options_metavar="[--nodes N] [--port P] [--dir DIR] [--detach]",
+    options_metavar="[FILE] [--nodes N] [--port P] [--dir DIR] [--detach]",
 )
-@click.option("--nodes", type=click.IntRange(min=1), default=cores, show_default="one per core", help="Nodes to run.")
-@click.option("--port", type=click.IntRange(1, HIGHEST_PORT), default=7000, show_default=True, help="The first port.")
+@click.option(
+    "--nodes", type=click.IntRange(min=1), show_default="those of the folder, or one per core", help="Nodes to run."
+)
+@click.option(
+    "--port",
+    type=click.IntRange(0, HIGHEST_PORT),
+    show_default=f"the port of FILE, or {DEFAULT_PORT}",
+    help="The first port. 0: only TLS.",
+)
 @click.option(
     "--dir",
     "folder",
     type=click.Path(file_okay=False, path_type=Path),
-    default=Path(),
-    show_default="the current folder",
-    help="Holds a folder for each node, and the cluster secret that they share.",
+    show_default="the dir of FILE, or the current folder",
+    help="Holds a folder for each node.",
 )
 @click.option("-d", "--detach", is_flag=True, help="Run in the background, and return once all nodes answer.")
 @click.option("--dry-run", is_flag=True, help="Show the processes that would be started, start none.")
@@ -246,9 +161,9 @@ def document(plan: LaunchPlan) -> dict[str, Any]:
 @click.option("--node-command", hidden=True, help="What to run instead of shardkv-node.")
 @click.argument("options", nargs=-1, type=click.UNPROCESSED, metavar="[--OPTION VALUE]...")
 def launch(
-    nodes: int,
-    port: int,
-    folder: Path,
+    nodes: int | None,
+    port: int | None,
+    folder: Path | None,
     detach: bool,
     dry_run: bool,
     as_json: bool,
@@ -257,19 +172,25 @@ def launch(
 ) -> None:
     """Run and supervise several nodes on this host, on consecutive ports.
 
-    Every other --OPTION VALUE is passed to each node. A crashed node is restarted after 1 to 30 seconds. SIGINT and
-    SIGTERM stop the nodes gracefully; a second one kills them. A shared secret authenticates the cluster bus. With
-    --json every change of a node is one JSON object on a line; with --dry-run it is the whole plan.
+    All nodes read the configuration FILE, and every other --OPTION VALUE overrides it. Each further node gets the next
+    number of every port. Later launches of the folder keep the file and the options. If no cluster-auth-secret is
+    configured, the launcher creates one in DIR/cluster-secret.
+
+    A crashed node is restarted after 1 to 30 seconds. On SIGINT, SIGTERM or SIGQUIT the primaries hand over to their
+    replicas, and the nodes stop; a second signal kills them. With --json every change of a node is one JSON object on a
+    line; with --dry-run it is the whole plan.
     """
     command = tuple(shlex.split(node_command)) if node_command else NODE_COMMAND
-    try:
-        plan = plan_launch(nodes, port, folder.absolute(), options, command)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    if dry_run:
-        show_plan(plan, as_json)
-        return
     with errors_as_json(as_json, command="launch"):
+        try:
+            plan, remarks = plan_for_folder(nodes, port, folder, options, command)
+        except ValueError as error:
+            raise click.UsageError(str(error)) from None
+        for remark in (*remarks, *folder_remarks(plan), *memory_remarks(plan, host_memory())):
+            click.echo(remark, err=True)
+        if dry_run:
+            show_plan(plan, as_json)
+            return
         if not detach:
             sys.exit(start(plan, as_json))
         require_idle(plan)
@@ -277,7 +198,33 @@ def launch(
     if as_json:
         emit(document(plan))
     else:
-        show(f"All {nodes} node(s) answer. Stop them with: shardkv-admin down --dir {plan.folder}")
+        show(f"All {len(plan.nodes)} node(s) answer. Stop them with: shardkv-admin down --dir {plan.folder}")
+
+
+def plan_for_folder(
+    nodes: int | None, port: int | None, folder: Path | None, words: Sequence[str], command: Sequence[str]
+) -> tuple[LaunchPlan, list[str]]:
+    """Plan a launch, and take what is not given from the folder's last one. ``words`` are the file and the options.
+
+    Also returns remarks on what was kept. Raises ValueError and Failure.
+    """
+    file = None
+    if words and not words[0].startswith("-"):
+        file, words = Path(words[0]).absolute(), words[1:]
+    folder = (folder or Path(read_options(file)[0].dir)).absolute()
+    last_file, last_port = kept_options.kept_file_and_port(folder)
+    options, remarks = kept_options.merged(folder, words, password=True, config_file=file or last_file)
+    if file is None and last_file is not None:
+        file = last_file
+        remarks.append(f"Configuration file kept from the last run: {file}")
+    if port is None and (file == last_file or "port" not in read_options(file)[1]):
+        port = last_port
+    if nodes is None:
+        first, earlier = plan_launch(1, port, folder, options, command, file).nodes[0].probe.port, ports_in(folder)
+        nodes = next(number for number in count() if first + number not in earlier) or cores()
+    plan = plan_launch(nodes, port, folder, options, command, file)
+    kept_options.require_password_kept(folder, plan.given)
+    return plan, remarks
 
 
 async def _when_ready(then: Callable[[], None], launcher: Launcher) -> None:
@@ -321,7 +268,8 @@ def show_plan(plan: LaunchPlan, as_json: bool) -> None:
     if as_json:
         emit(document(plan))
         return
-    show(f"Nothing was started (--dry-run). The secret would be in {plan.folder / SECRET_FILE}; the processes:")
+    secret = own_secret_file(plan) or "the configuration"
+    show(f"Nothing was started (--dry-run). The secret would be in {secret}; the processes:")
     for node in plan.nodes:
         click.echo(f"  {shlex.join(node.words)}")
     if plan.options:

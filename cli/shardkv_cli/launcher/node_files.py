@@ -2,15 +2,18 @@
 
 | file | holds |
 |---|---|
+| the operator's ``FILE`` | any options. launch.conf begins by including it, and nothing writes it |
 | ``DIR/launch.conf`` | all that the launch gives to its nodes; only their ports and folders are on the command line |
-| ``DIR/cluster-secret`` | the secret. The nodes read it at each start, and write it when it is changed |
+| ``DIR/cluster-secret`` | the secret, unless one is configured. The nodes write it when it is changed |
 | ``DIR/PORT/node.conf`` | a few defaults, and what CONFIG REWRITE saves. launch.conf overrides it |
 """
 
 from __future__ import annotations
 
+import glob
+import re
 import shlex
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -23,11 +26,13 @@ from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
 
 NODE_CONF: Final = "node.conf"
+NODES_CONF: Final = "nodes.conf"
 LAUNCH_CONF: Final = "launch.conf"
 #: Where earlier releases kept the options of ``up``, as a command line. They also had a launch.conf for each node.
 _OPTIONS_FILE: Final = "node-options"
 _HEAD: Final = "# This node's own options. Those of launch.conf and of the command line override them.\n"
 _LAUNCH_HEAD: Final = "# Written anew by each launch.\n"
+_KEPT_ABOVE: Final = "# Later launches keep the configuration file and the first port above this line.\n"
 _GIVEN: Final = "# The options that were given. shardkv-admin up keeps those below this line.\n"
 _DEFAULT: Final = "shutdown-on-sigterm failover\n"
 #: For nodes that only this host reaches. No network delays them, and a primary rarely has a second replica to wait for.
@@ -40,16 +45,25 @@ _IN_THE_WAY: Final = {
     "aclfile": ("user ",),
     "requirepass": ("user default ", "requirepass "),
     "masterauth": ("masterauth ",),
+    "cluster-auth-secret": ("cluster-auth-secret",),
     "cluster-auth-secret-file": ("cluster-auth-secret",),
 }
 
 
-def write_files(folder: Path, homes: Sequence[Path], lines: str, options: Sequence[str], *, local: bool) -> None:
-    """``lines`` are the launcher's own; ``options``, a command line, override them. Raises OSError."""
+def write_launch_conf(folder: Path, file: Path | None, port: int | None, lines: str, options: Sequence[str]) -> None:
+    """The launcher's own ``lines`` override the file, and the command line ``options`` both. Raises OSError."""
+    kept = "" if file is None else f"include {quote_if_needed(glob.escape(str(file)))}\n"
+    kept += "" if port is None else f"port {port}\n"
     given = "".join(f"{' '.join(map(quote_if_needed, line.words))}\n" for line in cmdline.parse(options).lines)
-    write_atomically(folder / LAUNCH_CONF, to_bytes(_LAUNCH_HEAD + lines + _GIVEN + given), PRIVATE)
+    text = _LAUNCH_HEAD + kept + _KEPT_ABOVE + lines + _GIVEN + given
+    write_atomically(folder / LAUNCH_CONF, to_bytes(text), PRIVATE)
     (folder / _OPTIONS_FILE).unlink(missing_ok=True)
-    dropped = tuple(start for name in _directives(lines + given) for start in _IN_THE_WAY.get(name, ()))
+
+
+def write_node_confs(homes: Sequence[Path], lines: str, given: Collection[str], *, local: bool) -> None:
+    """Give each node its defaults, and drop the saved lines that would get in the way of the launcher's ``lines`` or of
+    the options that are named in ``given``. Raises OSError."""
+    dropped = tuple(start for name in _directives(lines).union(given) for start in _IN_THE_WAY.get(name, ()))
     for home in homes:
         text = _text(home / NODE_CONF)
         if text.startswith("cluster-auth-secret "):  # the first releases wrote their launch.conf here
@@ -69,6 +83,21 @@ def last_options(folder: Path) -> list[Line]:
     own, _, given = _text(folder / LAUNCH_CONF).partition(_GIVEN)
     numbered = enumerate(given.split("\n"), own.count("\n") + 2)
     return list(filter(None, (conffile.words_of(text, str(folder / LAUNCH_CONF), at) for at, text in numbered)))
+
+
+def last_file_and_port(folder: Path) -> tuple[Path | None, int | None]:
+    """The configuration file and the --port of the last launch. Raises OSError, ValueError and ConfigFault."""
+    numbered = enumerate(_text(folder / LAUNCH_CONF).rpartition(_KEPT_ABOVE)[0].split("\n"), 1)
+    lines = filter(None, (conffile.words_of(text, str(folder / LAUNCH_CONF), at) for at, text in numbered))
+    kept = {line.words[0]: line.words[-1] for line in lines}
+    file = re.sub(r"\[([*?[])\]", r"\1", kept.get("include", ""))  # undoes glob.escape
+    return Path(file) if file else None, int(kept["port"]) if "port" in kept else None
+
+
+def ports_in(folder: Path) -> list[int]:
+    """The ports of the nodes that have run in a folder."""
+    names = (Path(path).parent.name for path in glob.glob(f"*/{NODES_CONF}", root_dir=folder))
+    return sorted(int(name) for name in names if name.isdecimal())
 
 
 def had_password(folder: Path) -> bool:

@@ -11,8 +11,6 @@ import os
 import signal
 import subprocess
 from collections.abc import AsyncIterator, Callable, Sequence
-from dataclasses import dataclass
-from itertools import pairwise
 from pathlib import Path
 from typing import BinaryIO
 
@@ -20,11 +18,11 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import connect, is_loading
-from ..cluster.view import BUS_OFFSET
+from ..client import connect, is_loading, speaks_tls
 from ..exits import OK, PROBLEM, Failure
 from .backoff import Backoff
 from .board import Board, NodeStatus
+from .plan import NodeSpec
 
 LOG = "node.log"
 OUTPUT = "node.out"
@@ -32,35 +30,6 @@ PROBE_SECONDS = 0.1
 PROBE_TIMEOUT = 2.0
 REFRESH_SECONDS = 0.5
 TAIL_BYTES = 4096
-
-
-@dataclass(frozen=True, slots=True)
-class NodeSpec:
-    """How to start one node: ``words`` is the command line, ``probe`` where it must answer, ``home`` its folder.
-    ``options`` are those that it was given, with its own ports."""
-
-    probe: Address
-    home: Path
-    words: tuple[str, ...]
-    options: tuple[str, ...] = ()
-
-    def _option(self, name: str) -> str:
-        return next((value for word, value in reversed(list(pairwise(self.options))) if word.lower() == name), "")
-
-    @property
-    def tls_port(self) -> int:
-        """0 if it has none."""
-        return int(port) if (port := self._option("--tls-port")).isdecimal() else 0
-
-    @property
-    def bus_port(self) -> int:
-        """With ``tls-cluster`` it follows from the TLS port."""
-        return ((self._option("--tls-cluster").lower() == "yes" and self.tls_port) or self.probe.port) + BUS_OFFSET
-
-    @property
-    def seed(self) -> str:
-        """How ``cluster-seeds`` names it."""
-        return str(self.probe) if self.bus_port == self.probe.port + BUS_OFFSET else f"{self.probe}@{self.bus_port}"
 
 
 class Launcher:
@@ -78,14 +47,13 @@ class Launcher:
         self._ready: set[int] = set()
         self._all_ready = trio.Event()
         self._stop = trio.Event()
-        self._stop_signal = signal.SIGTERM
         self._unrecorded = False
 
     async def run(self) -> int:
         """Starts all nodes, waits until they have exited, and returns the exit code."""
         with (
             self._board,
-            trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGHUP) as signals,
+            trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM, signal.SIGQUIT, signal.SIGHUP) as signals,
         ):
             try:
                 async with trio.open_nursery() as helpers:
@@ -122,7 +90,7 @@ class Launcher:
         """Stops the nodes. The reason is reported at exit."""
         if self.failure is None and not self._stop.is_set():
             self.failure = reason
-            self._begin_stop(signal.SIGTERM)
+            self._begin_stop()
 
     async def _handle_signals(self, signals: AsyncIterator[int]) -> None:
         async for number in signals:
@@ -134,13 +102,13 @@ class Launcher:
                     process.kill()
             else:
                 self._board.say("Stopping the nodes; a second signal kills them.")
-                self._begin_stop(signal.Signals(number))
+                self._begin_stop()
 
-    def _begin_stop(self, number: signal.Signals) -> None:
-        self._stop_signal = number
+    def _begin_stop(self) -> None:
+        """Send SIGTERM, whichever signal the launcher got, because that makes a primary hand over first."""
         self._stop.set()
         for process in self._processes.values():
-            process.send_signal(number)
+            process.terminate()
 
     async def _refresh(self) -> None:
         while True:
@@ -182,7 +150,7 @@ class Launcher:
             )
         self._processes[node.port] = process
         if self._stop.is_set():  # a stop was requested during its start
-            process.send_signal(self._stop_signal)
+            process.terminate()
         node.pid, node.since = process.pid, trio.current_time()
         self._report(node, "starting")
         self._write_record()
@@ -196,15 +164,10 @@ class Launcher:
         return code
 
     async def _watch_start(self, spec: NodeSpec, node: NodeStatus) -> None:
-        """Waits until the node serves. Any reply except LOADING counts, even NOAUTH."""
+        """Wait until the node answers, and report that."""
         while True:
             await trio.sleep(PROBE_SECONDS)
-            try:
-                async with connect(spec.probe, Access(timeout=PROBE_TIMEOUT)) as client:
-                    reply = await client.call("PING")
-            except Failure:
-                continue
-            if not is_loading(reply):
+            if await _answers(spec):
                 break
         self._ready.add(node.port)
         self._report(node, "ready")
@@ -229,6 +192,17 @@ class Launcher:
             self._unrecorded = True
         else:
             self._unrecorded = False
+
+
+async def _answers(spec: NodeSpec) -> bool:
+    """The launcher has no credentials, so any reply except LOADING counts, even NOAUTH or a TLS handshake."""
+    if "port" not in spec.ports:
+        return await speaks_tls(spec.probe, PROBE_TIMEOUT)
+    try:
+        async with connect(spec.probe, Access(timeout=PROBE_TIMEOUT)) as client:
+            return not is_loading(await client.call("PING"))
+    except Failure:
+        return False
 
 
 def output_of(home: Path) -> BinaryIO:

@@ -1,0 +1,53 @@
+"""What an operator should know about a launch before its nodes start."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator
+from typing import Final
+
+from shardkv.config.quoting import to_text
+
+from .node_files import ports_in
+from .plan import LaunchPlan
+from .secret import SECRET_FILE, read_secret
+
+_MB: Final = 2**20
+#: What the interpreter of a node needs, by docs/sizing.md.
+_PROCESS_BYTES: Final = 100 * _MB
+#: The launcher cannot know how many replicas a primary will have, and assumes those of the production configuration.
+_REPLICAS: Final = 2
+
+
+def memory_needed(plan: LaunchPlan) -> int | None:
+    """The bytes that the nodes may need together, by the rule of docs/sizing.md. None if they have no limit."""
+    config = plan.config
+    buffers = _REPLICAS * config.client_output_buffer_limit["replica"][0]
+    return len(plan.nodes) * (2 * config.maxmemory + _PROCESS_BYTES + buffers) if config.maxmemory else None
+
+
+def memory_remarks(plan: LaunchPlan, available: int) -> Iterator[str]:
+    """Say how much memory the nodes may need, and warn if that is more than the ``available`` bytes."""
+    needed = memory_needed(plan)
+    if needed is None:
+        if not plan.local:
+            yield f"Without maxmemory, the nodes may use all {available // _MB:,} MB of this host."
+        return
+    yield (
+        f"The {len(plan.nodes)} node(s) may need {needed // _MB:,} MB together: each twice its maxmemory while it "
+        f"saves, {_PROCESS_BYTES // _MB} MB for itself, and output buffers for {_REPLICAS} replicas."
+    )
+    if needed > available:
+        yield f"Warning: this host has only {available // _MB:,} MB. Lower maxmemory, or run fewer nodes."
+
+
+def folder_remarks(plan: LaunchPlan) -> Iterator[str]:
+    """Warn of what earlier launches have left in the folder, if it disagrees with this one. Raises Failure."""
+    if left_out := sorted(set(ports_in(plan.folder)) - {node.probe.port for node in plan.nodes}):
+        yield f"Warning: {plan.folder} also has nodes that are not started: {', '.join(map(str, left_out))}."
+    path, secret = plan.folder / SECRET_FILE, to_text(plan.config.cluster_auth_secret)
+    if secret and not plan.config.cluster_auth_secret_file and os.path.exists(path) and read_secret(path) != secret:
+        yield (
+            f"Warning: the nodes keep the secret in {path}, which their peers may rely on. "
+            "To use the configured cluster-auth-secret, delete that file and launch them again."
+        )
