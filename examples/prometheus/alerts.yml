@@ -66,6 +66,14 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "The replica has no link, has not caught up, or must not fail over." }
+      - alert: ShardkvCertificateExpiring
+        expr: >-
+          redis_tls_server_cert_expires_in_seconds < 14 * 86400
+          or redis_tls_client_cert_expires_in_seconds < 14 * 86400
+          or redis_tls_ca_cert_expires_in_seconds < 14 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "A TLS certificate expires within two weeks. After that, no new link can be made." }
       - alert: ShardkvDurabilityDiffers
         expr: min by (job) (redis_durability_quorum) < max by (job) (redis_durability_quorum)
         for: 10m

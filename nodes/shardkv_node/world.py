@@ -28,7 +28,7 @@ from shardkv.state.world import Facts
 from . import platforms
 from .clients.listeners import ListenFault
 from .clients.script_debugging import Line, debug_in_a_fork
-from .clients.tls import Tls, TlsFault
+from .clients.tls import Tls, TlsFault, UnusableCertificate
 from .cluster.migrate_blocking import carry_now
 from .disk import acl_file
 from .disk.durable_files import close, write_atomically
@@ -252,7 +252,8 @@ class NodeWorld:
             self.tls.renew()
         except TlsFault as fault:
             self._log("warning", str(fault))
-            raise set_failed(asked[0], "Unable to update TLS configuration. Check server logs.") from fault
+            reason = str(fault) if isinstance(fault, UnusableCertificate) else "Check server logs."
+            raise set_failed(asked[0], f"Unable to update TLS configuration. {reason}") from fault
 
     # ---- users
 
@@ -450,6 +451,7 @@ class NodeWorld:
             "supervised": self.supervised,
             "multiplexing": platforms.MULTIPLEXING,
             "io_threads_active": hasattr(self, "reactor") and self.reactor.threads_active,
+            "certificates": self.tls.info_fields(),
             "tcp_port": self.config.port,
             "run_id": self.run_id,
             "started": self.started,

@@ -35,6 +35,7 @@ class Facts(TypedDict):
     multiplexing: str  #: epoll, kqueue, select
     io_threads_active: NotRequired[bool]
     by_endpoint: NotRequired[bool]  #: they are for a client of the endpoint port
+    certificates: NotRequired[list[tuple[str, int | str]]]  #: INFO's fields about the TLS certificates
     tcp_port: int
     run_id: str  #: 40 hexadecimal digits, new at every start
     started: int

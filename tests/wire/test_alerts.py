@@ -40,7 +40,9 @@ def test_nodes_report_their_votes_copies_and_readiness(cluster_nodes):
     found = [sample for port in ports for sample in samples(families(port))]
     assert len({labels["shard"] for name, labels, _ in found if name == "redis_cluster_copy"}) == 1
     of_several_shards = f"redis_{GAUGES['cross_shard_oldest_lock_ms']}"
-    assert set(re.findall(r"\bredis_\w+", RULES.read_text())) - {name for name, _, _ in found} == {of_several_shards}
+    of_tls = {f"redis_{name}" for name in GAUGES.values() if name.startswith("tls_")}
+    absent = set(re.findall(r"\bredis_\w+", RULES.read_text())) - {name for name, _, _ in found}
+    assert absent == {of_several_shards, *of_tls}
 
     with nodes[1].client() as client:
         client.must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
@@ -104,6 +106,8 @@ CASES = [
     (THREE, {"redis_cluster_failing_nodes": 1}, "MemberFailing"),
     (THREE, {"redis_cross_shard_oldest_lock_milliseconds": 9000}, "TransactionStuck"),
     (THREE, {"redis_cluster_open_slots": 1}, "MigrationStuck"),
+    (THREE, {"redis_tls_server_cert_expires_in_seconds": 86400}, "CertificateExpiring"),
+    (THREE, {"redis_tls_ca_cert_expires_in_seconds": 30 * 86400}, ""),
 ]
 
 

@@ -9,6 +9,7 @@ import errno
 import os
 import socket
 import ssl
+import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
@@ -19,6 +20,7 @@ import trio
 from shardkv.extensions import SharedField
 
 from ..process.periodic import poll
+from .certificates import expiry_times, try_handshake
 from .pem import trouble, why
 
 if TYPE_CHECKING:
@@ -32,6 +34,8 @@ Stream: TypeAlias = "trio.SocketStream | trio.SSLStream[trio.SocketStream]"
 RECORD: Final = 16384
 #: Seconds between checks of whether automatic reloading has been turned on.
 _IDLE_SECONDS: Final = 1.0
+#: INFO repeats the trial handshake after so many seconds, or when a certificate has expired.
+_TRIAL_SECONDS: Final = 60
 _VERSIONS: Final = {
     "tlsv1": ssl.OP_NO_TLSv1,
     "tlsv1.1": ssl.OP_NO_TLSv1_1,
@@ -49,6 +53,10 @@ _BAD_PROTOCOLS: Final = (
 
 class TlsFault(Exception):
     """The TLS options are invalid; ``str()`` is one line for the log."""
+
+
+class UnusableCertificate(TlsFault):
+    """The node's peers would refuse the new certificate."""
 
 
 def clear_openssl_errors() -> None:
@@ -232,13 +240,15 @@ class Tls:
         self._server: ssl.SSLContext | None = None
         self._client: ssl.SSLContext | None = None
         self._taken: list[tuple[int, int]] = []  #: the files as they were when the contexts were made
+        self._expiry: dict[str, int] = {}  #: the Unix time at which the "server", "client" and "ca" certificates expire
+        self._trial: tuple[object, str] = None, ""  #: the circumstances and the result of the last trial handshake
 
     def restorer(self) -> Callable[[], None]:
         """A function that brings the current contexts back."""
-        current = self._server, self._client, self._taken
+        current = self._server, self._client, self._taken, self._expiry
 
         def restore() -> None:
-            self._server, self._client, self._taken = current
+            self._server, self._client, self._taken, self._expiry = current
 
         return restore
 
@@ -272,7 +282,45 @@ class Tls:
             self._present(client, config.tls_client_cert_file, config.tls_client_key_file, secret)
         else:
             self._present(client, config.tls_cert_file, config.tls_key_file, config.tls_key_file_pass)
+        if (config.tls_cluster or config.tls_replication) and (refusal := try_handshake(server, client)):
+            text = f"Other nodes {'would' if refusal.certain else 'may'} refuse this node: {refusal.text}"
+            # A node that has nothing better still starts, because it may hold the only copy of some data.
+            if refusal.certain and config.cluster_enabled and self._server is not None and not self.problem():
+                raise UnusableCertificate(text)
+            self._log("warning", f"WARNING {text}")
         self._server, self._client, self._taken = server, client, files
+        self._read_expiry()
+
+    def _read_expiry(self) -> None:
+        config = self._config
+        paths = {"server": config.tls_cert_file, "client": config.tls_client_cert_file, "ca": config.tls_ca_cert_file}
+        self._expiry = {kind: min(times) for kind, path in paths.items() if path and (times := expiry_times(path))}
+        for kind, moment in self._expiry.items():
+            if moment <= time.time():
+                self._log("warning", f"WARNING A certificate in {paths[kind]} has expired")
+
+    def problem(self) -> str:
+        """Why every peer would now refuse the certificate in use; empty if there is no such reason."""
+        if (
+            self._server is None
+            or self._client is None
+            or not (self._config.tls_cluster or self._config.tls_replication)
+        ):
+            return ""
+        now = time.time()
+        circumstances = self._server, now // _TRIAL_SECONDS, [moment + 1 < now for moment in self._expiry.values()]
+        if circumstances != self._trial[0]:
+            refusal = try_handshake(self._server, self._client)
+            self._trial = circumstances, refusal.text if refusal and refusal.certain else ""
+        return self._trial[1]
+
+    def info_fields(self) -> list[tuple[str, int | str]]:
+        """The fields of INFO. Those of the expiry have Valkey's names, and are negative after it."""
+        if not self._expiry or not self.wanted:
+            return []
+        now, problem = int(time.time()), self.problem()
+        left = [(f"tls_{kind}_cert_expires_in_seconds", moment - now) for kind, moment in self._expiry.items()]
+        return [*left, *([("tls_cert_problem", problem)] if problem else [])]
 
     def _files(self) -> list[tuple[int, int]]:
         """The files' modification times and identities. A file that is being replaced is missed once."""

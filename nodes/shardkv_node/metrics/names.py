@@ -14,6 +14,9 @@ GAUGES: Final = {
     "hz": "hz",
     "configured_hz": "configured_hz",
     "io_threads_active": "io_threads_active",
+    "tls_server_cert_expires_in_seconds": "tls_server_cert_expires_in_seconds",
+    "tls_client_cert_expires_in_seconds": "tls_client_cert_expires_in_seconds",
+    "tls_ca_cert_expires_in_seconds": "tls_ca_cert_expires_in_seconds",
     # clients
     "connected_clients": "connected_clients",
     "blocked_clients": "blocked_clients",

@@ -63,6 +63,7 @@ def _server(ctx: Context, facts: Facts) -> Fields:
         ("config_file", facts["config_file"]),
         ("io_threads_active", int(facts.get("io_threads_active", False))),
         *([("availability_zone", config.availability_zone)] if config.availability_zone else ()),
+        *facts.get("certificates", ()),
         *_listeners(config.bind, config.port, config.tls_port, config.unixsocket),
         *([("shutdown_in_milliseconds", stopping.left)] if stopping.waiting else ()),
     ]
