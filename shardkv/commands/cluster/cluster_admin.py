@@ -9,6 +9,7 @@ from ipaddress import ip_address
 from typing import Any
 
 from ...cluster import orders
+from ...cluster.voters.replacement import voters_without
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, one_of, value
 from ...declaration.spec import command
@@ -19,6 +20,9 @@ from ...state.context import Context
 from .cluster import after_persisting, cluster_port, count_in_slot
 
 _ADMIN = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
+#: How often CLUSTER FORGET looks whether a vote has been passed on, and how long it waits beyond two node timeouts.
+_VOTE_POLL_MS = 20
+_VOTE_PATIENCE_MS = 10_000
 
 
 def _order(ctx: Context, order: Any) -> Reply:
@@ -174,7 +178,35 @@ def cluster_meet(ctx: Context, words: list[bytes]) -> Reply:
 @command("CLUSTER FORGET", value("node-id"), flags=_ADMIN, group="cluster", since="3.0.0")
 def cluster_forget(ctx: Context, node: bytes) -> Reply:
     """Removes a node from the node table and bans it for cluster-blacklist-ttl seconds."""
-    return _order(ctx, orders.ForgetNode(_text(node)))
+    view, identity = cluster_port(ctx).machine.view, _text(node)
+    if identity in view.voter_list.ids and identity not in (view.myself, view.me.primary) and not ctx.inside:
+        return _forget_voter(ctx, identity)
+    return _order(ctx, orders.ForgetNode(identity))
+
+
+def _forget_voter(ctx: Context, node: str) -> Reply:
+    """Pass a node's vote on, and then forget it. Tools for Redis know nothing of voters, so the client waits."""
+    port = cluster_port(ctx)
+    begun = port.order(orders.SetVoters(voters_without(port.machine.view, node), False))
+    if isinstance(begun, ReplyError):
+        return ReplyError(
+            f"ERR Can't forget a voter, because CLUSTER SETVOTERS fails: {begun.text.removeprefix('ERR ')}"
+        )
+
+    def attempt(ctx: Context) -> Reply:
+        view = port.machine.view
+        if node not in view.voter_list.ids:
+            reply = port.order(orders.ForgetNode(node)) if node in view.nodes else OK
+            if isinstance(reply, ReplyError) or port.persisted:
+                return reply
+        assert ctx.session.blocked is not None
+        ctx.session.blocked.again = ctx.now + _VOTE_POLL_MS
+        return None
+
+    late = ReplyError("ERR Can't forget a voter: the other voters have not agreed on its replacement. Try again")
+    deadline = ctx.now + 2 * ctx.config.cluster_node_timeout + _VOTE_PATIENCE_MS
+    pending: Reply = ctx.block((), deadline, attempt, late, again=ctx.now + _VOTE_POLL_MS, done=True)
+    return pending
 
 
 @command("CLUSTER REPLICATE", value("node-id"), flags=_ADMIN, group="cluster", since="3.0.0")
