@@ -49,10 +49,15 @@ __all__ = [
     "client",
     "simulate",
 ]
+_NAMES = frozenset(__all__)
+if not TYPE_CHECKING:
+    del __all__  # at run time it depends on which client libraries are installed
 
 
 def __getattr__(name: str) -> Any:
     # Imported by name, because the engine library does not depend on its test support.
-    if name in __all__:
+    if name == "__all__":
+        return [*import_module("shardkv_testing").__all__, "__version__"]
+    if name in _NAMES:
         return getattr(import_module("shardkv_testing"), name)
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -57,7 +57,7 @@ def start(words: Sequence[str]) -> int:
             print(version_line())
             return 0
         if line.show_help:
-            print(help_text())
+            print(help_text(topic="-".join(words[1:])), end="")
             return 0
         return run(line, read_file=read_files, read_stdin=read_stdin)
     except ConfigFault as fault:

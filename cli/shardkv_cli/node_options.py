@@ -13,9 +13,9 @@ from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 
 _USAGE: Final = """\
 Usage: shardkv-node [FILE] [-] [--OPTION VALUE ...] ...
-       shardkv-node launch [--nodes N] [--port P] [--dir DIR] [--detach] [--OPTION VALUE ...]
+       shardkv-node launch [FILE] [--nodes N] [--dir DIR] [--OPTION VALUE ...]
        shardkv-node -v | --version
-       shardkv-node -h | --help
+       shardkv-node -h | --help [all | WORD]
 
 Starts one node, or with launch several supervised ones. FILE has the syntax of
 redis.conf; - reads more of it from standard input; options override both.
@@ -23,18 +23,40 @@ redis.conf; - reads more of it from standard input; options override both.
 Examples: shardkv-node --port 7000 --cluster-enabled yes
           shardkv-node /etc/shardkv.conf --loglevel debug --save ""
           echo 'maxclients 100' | shardkv-node -
+          shardkv-node launch /etc/shardkv/node.conf --nodes 3 --dir data
+"""
+_MAIN_OPTIONS: Final = """
+The options that matter most:
+  --port PORT                   The port for clients; 6379 by default.
+  --bind ADDRESS ...            The addresses to listen on.
+  --requirepass PASSWORD        Without one, only this host is served.
+  --tls-port PORT               A port with TLS; see --help tls.
+  --dir FOLDER                  Where the node keeps its files.
+  --appendonly yes              Log every write, so that a restart keeps it.
+  --maxmemory BYTES             The limit for the data, such as 4gb.
+  --maxmemory-policy POLICY     What to evict at the limit; nothing by default.
+  --logfile FILE                The log; standard output by default.
+  --cluster-enabled yes         Run as a node of a cluster.
+  --durability quorum           Lose no acknowledged write in a failover.
+  --endpoint-port PORT          A port on which a cluster is one server.
+
+shardkv-node --help WORD explains the options whose names contain WORD, and
+--help all explains every option. The launcher has its own launch --help.
 """
 _INDENT: Final = "      "
 
 
-def help_text(width: int = 100) -> str:
-    """The usage and every option with its explanation, by group; explanations are at most ``width`` columns wide."""
-    config = load_config()
-    parts = [_USAGE]
+def help_text(width: int = 100, topic: str = "") -> str:
+    """The usage with the main options. With a ``topic``, the options whose names contain it, or all of them, with
+    explanations that are at most ``width`` columns wide."""
+    if not topic:
+        return _USAGE + _MAIN_OPTIONS
+    config, parts = load_config(), []
+    word = "" if topic == "all" else topic.lower().lstrip("-")
     for title, options in groups(config):
-        parts.append(f"\n{title[0].upper()}{title[1:]}\n")
-        parts += [_entry(option, config, width) for option in options if not option.hidden]
-    return "".join(parts)
+        if found := [o for o in options if not o.hidden and any(word in name for name in (o.name, *o.aliases))]:
+            parts += [f"\n{title[0].upper()}{title[1:]}\n", *(_entry(option, config, width) for option in found)]
+    return "".join(parts) or f"No option has {topic!r} in its name. shardkv-node --help all lists them.\n"
 
 
 def version_line() -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import gc
 from importlib import import_module
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
@@ -58,9 +59,14 @@ __all__ = [
     "client",
     "simulate",
 ]
+if not TYPE_CHECKING:
+    del __all__  # at run time it depends on which client libraries are installed
 
 
 def __getattr__(name: str) -> Any:
+    if name == "__all__":
+        missing = {f"{library}_clients" for library in ("redis", "valkey") if find_spec(library) is None}
+        return [each for each, module in _MODULES.items() if module not in missing]
     module = _MODULES.get(name)
     if module is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

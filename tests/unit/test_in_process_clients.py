@@ -7,6 +7,8 @@ import copy
 import gc
 import inspect
 import os
+import subprocess
+import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -232,3 +234,8 @@ def test_a_redirected_url_may_name_a_user(options: dict[str, str], login: str, p
         server.client(password=options.get("requirepass")).acl_setuser("app", enabled=True, passwords="+other")
         with pytest.raises(redis.AuthenticationError):
             redis.Redis.from_url("redis://app:secret@127.0.0.1:1").ping()
+
+
+def test_a_star_import_leaves_out_the_clients_whose_library_is_missing():
+    code = "import sys; sys.modules['valkey'] = None; from shardkv import *; print(Redis.__name__, 'Valkey' in dir())"
+    assert subprocess.check_output([sys.executable, "-c", code], text=True) == "Redis False\n"

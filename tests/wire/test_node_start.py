@@ -114,6 +114,12 @@ def test_version_and_help(tmp_path: Path) -> None:
     assert f" shardkv={SHARDKV_VERSION} " in line
     text = run(tmp_path, "--help").stdout
     assert text.startswith("Usage: shardkv-node")
+    assert len(text.splitlines()) < 35
+    assert max(map(len, text.splitlines())) <= 80
+    assert re.findall(r"^  --(\S+)", run(tmp_path, "--help", "MaxClients").stdout, re.MULTILINE) == ["maxclients"]
+    main_options = re.findall(r"^  --\S+ ", text, re.MULTILINE)
+    text = run(tmp_path, "--help", "all").stdout
+    assert [option in text for option in main_options] == [True] * 12
     for part in ("\nNetwork\n", "\nClients\n", "\nCluster\n", "--maxclients (", "--cluster-node-timeout ("):
         assert part in text
 
