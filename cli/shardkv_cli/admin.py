@@ -10,10 +10,11 @@ from .cluster.backup import backup
 from .cluster.check import check
 from .cluster.config_command import config
 from .cluster.create import create_cluster
+from .cluster.failover import failover
 from .cluster.fix import fix
 from .cluster.import_and_call import call, import_keys
 from .cluster.joining import join_command
-from .cluster.members import add_node, failover, remove_node, replicate
+from .cluster.members import add_node, remove_node, replicate
 from .cluster.reshard import rebalance_command, reshard_command
 from .cluster.restore import restore
 from .cluster.resync import resync
@@ -29,9 +30,66 @@ from .watch.keys import bigkeys, hotkeys
 from .watch.top import top
 
 SETTINGS = {"help_option_names": ["-h", "--help"], "auto_envvar_prefix": "SHARDKV"}
+#: The subcommands by task, each with a summary that fits on one line of 80 columns.
+TASKS: dict[str, dict[click.Command, str]] = {
+    "Start and stop": {
+        up: "Run a cluster, or some of its nodes, on this host.",
+        down: "Stop the nodes that run in a folder.",
+        create_cluster: "Create a cluster from running, empty nodes.",
+        join_command: "Form or join a cluster of one shard, from a start-up script.",
+    },
+    "Inspect": {
+        status: "List the nodes with their roles, slots and state.",
+        check: "Verify a cluster's health, and warn of its weaknesses.",
+        top: "Watch load, memory and slow commands live.",
+        bigkeys: "Find the largest keys.",
+        hotkeys: "Find the most used keys.",
+    },
+    "Change nodes and roles": {
+        add_node: "Add an empty node as a primary or a replica.",
+        remove_node: "Move a node's slots away, and take it out of the cluster.",
+        failover: "Promote a replica, or spread the primaries over the hosts.",
+        replicate: "Make a node a replica of a primary.",
+        voters: "Show or set the nodes that decide on failovers.",
+    },
+    "Move slots": {
+        reshard_command: "Move a number of slots to one primary.",
+        rebalance_command: "Even out slots, keys or memory between the primaries.",
+    },
+    "Configure and repair": {
+        config: "Show or change the options and users of all nodes.",
+        call: "Run one command on every node.",
+        fix: "Repair open or uncovered slots, and differing definitions.",
+        resync: "Replace a replica's data with its primary's.",
+    },
+    "Back up and import": {
+        backup: "Save a snapshot of every shard to a folder.",
+        restore: "Load a backup into a cluster.",
+        import_keys: "Copy the keys of another server or cluster.",
+    },
+    "Inspect files": {
+        check_aof: "Verify an append-only file, or cut off its damaged end.",
+        check_rdb: "Verify a snapshot.",
+        rdb: "List the keys of a snapshot.",
+    },
+    "Set up your shell": {completion: "Print the script for tab completion."},
+}
+VERBS = tuple(verb for summaries in TASKS.values() for verb in summaries)
 
 
-@click.group(context_settings=SETTINGS)
+class _GroupedByTask(click.Group):
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        width = max(map(len, self.commands))
+        for task, summaries in TASKS.items():
+            with formatter.section(task):
+                formatter.write_dl([(f"{verb.name:{width}}", summary) for verb, summary in summaries.items()])
+
+
+@click.group(
+    cls=_GroupedByTask,
+    epilog="shardkv-admin COMMAND --help describes a command and its options.",
+    context_settings=SETTINGS,
+)
 @click.version_option(__version__, "--version", prog_name="shardkv-admin")
 def main() -> None:
     """Create, check, monitor and change clusters of shardkv (or Redis) nodes, and inspect their files.
@@ -40,38 +98,10 @@ def main() -> None:
     """
 
 
-VERBS = (
-    up,
-    down,
-    create_cluster,
-    status,
-    top,
-    check,
-    fix,
-    add_node,
-    join_command,
-    remove_node,
-    reshard_command,
-    rebalance_command,
-    failover,
-    replicate,
-    resync,
-    voters,
-    config,
-    call,
-    backup,
-    restore,
-    import_keys,
-    bigkeys,
-    hotkeys,
-    check_aof,
-    check_rdb,
-    rdb,
-    completion,
-)
-
-for verb in VERBS:
-    main.add_command(verb)
+for summaries in TASKS.values():
+    for verb, summary in summaries.items():
+        verb.short_help = summary  # for tab completion
+        main.add_command(verb)
 
 if __name__ == "__main__":
     main(prog_name="shardkv-admin")

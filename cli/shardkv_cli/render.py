@@ -205,7 +205,7 @@ def nodes_table(nodes: Sequence[NodeReport], title: str | None = None) -> Fittin
                 right=True,
             ),
             Column("lag", [lag_of(node, offsets.get(node.line.primary or "")) for node in nodes], rank=2, right=True),
-            *([Column("durability", durability, rank=2)] if any(durability) else []),
+            *([Column("durability", durability)] if any(durability) else []),
             # During an upgrade the versions are the last to be dropped from a narrow table.
             Column("version", versions, rank=1 if len(set(versions) - {""}) > 1 else 2),
             Column("flags", list(map(flags_of, nodes)), rank=3),
@@ -300,6 +300,8 @@ def node_document(node: NodeReport) -> dict[str, Any]:
         "in_sync": list(node.in_sync),
         "standby": node.standby,
         "voter": node.votes,
+        "zone": node.zone,
+        "certificates_expire_in_seconds": dict(node.certificates),
         "endpoint_port": node.endpoint_port,
         "state": node.state,
         "error": node.failure,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from datetime import datetime
 from pathlib import Path
 
 import trustme
@@ -25,9 +26,10 @@ class Authority:
         self.file = folder / "ca.pem"
         self._authority.cert_pem.write_to_path(self.file)
 
-    def issue(self, name: str, password: str = "") -> tuple[Path, Path]:
-        """A new certificate for this host under a name, and its key, which may have a password."""
-        made = self._authority.issue_cert("localhost", "127.0.0.1", "127.0.0.2", "127.0.0.3", common_name=name)
+    def issue(self, name: str, password: str = "", **dates: datetime) -> tuple[Path, Path]:
+        """A new certificate for this host under a name, and its key, which may have a password. ``dates`` are
+        ``not_before`` and ``not_after``."""
+        made = self._authority.issue_cert("localhost", "127.0.0.1", "127.0.0.2", "127.0.0.3", common_name=name, **dates)
         certificate, key = self.folder / f"{name}.pem", self.folder / f"{name}.key"
         certificate.write_bytes(b"".join(part.bytes() for part in made.cert_chain_pems))
         data = made.private_key_pem.bytes()

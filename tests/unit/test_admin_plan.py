@@ -90,10 +90,13 @@ def test_too_few_nodes_are_refused(nodes: int, replicas: int) -> None:
         ("aabc", 1, "abc"),
         ("abcd", 1, "abc"),
         ("abcde", 4, "abcde"),
-        ("abc", 0, ""),
+        ("abc", 0, "abc"),
+        ("aab", 0, ""),
     ],
 )
-def test_fewer_than_three_primaries_get_a_voter_on_each_host(hosts: str, replicas: int, voting: str) -> None:
+def test_three_hosts_or_fewer_than_three_primaries_get_a_voter_on_each_host(
+    hosts: str, replicas: int, voting: str
+) -> None:
     assert sorted(voter.host for voter in plan(members_on(*hosts), replicas).voters) == list(voting)
 
 

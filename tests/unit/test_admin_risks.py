@@ -65,7 +65,10 @@ def test_a_host_with_most_votes_is_named_and_the_keeper_goes_on():
     assert said(seen) == [
         "losing the host b stops the cluster: it has 2 of 3 votes (run shardkv-admin voters a:1 --auto)"
     ]
-    assert [(found.kind, found.serious) for found in examine(seen)] == [("host-votes", False)]
+    assert [(found.kind, found.serious) for found in examine(seen)] == [
+        ("uneven-primaries", False),
+        ("host-votes", False),
+    ]
     assert model_of(seen).is_sound
     assert "host a stops" in said(cluster("a1 b2", "b1 c2", "c1 a2", voters="a1 a2 b1"))[0]
     assert "on a third host" in said(cluster("a1 b2", "b1 a2", "a3 b3"))[0]

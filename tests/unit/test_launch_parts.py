@@ -14,9 +14,11 @@ import pytest
 from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
+from shardkv_cli.cluster.newborn import Place, newborn_files
 from shardkv_cli.exits import Failure
 from shardkv_cli.launcher.backoff import Backoff
 from shardkv_cli.launcher.launch import launch, plan_for_folder, prepare
+from shardkv_cli.launcher.node_files import may_hand_over
 from shardkv_cli.launcher.plan import NodeSpec, plan_launch
 from shardkv_cli.launcher.processes import Identity, identify, read_record, write_record
 from shardkv_cli.launcher.remarks import folder_remarks, memory_remarks
@@ -300,3 +302,12 @@ def test_the_launcher_warns_if_its_nodes_may_need_more_memory_than_the_host_has(
     [need] = memory_remarks(plan, 16 * 2**30)
     assert "9,516 MB together" in need  # three times the example of docs/sizing.md
     assert "has only 8,192 MB" in list(memory_remarks(plan, 8 * 2**30))[1]
+
+
+@pytest.mark.parametrize(("hosts", "expected"), [("123", [True, False, False]), ("111", [False] * 3)])
+def test_only_a_primary_with_a_replica_on_another_host_gets_a_turn_to_stop(tmp_path, hosts, expected):
+    assert not may_hand_over(tmp_path)
+    places = [Place(str(number) * 40, f"10.0.0.{host}", 7000 + number) for number, host in enumerate(hosts)]
+    for text, gets_turn in zip(newborn_files(places, 1), expected, strict=True):
+        (tmp_path / "nodes.conf").write_text(text)
+        assert may_hand_over(tmp_path) == gets_turn

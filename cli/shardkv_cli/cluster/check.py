@@ -16,15 +16,19 @@ from ..render import Progress, emit, errors_as_json, node_document, nodes_table,
 from .configuration import Configuration, configurations, differences
 from .definitions import Comparison, compare
 from .findings import Finding as Finding
+from .placement import choose_shard, overlap, spreading_failovers
 from .plan import FEWEST_VOTERS
 from .replica_data import compare_replicas, differing_replicas
-from .risks import is_catching_up, risks, voters_of
+from .risks import electable_shards, is_catching_up, risks, voters_of
 from .single_endpoint import is_endpoint_option
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS, NodeLine, show_ranges, signature, to_ranges
 
 #: A lock of this age, in milliseconds, is reported.
 STUCK_MS = 3000
+#: A certificate that expires within so many days is reported.
+EXPIRY_DAYS = 14
+_DAY = 86400
 
 
 def examine(seen: Survey) -> list[Finding]:
@@ -37,8 +41,11 @@ def examine(seen: Survey) -> list[Finding]:
         *unlinked(seen),
         *not_ready(seen),
         *stuck_transactions(seen),
+        *bad_certificates(seen),
         *missing_modules(seen),
         *shards_without_replicas(seen),
+        *uneven_replicas(seen),
+        *crowded_primaries(seen),
         *too_few_voters(seen),
         *missing_endpoints(seen),
         *(Finding(*risk, serious=False) for risk in risks(seen)),
@@ -141,6 +148,23 @@ def stuck_transactions(seen: Survey) -> Iterator[Finding]:
             yield Finding("transaction", text, (str(node.address),))
 
 
+def bad_certificates(seen: Survey) -> Iterator[Finding]:
+    """Certificates that peers refuse, or that expire soon. Open links hide that until the next restart or failover."""
+    expiring: dict[tuple[str, int], list[str]] = {}
+    for node in seen.nodes:
+        if node.certificate_problem:
+            text = f"the other nodes cannot make new links with {node.address}: {node.certificate_problem}"
+            yield Finding("certificate", text, (str(node.address),))
+            continue
+        for kind, seconds in node.certificates:
+            if seconds < EXPIRY_DAYS * _DAY:
+                expiring.setdefault((kind, max(0, -(-seconds // _DAY))), []).append(str(node.address))
+    for (kind, days), places in expiring.items():
+        when = f"expires within {days} day(s)" if days else "has expired"
+        text = f"{'a CA' if kind == 'ca' else f'the {kind}'} certificate of {', '.join(places)} {when}"
+        yield Finding("certificate-expiry", text, tuple(places), serious=False)
+
+
 def missing_modules(seen: Survey) -> Iterator[Finding]:
     """Nodes that lack a module of other nodes. It is only a warning, since every rolling upgrade passes this state."""
     everywhere = {name for node in seen.nodes for name in node.modules}
@@ -174,6 +198,36 @@ def shards_without_replicas(seen: Survey) -> Iterator[Finding]:
         repair = f"shardkv-admin add-node NEW_HOST:PORT {seen.asked} --replica-of {bare[0]}"
         text = f"primaries without a replica: {', '.join(bare)} (run {repair})"
         yield Finding("no-replica", text, bare, serious=False)
+
+
+def uneven_replicas(seen: Survey) -> Iterator[Finding]:
+    """A shard that has at least two live replicas more than another, with the best replica to move."""
+    shards = seen.live_shards()
+    if not shards or len(richest := max(shards, key=len)) < min(map(len, shards)) + 2:
+        return
+    replica, poorest = min(
+        ((replica, choose_shard(replica, shards)) for replica in richest[1:]),
+        key=lambda move: (overlap(*move), [-count for count in overlap(move[0], richest)]),
+    )
+    places = str(richest[0].address), str(poorest[0].address)
+    text = (
+        f"{places[0]} has {len(richest) - 1} live replicas, and {places[1]} has {len(poorest) - 1} "
+        f"(run shardkv-admin replicate {seen.asked} {replica.address} {places[1]})"
+    )
+    yield Finding("uneven-replicas", text, places, serious=False)
+
+
+def crowded_primaries(seen: Survey) -> Iterator[Finding]:
+    """A host with more than its share of the primaries, if failovers can change that."""
+    shards = electable_shards(seen)
+    if failovers := spreading_failovers(shards):
+        counts = Counter(shard[0].host for shard in shards)
+        host = max((primary.host for _, primary in failovers), key=lambda host: counts[host])
+        text = (
+            f"the host {host} has {counts[host]} of {len(shards)} primaries "
+            f"(run shardkv-admin failover {seen.asked} --spread)"
+        )
+        yield Finding("uneven-primaries", text, tuple(str(old.address) for _, old in failovers), serious=False)
 
 
 def too_few_voters(seen: Survey) -> Iterator[Finding]:
@@ -244,8 +298,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
 
     Checks that every slot has exactly one primary, all nodes are reachable and agree, every replica has caught up and
     has as many keys as its primary, no slot is open, and all shards have the same search definitions and functions.
-    Warns of each host whose loss would stop the cluster or lose data, and of replicas whose options keep them from
-    being elected, with the repair.
+    Warns, with the repair, of each host or zone whose loss would stop writes or lose data, of unevenly spread primaries
+    and replicas, of replicas whose options keep them from being elected, and of certificates that expire soon.
 
     With --data it also compares every value, TTL, consumer group, function and index definition, at the same point of
     the replication stream on each node. Clients can go on writing meanwhile.
@@ -274,6 +328,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
         show(nodes_table(seen.nodes))
         for finding in findings:
             show(f"{'PROBLEM' if finding.serious else 'warning'}: {finding.text}")
+        if (soonest := min((left for node in seen.nodes for _, left in node.certificates), default=0)) > 0:
+            show(f"The first TLS certificate expires in {soonest // _DAY} day(s).")
         if data:
             equal = sum(not (result.differs or result.failure) for result in replicas)
             total = sum(node.line.primary is not None for node in seen.nodes)

@@ -17,9 +17,11 @@ from ..address import Address, address_word, address_words
 from ..client import Client, all_or_first_failure, connect, each
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
-from .forming import examine_one, form, until
+from .forming import NotMet, examine_one, form, until
 from .plan import ClusterPlan, Member, PlanError, plan
+from .preflight import require_compatible
 from .single_endpoint import endpoint_port_option, make_single_endpoint, open_endpoints, single_endpoint_option
+from .survey import read_options, read_view
 from .view import parse_info
 
 
@@ -47,10 +49,10 @@ async def refuse_without_login(members: Sequence[Member], access: Access) -> Non
     async def look(member: Member) -> bool:
         async with connect(member.address, access) as client:
             names = ("requirepass", "masterauth", "cluster-auth-secret", "cluster-auth-secret-accepted")
-            replies = [await client.call("CONFIG", "GET", name) for name in names]
+            options = await read_options(client, *names)
         # Skip the check if the user may not read the options. A release that has the last one logs in by the secret.
-        asked, given, secret, accepted = (r[1] if isinstance(r, list) and len(r) == 2 else None for r in replies)
-        return bool(asked) and given == b"" and not (secret and accepted is not None)
+        asked, given, secret, accepted = map(options.get, names)
+        return bool(asked) and given == "" and not (secret and accepted is not None)
 
     found = all_or_first_failure(await each(members, look))
     mute = [str(member.address) for member, is_mute in zip(members, found, strict=True) if is_mute]
@@ -71,9 +73,27 @@ async def apply(design: ClusterPlan, access: Access, wait: float, progress: Prog
         await form(design, access, wait, progress)
         await until("Replicas in sync", design.replicas, access, wait, progress, copies)
     except Failure as failure:
+        if isinstance(failure, NotMet) and await undo(design, access):
+            raise Failure(f"{failure.message} (the nodes were reset, so the same command can be run again)") from None
         raise Failure(
-            f"{failure.message} (the cluster is only partly created; CLUSTER RESET on every node undoes that)"
+            f"{failure.message} (the cluster is only partly created; CLUSTER RESET HARD on every node undoes that)"
         ) from None
+
+
+async def undo(design: ClusterPlan, access: Access) -> bool:
+    """Reset the nodes of a cluster that could not be formed, and return whether all are on their own again."""
+
+    async def reset(member: Member) -> None:
+        async with connect(member.address, access) as client:
+            await client.ask("CLUSTER", "RESET", "HARD")  # a node that has keys refuses this
+
+    async def is_alone(member: Member) -> bool:
+        async with connect(member.address, access) as client:
+            return all(line.myself and not line.slots for line in await read_view(client))
+
+    await each(design.members[1:], reset)
+    await each(design.members[:1], reset)  # last, because the others try to meet it
+    return all(alone is True for alone in await each(design.members, is_alone))
 
 
 async def copies(client: Client) -> str | None:
@@ -147,14 +167,16 @@ def create_cluster(
 ) -> None:
     """Create a cluster from running, empty nodes.
 
-    Verifies the nodes, shows the planned primaries, slots and replicas (replicas away from their primary's host where
-    possible), asks for confirmation, applies the plan, and waits until every node agrees and every replica has its
-    data. Fewer than three primaries get voters, one on each host, so that they can fail over. A node that holds keys or
-    is part of a cluster already is refused, and nothing is changed.
+    Verifies the nodes, their secrets and TLS settings, shows the planned primaries, slots and replicas (those of a
+    shard on different hosts and in different zones where possible), asks for confirmation, applies the plan, and waits
+    until every node agrees and every replica has its data. A cluster on three or more hosts, or with fewer than three
+    primaries, gets voters. A node that holds keys or is part of a cluster already is refused, and nothing is changed.
+    If the nodes cannot reach each other, they are reset.
     """
     with errors_as_json(as_json, command="create-cluster", result="failed"):
         members = run(lambda: examine(addresses + witnesses, access))
         design = design_for(members[: len(addresses)], replicas, members[len(addresses) :])
+        show(*run(lambda: require_compatible(members, access, replicas=replicas > 0)), err=True)
         if replicas or single_endpoint or endpoint_port:
             run(lambda: refuse_without_login(members, access))
         # With --json stdout is reserved, but the plan must still be shown before the prompt.

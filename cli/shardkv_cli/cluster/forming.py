@@ -15,13 +15,18 @@ from ..client import Client, Refused, all_or_first_failure, connect, each, is_lo
 from ..exits import Failure
 from ..render import Progress
 from .plan import ClusterPlan, Member, Step
+from .preflight import NETWORK_ADVICE
 from .survey import read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
-from .voters import set_voters
+from .voters import knows_voters, set_voters
 
 POLL_SECONDS = 0.1
 #: Seconds after which a node whose MEET has had no effect is met from the other side.
 INVITE_AFTER = 2.0
+
+
+class NotMet(Failure):
+    """The nodes of a new cluster cannot all connect to each other."""
 
 
 async def form(design: ClusterPlan, access: Access, wait: float, progress: Progress) -> None:
@@ -34,11 +39,27 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
     await send("Introductions", design.meetings(), access, progress)
     if access.password:
         await invite(members[0].address, members[1:], access)
-    await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
+    try:
+        await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
+    except Failure as failure:
+        raise NotMet(failure.message) from None
     await send("Replicas attached", design.attachments(), access, progress)
     await until("Nodes that agree", members, access, wait, progress, agrees(design))
     if design.voters:
-        await set_voters([member.address for member in members], [voter.id for voter in design.voters], access)
+        await _give_voters(design, access, wait)
+
+
+async def _give_voters(design: ClusterPlan, access: Access, wait: float) -> None:
+    """A node refuses the first voters until it has heard from every peer, and further nodes may just be joining."""
+    places, deadline = [member.address for member in design.members], trio.current_time() + wait
+    while True:
+        try:
+            return await set_voters(places, [voter.id for voter in design.voters], access, force=design.forces_voters)
+        except Refused as refused:
+            may_pass = "has not answered" in refused.reply.text and all(member.can_vote for member in design.members)
+            if not may_pass or trio.current_time() > deadline:
+                raise
+        await trio.sleep(POLL_SECONDS)
 
 
 async def examine_one(address: Address, access: Access) -> Member:
@@ -56,7 +77,8 @@ async def examine_one(address: Address, access: Access) -> Member:
         own = next((line for line in await read_view(client) if line.myself), None)
         if own is None or not own.is_primary:
             raise Failure(f"{address} is not listed as a primary in CLUSTER NODES")
-        return Member(own.id, Address(client.ip, address.port), own.bus_port or address.port + BUS_OFFSET)
+        bus_port, zone = own.bus_port or address.port + BUS_OFFSET, info.get("availability_zone", "")
+        return Member(own.id, Address(client.ip, address.port), bus_port, zone, await knows_voters(client))
 
 
 async def invite(first: Address, members: Sequence[Member], access: Access) -> None:
@@ -96,16 +118,14 @@ Judge = Callable[[Client], Awaitable[str | None]]
 
 
 def knows_all(design: ClusterPlan) -> Judge:
-    """A node knows every member, and each with its address."""
-    expected = {member.id for member in design.members}
+    """A node knows every member, and has a link to it."""
 
-    def missing(seen: Signature, state: str) -> str | None:
-        known = expected.intersection(line[0] for line in seen)
-        if len(known) == len(expected):
-            return None
-        return f"knows {len(known)} of {len(expected)} nodes; can they reach each other's bus ports?"
+    async def judge(client: Client) -> str | None:
+        linked = {line.id for line in await read_view(client) if line.joined and line.connected}
+        missing = [f"{each.address} (bus port {each.bus_port})" for each in design.members if each.id not in linked]
+        return f"has no link to {', '.join(missing)}: {NETWORK_ADVICE}" if missing else None
 
-    return by_view(missing)
+    return judge
 
 
 def agrees(design: ClusterPlan) -> Judge:

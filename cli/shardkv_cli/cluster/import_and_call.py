@@ -240,7 +240,8 @@ def migrate_all(
         if dry_run:
             finish("import", "planned", as_json, f"Would import {total} key(s) from {server}.", keys=total)
             return
-        confirmed(f"{'Copy' if copy else 'Move'} {total} key(s) of {server} into the cluster?", yes=yes)
+        overwriting = ", overwriting those that exist" if replace else ""
+        confirmed(f"{'Copy' if copy else 'Move'} {total} key(s) of {server} into the cluster{overwriting}?", yes=yes)
         run(lambda: copy_definitions(server, outside, seen, access, replace))
         brought = run(lambda: bring(server, outside, owners, access, total, copy, replace, quiet=as_json))
     finish("import", "done", as_json, f"{brought} key(s) imported.", keys=brought)

@@ -1,8 +1,8 @@
-"""``shardkv-admin add-node``, ``remove-node``, ``failover``, ``replicate``: membership and roles."""
+"""``shardkv-admin add-node``, ``remove-node``, ``replicate``: membership and roles."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
 from typing import Any, Literal
 
@@ -13,7 +13,7 @@ from shardkv.errors import ReplyError
 
 from ..access import Access
 from ..address import Address, address_word
-from ..client import Client, all_or_first_failure, connect, each, is_loading
+from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, show
 from .change_options import (
@@ -30,17 +30,15 @@ from .configuration import configurations
 from .forming import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
+from .placement import choose_shard
 from .plan import FEWEST_VOTERS, Member
+from .preflight import NETWORK_ADVICE, require_compatible
 from .reshard import lines_of
-from .risks import failover_obstacle
 from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_view, survey
-from .view import parse_info
 from .voters import best_voters, change_voters, voters_without
 
 PATIENCE = 60.0
-#: Seconds that ``failover`` waits for a replica to get its link, or to join the in-sync set.
-CATCH_UP_SECONDS = 10.0
 
 
 def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> None:
@@ -96,7 +94,7 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
                 await client.ask(*words)
             return await all_nodes_see(seen, access, member.id)
 
-        await until(f"all nodes know {member.address}", is_known)
+        await until(f"all nodes know {member.address}: {NETWORK_ADVICE}", is_known)
         if primary is not None:
 
             async def knows() -> bool:
@@ -146,21 +144,21 @@ async def wait_until_serving(address: Address, access: Access) -> None:
         show(f"Warning: {failure.message}", err=True)
 
 
-def fewest_replicas(seen: Survey) -> NodeReport:
-    """The primary with slots that has the fewest replicas."""
-    copies = {node.line.id: 0 for node in primaries_of(seen) if node.line.slots}
-    for node in seen.nodes:
-        if node.line.primary in copies:
-            copies[node.line.primary] += 1
-    if not copies:
+def primary_for(member: Member, seen: Survey) -> NodeReport:
+    """The primary that needs this node as a replica most."""
+    if not (shards := seen.live_shards()):
         raise Failure("no primary with slots answers; if one has failed, wait for its failover (nothing was changed)")
-    return min((node for node in primaries_of(seen) if node.line.id in copies), key=lambda n: copies[n.line.id])
+    return choose_shard(member, shards)[0]
 
 
 @click.command("add-node")
 @click.argument("new", type=address_word, metavar="NEW_HOST:PORT")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
-@click.option("--replica", is_flag=True, help="As a replica of the primary with the fewest replicas.")
+@click.option(
+    "--replica",
+    is_flag=True,
+    help="As a replica of the shard with the fewest live copies, if possible on other hosts and in other zones.",
+)
 @click.option("--replica-of", "primary", metavar="NODE", help="As a replica of this primary.")
 @changing_options
 def add_node(
@@ -176,10 +174,15 @@ def add_node(
     """Add a running, empty node to the cluster of HOST:PORT: as a primary without slots, or as a replica."""
     with errors_as_json(as_json, command="add-node", result="failed"):
         seen = run(lambda: look(address, access, sound=False))
-        head = find(seen, primary) if primary else fewest_replicas(seen) if replica else None
+        head = find(seen, primary) if primary else None
         if head is not None and not head.line.is_primary:
             raise not_a_primary(seen, head)
         member = run(lambda: examine_one(new, access))
+        if head is None and replica:
+            head = primary_for(member, seen)
+        contacts = [node for node in (head, *seen.nodes) if node is not None and node.failure is None][:1]
+        both = [*(Member(node.line.id, node.address, node.line.bus_port) for node in contacts), member]
+        show(*run(lambda: require_compatible(both, access, replicas=head is not None)), err=True)
         role = f"replica of {head.address}" if head is not None else "primary without slots"
         line = f"{new} as {role}"
         if dry_run:
@@ -198,16 +201,60 @@ def add_node(
 # remove-node --------------------------------------------------------------------------------------------------------
 
 
-async def remove_from_cluster(seen: Survey, leaving: NodeReport, access: Access) -> None:
-    """Make all nodes forget a node that has no slots, pass on its vote and its replicas, and reset it."""
+def reassign_replicas(seen: Survey, leaving: NodeReport) -> list[tuple[NodeReport, NodeReport]]:
+    """Each running replica of a node that leaves, with the primary that it gets instead."""
+    shards = [shard for shard in seen.live_shards() if shard[0].line.id != leaving.line.id]
+    pairs = []
+    for node in seen.nodes:
+        if shards and node.line.primary == leaving.line.id and node.failure is None:
+            shard = choose_shard(node, shards)
+            shard.append(node)
+            pairs.append((node, shard[0]))
+    return pairs
+
+
+def consequences(seen: Survey, leaving: NodeReport) -> Iterator[str]:
+    """What becomes of each node that a removal affects."""
+    fate = "Do not start it again with its files." if leaving.failure else "It keeps running, without any keys."
+    yield f"{leaving.address} leaves the cluster. {fate}"
+    for primary, *replicas in seen.live_shards():
+        if primary.line.id == leaving.line.primary:
+            yield f"{primary.address} is left with {sum(node is not leaving for node in replicas)} live replica(s)."
+    for replica, primary in reassign_replicas(seen, leaving):
+        yield f"{replica.address} becomes a replica of {primary.address} and copies its data."
     if leaving.votes:
-        await change_voters(seen, voters_without(seen, leaving), access)
+        yield f"The voters will be {', '.join(str(node.address) for node in voters_without(seen, leaving))}."
+
+
+async def move_replicas(pairs: Sequence[tuple[NodeReport, NodeReport]], access: Access) -> None:
+    """Give each replica its primary. Raises Failure."""
+
+    async def follows(replica: NodeReport, primary: NodeReport) -> bool:
+        async with connect(replica.address, access) as client:
+            try:
+                if not any(line.myself and line.primary == primary.line.id for line in await read_view(client)):
+                    await client.ask("CLUSTER", "REPLICATE", primary.line.id)
+            except Refused as refused:
+                if is_loading(refused.reply):
+                    return False
+                raise
+        return True
+
+    for replica, primary in pairs:
+        await until(f"{replica.address} is no longer loading", partial(follows, replica, primary))
+
+
+async def remove_from_cluster(
+    seen: Survey, leaving: NodeReport, access: Access, planned_in: Survey | None = None
+) -> None:
+    """Make all nodes forget a node that has no slots, pass on its vote and its replicas, and reset it.
+
+    ``planned_in`` is the cluster before the node's slots moved, after which its replicas follow the last slot's owner.
+    """
+    if leaving.votes:
+        await change_voters(seen, voters_without(planned_in or seen, leaving), access)
+    await move_replicas(reassign_replicas(planned_in or seen, leaving), access)
     others = [node for node in seen.nodes if node.line.id != leaving.line.id and node.failure is None]
-    heads = [node for node in others if node.line.is_primary and node.line.slots]
-    for replica in (node for node in others if node.line.primary == leaving.line.id):
-        if heads:
-            async with connect(replica.address, access) as client:
-                await client.ask("CLUSTER", "REPLICATE", heads[0].line.id)
 
     async def forget(node: NodeReport) -> None:
         async with connect(node.address, access) as client:
@@ -260,9 +307,11 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
         if moves and leaving.failure is not None:
             raise Failure(f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed)")
         if not as_json or not (yes or dry_run):
-            print_lines(as_json, f"{leaving.address} leaves the cluster.", *lines_of(moves))
+            print_lines(as_json, *consequences(seen, leaving), *lines_of(moves))
+        pairs = reassign_replicas(seen, leaving)
+        facts = {"slots": len(moves), "replicas": {str(one.address): str(head.address) for one, head in pairs}}
         if dry_run:
-            finish("remove-node", "planned", as_json, "Nothing was changed (--dry-run).", slots=len(moves))
+            finish("remove-node", "planned", as_json, "Nothing was changed (--dry-run).", **facts)
             return
         confirmed(f"Remove {leaving.address}?", yes=yes)
 
@@ -271,54 +320,17 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
                 with Progress(quiet=as_json) as progress:
                     async with Mover(seen.nodes, access) as mover:
                         await mover.carry_out(moves, progress)
-            await remove_from_cluster(await survey(address, access), leaving, access)
+            await remove_from_cluster(await survey(address, access), leaving, access, planned_in=seen)
 
         with if_unfinished(
             f"it is removed in part: run the same command again at a node that still lists it, or if none does, "
             f"stop {leaving.address} and empty its directory"
         ):
             run(go)
-    finish("remove-node", "done", as_json, f"{leaving.address} has left; {len(moves)} slot(s) moved.", slots=len(moves))
+    finish("remove-node", "done", as_json, f"{leaving.address} has left; {len(moves)} slot(s) moved.", **facts)
 
 
-# failover and replicate ---------------------------------------------------------------------------------------------
-
-
-async def best_replica(seen: Survey, primary: NodeReport, access: Access) -> NodeReport:
-    """The reachable replica of a primary that can take over, with the highest offset. Raises Failure if there is
-    none."""
-    found: list[tuple[bool, int, NodeReport]] = []
-    for node in seen.nodes:
-        if node.line.primary == primary.line.id and node.failure is None:
-            async with connect(node.address, access) as client:
-                info = parse_info(await client.text("INFO", "replication"))
-            able = failover_obstacle(seen, node, force=True) is None
-            found.append((able, int(info.get("slave_repl_offset", "0")), node))
-    if not found:
-        raise Failure(f"{primary.address} has no replica that can be reached (nothing was changed)")
-    return max(found, key=lambda entry: (*entry[:2], entry[2].line.id))[2]
-
-
-async def require_electable(seen: Survey, replica: NodeReport, access: Access, *, force: bool) -> None:
-    """Raises Failure if a failover to this replica would only pause the writes and time out."""
-    deadline = trio.current_time() + CATCH_UP_SECONDS
-    while (obstacle := failover_obstacle(seen, replica, force=force)) is not None:
-        if not obstacle.passing or trio.current_time() > deadline:
-            raise Failure(f"{replica.address} cannot take over: {obstacle.text} (nothing was changed)")
-        await trio.sleep(POLL_SECONDS)
-        seen = await survey(seen.asked, access)
-        replica = find(seen, replica.line.id)
-
-
-async def promote_replica(successor: NodeReport, access: Access, *words: str) -> None:
-    """Have a replica take its primary's place; ``words`` as for CLUSTER FAILOVER. Raises Failure."""
-    async with connect(successor.address, access) as client:
-        await client.ask("CLUSTER", "FAILOVER", *words)
-
-        async def is_primary() -> bool:
-            return any(line.myself and line.is_primary for line in await read_view(client))
-
-        await until(f"{successor.address} is a primary (its log says why it is not)", is_primary)
+# replicate ----------------------------------------------------------------------------------------------------------
 
 
 async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access: Access) -> None:
@@ -326,46 +338,6 @@ async def attach(seen: Survey, replica: NodeReport, primary: NodeReport, access:
     async with connect(replica.address, access) as client:
         await client.ask("CLUSTER", "REPLICATE", primary.line.id)
     await until("all nodes see the change", lambda: all_nodes_see(seen, access, replica.line.id, primary.line.id))
-
-
-@click.command("failover")
-@click.argument("address", type=address_word, metavar="HOST:PORT")
-@click.argument("node", metavar="NODE", required=False)
-@click.option("--force", is_flag=True, help="Do not coordinate with the primary, which may be down.")
-@click.option("--takeover", is_flag=True, help="Also skip the election.")
-@changing_options
-def failover(
-    address: Address,
-    node: str | None,
-    force: bool,
-    takeover: bool,
-    yes: bool,
-    dry_run: bool,
-    access: Access,
-    as_json: bool,
-) -> None:
-    """Promote a replica in place of its primary, without losing a write.
-
-    NODE is the replica, or the primary whose best replica is to take over; the node at HOST:PORT if left out. A
-    replica that could not be elected is refused with the reason, before any write is paused.
-    """
-    with errors_as_json(as_json, command="failover", result="failed"):
-        seen = run(lambda: look(address, access, sound=False))
-        named = find(seen, node or str(address))
-        successor = run(lambda: best_replica(seen, named, access)) if named.line.is_primary else named
-        old = next((head for head in seen.nodes if head.line.id == successor.line.primary), None)
-        line = f"{successor.address} takes the place of {old.address if old is not None else 'its primary'}"
-        if not takeover:
-            run(lambda: require_electable(seen, successor, access, force=force))
-        if dry_run:
-            finish("failover", "planned", as_json, f"Planned: {line}.", node=successor.line.id)
-            return
-        confirmed(f"{line}: continue?", yes=yes)
-
-        words = ["TAKEOVER"] if takeover else ["FORCE"] if force else []
-        with if_unfinished("a failover happens whole or not at all: status shows which node is the primary"):
-            run(lambda: promote_replica(successor, access, *words))
-    finish("failover", "done", as_json, f"Done: {line}.", node=successor.line.id)
 
 
 @click.command("replicate")

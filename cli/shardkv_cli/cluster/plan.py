@@ -7,9 +7,9 @@ Rules, in this order:
 
 1. Every slot belongs to exactly one primary, in one range, and the ranges' sizes differ by at most one.
 2. A replica is not placed on the host of its primary, whenever the hosts allow that at all.
-3. Primaries are spread over the hosts, and so are the replicas of one primary.
+3. Primaries are spread over the hosts and zones, and so are the nodes of one shard (``placement.py``).
 4. Otherwise the order in which the nodes were named is kept.
-5. With fewer than three primaries, or with witnesses, one node of each host votes.
+5. On three or more hosts, with fewer than three primaries, or with witnesses, one node of each host votes.
 
 Rule 2 for M primaries with R replicas each: a host with ``c`` nodes, ``p`` of them primaries, needs its ``c - p``
 replicas to find places with the ``M - p`` primaries elsewhere, so ``(M - p) * R >= c - p``. That gives the most
@@ -26,7 +26,10 @@ from dataclasses import dataclass
 from itertools import chain, zip_longest
 from typing import TypeVar
 
+from shardkv.cluster.voters.records import VOTERS_MAX
+
 from ..address import Address
+from .placement import N, choose_apart, overlap
 from .view import BUS_OFFSET, SLOTS
 
 #: So many primaries fail over by their own votes. Fewer need a voter list.
@@ -48,6 +51,8 @@ class Member:
     id: str
     address: Address
     bus_port: int
+    zone: str = ""
+    can_vote: bool = True  #: it can have a voter list, which Redis and releases before 0.5.0 cannot
 
     @property
     def host(self) -> str:
@@ -105,9 +110,18 @@ class ClusterPlan:
     @property
     def voters(self) -> tuple[Member, ...]:
         """None if the primaries vote."""
-        if len(self.members) < FEWEST_VOTERS or (len(self.primaries) >= FEWEST_PRIMARIES and not self.witnesses):
+        members = self.members
+        needed = len(self.primaries) < FEWEST_PRIMARIES or bool(self.witnesses)
+        # Failovers can gather the primaries on one host, which would then have most of the votes.
+        useful = len({member.host for member in members}) >= FEWEST_VOTERS and all(m.can_vote for m in members)
+        if len(members) < FEWEST_VOTERS or not (needed or useful):
             return ()
-        return tuple(choose_voters(list(dict.fromkeys(self.witnesses + self.members)), lambda member: member.host))
+        return tuple(choose_voters(list(dict.fromkeys(self.witnesses + members))))
+
+    @property
+    def forces_voters(self) -> bool:
+        """Whether the primaries are too many to elect the voters. A new cluster has no earlier decision to protect."""
+        return len(self.primaries) > VOTERS_MAX
 
     @property
     def conflicts(self) -> tuple[tuple[Member, Member], ...]:
@@ -146,7 +160,8 @@ class ClusterPlan:
     @property
     def steps(self) -> tuple[Step, ...]:
         """All commands, in the order in which they are sent."""
-        voting = Step(self.members[0], ("CLUSTER", "SETVOTERS", *(voter.id for voter in self.voters)))
+        force = ("FORCE",) if self.forces_voters else ()
+        voting = Step(self.members[0], ("CLUSTER", "SETVOTERS", *force, *(voter.id for voter in self.voters)))
         return self.claims() + self.meetings() + self.attachments() + ((voting,) if self.voters else ())
 
 
@@ -158,10 +173,15 @@ def by_turns(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
     return [node for node in chain.from_iterable(zip_longest(*by_host.values())) if node is not None]
 
 
-def choose_voters(nodes: Sequence[T], host_of: Callable[[T], str]) -> list[T]:
+def choose_voters(nodes: Sequence[N]) -> list[N]:
     """An odd number of the nodes, the earlier ones first: one of each host, or with fewer than three hosts, three."""
-    count = min(max(len(set(map(host_of, nodes))), FEWEST_VOTERS), MOST_VOTERS, len(nodes))
-    return by_turns(nodes, host_of)[: count if count % 2 else count - 1]
+    count = min(max(len({node.host for node in nodes}), FEWEST_VOTERS), MOST_VOTERS, len(nodes))
+    voters = choose_apart(nodes, count if count % 2 else count - 1)
+    if len({node.zone for node in nodes}) >= FEWEST_VOTERS and any(
+        overlap(voter, voters).zone >= len(voters) // 2 for voter in voters
+    ):
+        return voters[:FEWEST_VOTERS]  # one zone would have most of five votes
+    return voters
 
 
 def plan(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:
@@ -216,6 +236,7 @@ def choose_primaries(members: Sequence[Member], count: int, replicas: int) -> tu
     waiting: dict[str, deque[Member]] = {}
     for member in members:
         waiting.setdefault(member.host, deque()).append(member)
+    waiting = dict(by_turns(list(waiting.items()), lambda entry: entry[1][0].zone))
     allowed = {host: most_primaries(len(queue), count, replicas) for host, queue in waiting.items()}
     chosen: list[Member] = []
     taken: Counter[str] = Counter()
@@ -267,17 +288,20 @@ def load(host: str, pending: Counter[str], free: Counter[str]) -> int:
 
 
 def spread_siblings(primaries: Sequence[Member], copies: list[list[Member]]) -> None:
-    """Exchanges replicas between primaries while that puts fewer of one primary's nodes on one host (rules 2 and 3)."""
+    """Exchanges replicas between primaries while that makes the nodes of their shards overlap less (rules 2 and 3)."""
 
     def cost(index: int) -> int:
-        hosts = Counter(member.host for member in copies[index])
-        own = hosts[primaries[index].host]
-        return own * 1000 + sum(number - 1 for number in hosts.values())
+        shard = [primaries[index], *copies[index]]
+        shared = [overlap(member, shard) for member in shard]
+        return shared[0].host * 10**8 + sum(each.host * 10**4 + each.zone for each in shared)
 
+    # If all nodes share a zone, no exchange lowers that part of the cost.
+    zones = {member.zone for member in chain(primaries, *copies)}
+    least = [len(each) * (len(each) + 1) if len(zones) == 1 and all(zones) else 0 for each in copies]
     improved = len({member.host for replicas in copies for member in replicas}) > 1
     while improved:
         improved = False
-        crowded = [index for index in range(len(copies)) if cost(index)]
+        crowded = [index for index in range(len(copies)) if cost(index) > least[index]]
         for here in crowded:
             if improve(here, copies, cost):
                 improved = True

@@ -189,7 +189,8 @@ def load_backup(
             finish("restore", "planned", as_json, "Nothing was changed (--dry-run).", keys=keys)
             return
         functions = f" and {len(libraries)} function library(s)" if libraries else ""
-        confirmed(f"Restore {keys} key(s){functions}?", yes=yes)
+        overwriting = ", overwriting those that exist" if replace else ""
+        confirmed(f"Restore {keys} key(s){functions}{overwriting}?", yes=yes)
         loaded = run(lambda: load_functions(seen, libraries, replace, access))
         run(lambda: define(seen, definitions, access))
         with if_unfinished("the backup is restored in part: to finish, repeat the command"):

@@ -19,7 +19,7 @@ from .members import finish
 def resync(address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
     """Give the replica at HOST:PORT a full sync, for example because check has found that its data differ.
 
-    The replica cannot take over until the sync has finished, which status shows.
+    Whatever only the replica has is lost. It cannot take over until the sync has finished, which status shows.
     """
 
     async def order() -> None:
@@ -34,6 +34,6 @@ def resync(address: Address, yes: bool, dry_run: bool, access: Access, as_json: 
         if dry_run:
             finish("resync", "planned", as_json, f"Planned: {line}.", node=replica.line.id)
             return
-        confirmed(f"{line}: continue?", yes=yes)
+        confirmed(f"{line}, and loses whatever only it has: continue?", yes=yes)
         run(order)
     finish("resync", "started", as_json, f"Started: {line}.", node=replica.line.id)

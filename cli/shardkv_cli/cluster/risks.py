@@ -1,7 +1,7 @@
 """Which single failure would stop a cluster or lose its data, and which failover cannot succeed. No I/O.
 
-As for the keeper, a node's failure domain is its host, which is its IP address. The nodes of a cluster on one host fail
-together whatever their roles, so nothing is said about that host.
+A failure takes one host or one zone (``placement.py``). If all nodes are on one host or in one zone, they fail together
+whatever their roles, so nothing is said about it.
 """
 
 from __future__ import annotations
@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
+from .placement import overlap
 from .plan import FEWEST_VOTERS
 from .survey import NodeReport, Survey
 from .voters import best_voters
 
-KINDS: Final = frozenset({"ineligible", "host-votes", "host-nodes", "host-shard"})
+KINDS: Final = frozenset({"ineligible", "host-votes", "host-nodes", "host-shard", "host-replicas"})
 _ADD: Final = "shardkv-admin add-node NEW_HOST:PORT"
 
 
@@ -32,30 +33,52 @@ class Obstacle(NamedTuple):
     passing: bool = False
 
 
+class _Domain(NamedTuple):
+    """A host or a zone, with the ids of the nodes that are lost with it."""
+
+    kind: str
+    name: str
+    ids: frozenset[str]
+
+    def __str__(self) -> str:
+        return f"the {self.kind} {self.name}"
+
+    @property
+    def preposition(self) -> str:
+        return "on" if self.kind == "host" else "in"
+
+    def among(self, nodes: Sequence[NodeReport]) -> list[NodeReport]:
+        return [node for node in nodes if node.line.id in self.ids]
+
+    def has_half_of(self, nodes: Sequence[NodeReport]) -> bool:
+        return 2 * len(self.among(nodes)) >= len(nodes)
+
+
 def risks(seen: Survey) -> Iterator[Risk]:
-    """The replicas that would not be elected, and the hosts that the cluster cannot lose."""
-    owners = [node for node in seen.nodes if node.line.slots and node.failure is None]
-    heirs: dict[str, list[NodeReport]] = {owner.line.id: [] for owner in owners}
-    for owner in owners:
-        for replica in _replicas(seen, owner):
+    """The replicas that would not be elected, and the hosts and zones that the cluster cannot lose."""
+    for owner, *replicas in seen.live_shards():
+        for replica in replicas:
             if reason := _never_elected(replica, owner):
                 text = f"{replica.address} would not replace {owner.address}: {reason}"
                 yield Risk("ineligible", text, _places([replica]))
-            else:
-                heirs[owner.line.id].append(replica)
-    if len({node.host for node in seen.nodes if node.line.joined}) > 1:
-        yield from _crowded_voters(seen)
-        yield from _crowded_nodes(seen)
-        yield from _crowded_shards(seen, owners, heirs)
+    if domains := _domains(seen):
+        yield from _crowded_voters(seen, domains)
+        yield from _crowded_nodes(seen, domains)
+        yield from _crowded_shards(seen, domains)
+        yield from _too_few_replicas(seen, domains)
+
+
+def electable_shards(seen: Survey) -> list[list[NodeReport]]:
+    """Each live primary, followed by the replicas that would stand for election."""
+    return [
+        [owner, *(replica for replica in replicas if not _never_elected(replica, owner))]
+        for owner, *replicas in seen.live_shards()
+    ]
 
 
 def voters_of(seen: Survey) -> list[NodeReport]:
     """The nodes on the voter list, or without one, the primaries with slots."""
     return [node for node in seen.nodes if node.votes] or [node for node in seen.nodes if node.line.slots]
-
-
-def _replicas(seen: Survey, primary: NodeReport) -> list[NodeReport]:
-    return [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
 
 
 def _places(nodes: Sequence[NodeReport]) -> tuple[str, ...]:
@@ -123,45 +146,77 @@ def failover_obstacle(seen: Survey, replica: NodeReport, *, force: bool = False)
     return None if replica.standby and not force else _outside_the_set(replica, primary)
 
 
-# Hosts --------------------------------------------------------------------------------------------------------------
+# Hosts and zones ----------------------------------------------------------------------------------------------------
 
 
-def _vital_hosts(electorate: Sequence[NodeReport]) -> dict[str, list[NodeReport]]:
-    """The hosts without which no majority of these nodes is left, with their nodes."""
-    by_host: dict[str, list[NodeReport]] = {}
-    for node in electorate:
-        by_host.setdefault(node.host, []).append(node)
-    return {host: nodes for host, nodes in by_host.items() if 2 * len(nodes) >= len(electorate)}
+def _domains(seen: Survey) -> list[_Domain]:
+    """The hosts and then the zones, without one that has all nodes, and without a zone that is just one host."""
+    members = [node for node in seen.nodes if node.line.joined]
+    groups: dict[tuple[str, str], set[str]] = {}
+    for node in members:
+        groups.setdefault(("host", node.host), set()).add(node.line.id)
+    if len({node.zone for node in members if node.failure is None}) > 1:  # the zone of a silent node is unknown
+        for node in members:
+            groups.setdefault(("zone", node.zone), set()).add(node.line.id)
+    found: dict[frozenset[str], _Domain] = {}
+    for (kind, name), ids in groups.items():
+        if name and len(ids) < len(members):
+            found.setdefault(frozenset(ids), _Domain(kind, name, frozenset(ids)))
+    return list(found.values())
 
 
-def _crowded_voters(seen: Survey) -> Iterator[Risk]:
+def _crowded_voters(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
     voters = voters_of(seen)
     if len(voters) < FEWEST_VOTERS or not any(node.line.primary for node in seen.nodes):
         return  # no failover is possible on any hosts, which other findings say
-    repair = f"run shardkv-admin voters {seen.asked} --auto"
-    if len({node.host for node in seen.nodes if node.line.joined}) < FEWEST_VOTERS:
-        repair = f"add a node on a third host with {_ADD} {seen.asked}, and then {repair}"
-    elif _vital_hosts(best_voters(seen)):
-        repair = f"start the nodes that are down, and then {repair}"
-    for host, nodes in _vital_hosts(voters).items():
-        text = f"losing the host {host} stops the cluster: it has {len(nodes)} of {len(voters)} votes ({repair})"
+    for domain in (domain for domain in domains if domain.has_half_of(voters)):
+        repair = f"run shardkv-admin voters {seen.asked} --auto"
+        if len({getattr(node, domain.kind) for node in seen.nodes if node.line.joined}) < FEWEST_VOTERS:
+            repair = (
+                f"add a node {domain.preposition} a third {domain.kind} with {_ADD} {seen.asked}, and then {repair}"
+            )
+        elif any(other.has_half_of(best_voters(seen)) for other in domains if other.kind == domain.kind):
+            repair = f"start the nodes that are down, and then {repair}"
+        nodes = domain.among(voters)
+        text = f"losing {domain} stops the cluster: it has {len(nodes)} of {len(voters)} votes ({repair})"
         yield Risk("host-votes", text, _places(nodes))
 
 
-def _crowded_nodes(seen: Survey) -> Iterator[Risk]:
+def _crowded_nodes(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
     """Quorum durability needs a majority of all nodes, voters or not."""
     members = [node for node in seen.nodes if node.line.joined]
     if any(node.quorum and node.line.slots for node in members):
-        for host, nodes in _vital_hosts(members).items():
+        for domain in (domain for domain in domains if 2 * len(domain.ids) >= len(members)):
+            nodes = domain.among(members)
             text = (
-                f"losing the host {host} stops the cluster: it has {len(nodes)} of {len(members)} nodes, and "
-                f"durability quorum needs most of them (add {2 * len(nodes) + 1 - len(members)} on other hosts with "
-                f"{_ADD} {seen.asked})"
+                f"losing {domain} stops the cluster: it has {len(nodes)} of {len(members)} nodes, and durability "
+                f"quorum needs most of them (add {2 * len(nodes) + 1 - len(members)} {domain.preposition} other "
+                f"{domain.kind}s with {_ADD} {seen.asked})"
             )
             yield Risk("host-nodes", text, _places(nodes))
 
 
-def _crowded_shards(seen: Survey, owners: Sequence[NodeReport], heirs: dict[str, list[NodeReport]]) -> Iterator[Risk]:
+def _too_few_replicas(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
+    """The shards that would survive a failure, but with fewer replicas than ``min-replicas-to-write``."""
+    for shard in seen.live_shards():
+        owner = shard[0]
+        left = {
+            domain: len(shard) - len(lost) - 1
+            for domain in domains
+            if owner.min_replicas and (lost := domain.among(shard))
+        }
+        if vital := [str(domain) for domain, replicas in left.items() if 0 <= replicas < owner.min_replicas]:
+            text = (
+                f"losing {' or '.join(vital)} stops the writes of {owner.address}'s shard, because "
+                f"min-replicas-to-write is {owner.min_replicas} (lower that, or add a replica elsewhere with {_ADD} "
+                f"{seen.asked} --replica-of {owner.address})"
+            )
+            yield Risk("host-replicas", text, _places(shard))
+
+
+def _crowded_shards(seen: Survey, domains: Sequence[_Domain]) -> Iterator[Risk]:
+    shards = electable_shards(seen)
+    owners = [shard[0] for shard in shards]
     if owners and not any(node.line.primary for node in seen.nodes):
         text = (
             "losing a host loses the data of its primaries: none has a replica "
@@ -169,25 +224,30 @@ def _crowded_shards(seen: Survey, owners: Sequence[NodeReport], heirs: dict[str,
         )
         yield Risk("host-shard", text, _places(owners))
     used: set[str] = set()
-    for owner in owners:
-        copies = [owner, *heirs[owner.line.id]]
-        if len(copies) > 1 and all(node.host == owner.host for node in copies):
+    for copies in (shard for shard in shards if len(shard) > 1):
+        ids = {node.line.id for node in copies}
+        if domain := next((domain for domain in domains if ids <= domain.ids), None):
             text = (
-                f"losing the host {owner.host} takes {owner.address} and every replica that could replace it: "
-                f"{', '.join(_places(copies[1:]))} ({_separation(seen, copies, owners, used)})"
+                f"losing {domain} takes {copies[0].address} and every replica that could replace it: "
+                f"{', '.join(_places(copies[1:]))} ({_separation(seen, domain, copies, owners, used)})"
             )
             yield Risk("host-shard", text, _places(copies))
 
 
-def _separation(seen: Survey, copies: Sequence[NodeReport], owners: Sequence[NodeReport], used: set[str]) -> str:
-    """How a shard gets a copy on another host: a spare, an exchange of replicas, or a new node. ``used`` collects the
+def _separation(
+    seen: Survey, domain: _Domain, copies: Sequence[NodeReport], owners: Sequence[NodeReport], used: set[str]
+) -> str:
+    """How a shard gets a copy outside a domain: a spare, an exchange of replicas, or a new node. ``used`` collects the
     ids of the nodes that earlier advice has given a role."""
     owner, own = copies[0], copies[-1]
     if own.line.id in used:
         return "the exchange of replicas above repairs this too"
     replicate = f"shardkv-admin replicate {seen.asked}"
-    elsewhere = {node.line.id: node for node in owners if node.host != owner.host}
-    free = [node for node in seen.nodes if node.host != owner.host and not node.failure and node.line.id not in used]
+    elsewhere = {node.line.id: node for node in owners if node.line.id not in domain.ids}
+    free = [
+        node for node in seen.nodes if node.line.id not in domain.ids and not node.failure and node.line.id not in used
+    ]
+    free.sort(key=lambda node: overlap(node, copies))
     for node in free:
         if node.line.is_primary and not node.line.slots and not node.votes:
             used.add(node.line.id)
@@ -197,4 +257,4 @@ def _separation(seen: Survey, copies: Sequence[NodeReport], owners: Sequence[Nod
         if other is not None and not _never_elected(node, other):
             used.update((node.line.id, own.line.id))
             return f"run {replicate} {node.address} {owner.address}, and then {replicate} {own.address} {other.address}"
-    return f"on another host, run {_ADD} {seen.asked} --replica-of {owner.address}"
+    return f"{domain.preposition} another {domain.kind}, run {_ADD} {seen.asked} --replica-of {owner.address}"

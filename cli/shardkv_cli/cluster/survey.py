@@ -12,6 +12,8 @@ from ..client import Client, Unreachable, connect, each
 from ..exits import Failure
 from .view import NodeLine, keys_in, parse_info, parse_nodes
 
+_EXPIRY = re.compile(r"^tls_(\w+)_cert_expires_in_seconds:(-?[1-9]\d*)", re.MULTILINE)  # Valkey has 0 for none
+
 
 @dataclass(frozen=True, slots=True)
 class NodeReport:
@@ -49,6 +51,15 @@ class NodeReport:
     phase: str = ""
     not_ready: str = ""  #: why it does not answer as its role requires; earlier releases do not say
     standby: bool = False
+    zone: str = ""  #: its ``availability-zone``
+    min_replicas: int = 0  #: its ``min-replicas-to-write``, if that is in force
+    certificates: tuple[tuple[str, int], ...] = ()  #: for "server", "client" and "ca", the seconds until it expires
+    certificate_problem: str = ""  #: why its peers would refuse its certificate
+
+    @property
+    def is_live(self) -> bool:
+        """Whether the node answers, and its peers do not count it as failed."""
+        return self.failure is None and "fail" not in self.line.flags
 
     def is_in_sync_with(self, primary: NodeReport) -> bool:
         """Whether this replica is in its primary's in-sync set. A primary waits for it a moment before it joins."""
@@ -89,6 +100,14 @@ class Survey:
 
     asked: Address
     nodes: tuple[NodeReport, ...]
+
+    def live_shards(self) -> list[list[NodeReport]]:
+        """Each live primary that has slots, followed by its live replicas."""
+        shards = {node.line.id: [node] for node in self.nodes if node.line.slots and node.is_live}
+        for node in self.nodes:
+            if node.line.primary in shards and node.is_live:
+                shards[node.line.primary].append(node)
+        return list(shards.values())
 
 
 async def survey(address: Address, access: Access) -> Survey:
@@ -141,6 +160,10 @@ async def survey(address: Address, access: Access) -> Survey:
                     standby=facts.get("durability_standby") == "1",
                     phase=facts.get("shardkv_phase", ""),
                     not_ready=facts.get("shardkv_not_ready", ""),
+                    zone=facts.get("availability_zone", ""),
+                    min_replicas=await _min_replicas(client) if "min_slaves_good_slaves" in facts else 0,
+                    certificates=tuple((kind, int(seconds)) for kind, seconds in _EXPIRY.findall(text)),
+                    certificate_problem=facts.get("tls_cert_problem", ""),
                 )
         except Failure as failure:
             return NodeReport(line, place, failure=failure.message)
@@ -149,6 +172,20 @@ async def survey(address: Address, access: Access) -> Survey:
     # Drop flags that depend on which node was queried, to keep the output stable.
     bare = [replace(r, line=replace(r.line, flags=tuple(f for f in r.line.flags if f != "myself"))) for r in reports]
     return Survey(address, tuple(replace(node, votes=node.line.id in voters) for node in in_order(bare)))
+
+
+async def read_options(client: Client, *names: str) -> dict[str, str]:
+    """Those of these options that a node has, and that this user may read."""
+    replies = await client.many([("CONFIG", "GET", name) for name in names])
+    return {
+        name: reply[1].decode("utf-8", "surrogateescape")
+        for name, reply in zip(names, replies, strict=True)
+        if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], bytes)
+    }
+
+
+async def _min_replicas(client: Client) -> int:
+    return int((await read_options(client, "min-replicas-to-write")).get("min-replicas-to-write", "0"))
 
 
 def version_in(facts: Mapping[str, str]) -> str | None:

@@ -8,14 +8,21 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import connect, each
+from ..client import Client, connect, each
 from ..exits import Failure
+from .placement import overlap
 from .plan import FEWEST_VOTERS, choose_voters
 from .survey import NodeReport, Survey, read_voters
 
 #: Seconds for each voter that joins or leaves. While a node is down, such a step takes a node timeout.
 STEP_SECONDS = 60.0
 _POLL_SECONDS = 0.05
+
+
+async def knows_voters(client: Client) -> bool:
+    """Whether a node can have a voter list."""
+    reply = await client.call("COMMAND", "INFO", "cluster|setvoters")
+    return isinstance(reply, list) and any(reply)
 
 
 async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Access, *, force: bool = False) -> None:
@@ -47,15 +54,14 @@ def running(seen: Survey) -> list[NodeReport]:
 
 def best_voters(seen: Survey) -> list[NodeReport]:
     """One running node of each host, with as few changes as possible."""
-    return choose_voters(running(seen), lambda node: node.host)
+    return choose_voters(running(seen))
 
 
 def voters_without(seen: Survey, leaving: NodeReport) -> list[NodeReport]:
-    """The voters after one has left. Another node gets its vote, if possible on a host that has none."""
+    """The voters after one has left. Another node gets its vote, if possible on a host and in a zone without one."""
     kept = [node for node in seen.nodes if node.votes and node.line.id != leaving.line.id]
-    hosts = {node.host for node in kept}
     others = [node for node in running(seen) if not node.votes]
-    kept += sorted(others, key=lambda node: node.host in hosts)[:1]
+    kept += sorted(others, key=lambda node: overlap(node, kept))[:1]
     if len(kept) < FEWEST_VOTERS:  # two voters would stop when either fails
         return sorted(kept, key=lambda node: (node.failure is not None, not node.line.slots))[:1]
     return kept

@@ -20,7 +20,12 @@ from .voters import best_voters, change_voters
 @click.argument("address", type=address_word, metavar="HOST:PORT")
 @click.argument("nodes", nargs=-1, metavar="[NODE]...")
 @click.option("--auto", is_flag=True, help="Choose one running node of each host: three nodes, or five.")
-@click.option("--force", is_flag=True, help="Do not ask the present voters. Only if most of them are lost for good.")
+@click.option(
+    "--force",
+    is_flag=True,
+    help="Do not ask the present voters. Only if most of them are lost for good: if they still run, "
+    "the cluster can split and lose writes.",
+)
 @changing_options
 def voters(
     address: Address,
@@ -51,7 +56,8 @@ def voters(
         elif dry_run:
             _report("planned", as_json, wanted, "The voters would be")
         else:
-            confirmed(f"Make {_listed(wanted)} the voters?", yes=yes)
+            risk = "If most of the present voters still run, the cluster can split and lose writes. " if force else ""
+            confirmed(f"{risk}Make {_listed(wanted)} the voters?", yes=yes)
             run(lambda: change_voters(seen, wanted, access, force=force))
             _report("done", as_json, wanted, "The voters are now")
 

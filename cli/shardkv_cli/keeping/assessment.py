@@ -12,7 +12,7 @@ from ..cluster.survey import NodeReport, Survey
 from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.
-HARMLESS = frozenset({"no-replica", "no-majority", *KINDS})
+HARMLESS = frozenset({"no-replica", "no-majority", "certificate-expiry", "uneven-replicas", "uneven-primaries", *KINDS})
 
 
 class Silence:
@@ -53,7 +53,7 @@ def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Add
 
 
 def _member(node: NodeReport, gone: bool) -> Member:
-    return Member(node.line.id, node.address, node.line.primary, frozenset(slots_of(node)), gone, node.votes)
+    return Member(node.line.id, node.address, node.line.primary, frozenset(slots_of(node)), gone, node.votes, node.zone)
 
 
 def _doubts(seen: Survey, lost: Collection[str]) -> Iterator[str]:

@@ -9,8 +9,9 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, connect
+from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
-from ..cluster.members import attach, join, promote_replica, remove_from_cluster, reset, until
+from ..cluster.members import attach, join, remove_from_cluster, reset, until
 from ..cluster.moves import Move
 from ..cluster.moving import Mover
 from ..cluster.survey import Survey, read_view

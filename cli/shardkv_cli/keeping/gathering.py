@@ -5,10 +5,12 @@ from __future__ import annotations
 import trio
 
 from ..access import Access
+from ..client import all_or_first_failure, connect, each
 from ..cluster.check import disagreements
 from ..cluster.forming import POLL_SECONDS, form
 from ..cluster.plan import ClusterPlan, Member, arrange, by_turns
-from ..cluster.survey import Survey
+from ..cluster.survey import NodeReport, Survey
+from ..cluster.voters import knows_voters
 from ..exits import Failure
 from ..render import Progress
 from .home import Shape
@@ -37,7 +39,12 @@ async def gather(keeper: Keeper, shape: Shape, patience: float, access: Access) 
             )
         await trio.sleep(POLL_SECONDS)
     in_order = sorted(there, key=lambda node: node.address)
-    members = by_turns([Member(n.line.id, n.address, n.line.bus_port) for n in in_order], lambda member: member.host)
+
+    async def as_member(node: NodeReport) -> Member:
+        async with connect(node.address, access) as client:
+            return Member(node.line.id, node.address, node.line.bus_port, node.zone, await knows_voters(client))
+
+    members = by_turns(all_or_first_failure(await each(in_order, as_member)), lambda member: member.host)
     working, spares = members[: shape.working], tuple(members[shape.working :])
     design = ClusterPlan(arrange(working, shape.shards, shape.replicas), spares=spares, met=True)
     await form(design, access, patience, Progress(quiet=True))

@@ -31,6 +31,7 @@ class Member:
     slots: frozenset[int] = frozenset()
     gone: bool = False
     votes: bool = False
+    zone: str = ""
 
     @property
     def host(self) -> str:

@@ -3,12 +3,12 @@
 The rules, in their order; the first that finds something to do decides:
 
 1. While the cluster is not known to be stable, nothing is done.
-2. A shard with too few replicas gets a spare, preferably on a host that the shard does not use yet.
+2. A shard with too few replicas gets a spare, preferably on a host and in a zone that the shard does not use yet.
 3. A node that is gone for good is forgotten, once all shards have their replicas without it.
 4. No host has two primaries more than another, as long as a replica or a spare can change that.
 5. A shard with replicas beyond the number wanted releases one.
-6. A shard does not have two nodes on one host, as long as a spare exists elsewhere: the spare is attached first, then
-   rule 5 releases a replica.
+6. A shard does not have two nodes on one host or in one zone, as long as a spare exists elsewhere: the spare is
+   attached first, then rule 5 releases a replica.
 7. While there are fewer shards than wanted, and spares for one with its replicas, a spare gets slots.
 8. Slots go from primaries with too much load or memory to those with little.
 
@@ -23,6 +23,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from ..cluster.atomic_moves import GROUP
+from ..cluster.placement import overlap, uneven_primaries
 from .balancing import Shift, first_share, shift
 from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Release, Step
 
@@ -76,11 +77,6 @@ def plan(model: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
     return tuple(steps), Idle("more steps would follow")
 
 
-def _nodes_on_host(host: str, shard: Sequence[Member], but: Member | None = None) -> int:
-    """How many nodes of a shard are on a host."""
-    return sum(member.host == host for member in shard if member is not but)
-
-
 def _shard(model: ClusterModel, owner: Member) -> list[Member]:
     return [owner, *model.replicas_of(owner)]
 
@@ -96,10 +92,10 @@ def _repair(model: ClusterModel, wants: Goal) -> Step | None:
 
 
 def _best(model: ClusterModel, owner: Member, spares: Sequence[Member]) -> Member:
-    """The spare on the host least used by the shard, preferring hosts with more spares."""
+    """The spare that overlaps least with the shard, preferring hosts with more spares."""
     shard = _shard(model, owner)
     hosts = Counter(spare.host for spare in spares)
-    return min(spares, key=lambda spare: (_nodes_on_host(spare.host, shard), -hosts[spare.host], spare.id))
+    return min(spares, key=lambda spare: (overlap(spare, shard), -hosts[spare.host], spare.id))
 
 
 def _forget(model: ClusterModel, wants: Goal) -> Step | None:
@@ -114,20 +110,18 @@ def _forget(model: ClusterModel, wants: Goal) -> Step | None:
 
 
 def _spread_primaries(model: ClusterModel, wants: Goal) -> Step | None:
-    counts = Counter({member.host: 0 for member in model.members if not member.gone})
-    counts.update(owner.host for owner in model.owners)
-    for host in sorted(counts, key=lambda host: (counts[host], host)):
-        crowded = [owner for owner in model.owners if counts[owner.host] >= counts[host] + 2]
-        crowded.sort(key=lambda owner: (-counts[owner.host], owner.id))
-        for owner in crowded:
+    counts = Counter(owner.host for owner in model.owners)
+    shards = [_shard(model, owner) for owner in model.owners]
+    for host, crowded in uneven_primaries(shards, (member.host for member in model.members if not member.gone)):
+        for owner, *replicas in crowded:
             why = f"{owner.host} has {counts[owner.host]} primaries and {host} has {counts[host]}"
-            for replica in model.replicas_of(owner):
+            for replica in replicas:
                 if replica.host == host:
                     return HandOver(replica, owner, why)
-        if crowded and wants.replicas:
+        if wants.replicas:
             for spare in model.spares:
                 if spare.host == host:
-                    return Attach(spare, crowded[0], why)
+                    return Attach(spare, crowded[0][0], why)
     return None
 
 
@@ -137,9 +131,7 @@ def _release_surplus(model: ClusterModel, wants: Goal) -> Step | None:
         # A goal of zero replicas does not remove the last one.
         if len(replicas) > max(wants.replicas, 1):
             shard = _shard(model, owner)
-            worst = max(
-                replicas, key=lambda replica: (_nodes_on_host(replica.host, shard), not replica.votes, replica.id)
-            )
+            worst = max(replicas, key=lambda replica: (overlap(replica, shard), not replica.votes, replica.id))
             return Release(worst, owner, f"{owner.address} has {len(replicas)} replicas, and needs {wants.replicas}")
     return None
 
@@ -151,10 +143,12 @@ def _spread_replicas(model: ClusterModel, wants: Goal) -> Step | None:
         shard = _shard(model, owner)
         if len(shard) - 1 != wants.replicas or not wants.replicas:
             continue
-        worst = max(shard[1:], key=lambda replica: (_nodes_on_host(replica.host, shard), replica.id))
+        worst = max(shard[1:], key=lambda replica: (overlap(replica, shard), replica.id))
         spare = _best(model, owner, model.spares)
-        if _nodes_on_host(spare.host, shard, worst) < _nodes_on_host(worst.host, shard, worst):
-            return Attach(spare, owner, f"several nodes of its shard are on {worst.host}")
+        staying = [member for member in shard if member is not worst]
+        if overlap(spare, staying) < (shared := overlap(worst, staying)):
+            where = f"on {worst.host}" if shared.host else f"in the zone {worst.zone}"
+            return Attach(spare, owner, f"several nodes of its shard are {where}")
     return None
 
 

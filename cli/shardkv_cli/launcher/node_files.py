@@ -25,6 +25,8 @@ from shardkv.config.quoting import quote_if_needed, to_bytes
 from shardkv.config.rewrite import SIGNATURE
 from shardkv.config.texts import read_text
 
+from ..cluster.view import parse_node
+
 NODE_CONF: Final = "node.conf"
 NODES_CONF: Final = "nodes.conf"
 LAUNCH_CONF: Final = "launch.conf"
@@ -98,6 +100,15 @@ def ports_in(folder: Path) -> list[int]:
     """The ports of the nodes that have run in a folder."""
     names = (Path(path).parent.name for path in glob.glob(f"*/{NODES_CONF}", root_dir=folder))
     return sorted(int(name) for name in names if name.isdecimal())
+
+
+def may_hand_over(home: Path) -> bool:
+    """Whether a node's nodes.conf says that it is a primary with a replica on another host."""
+    try:
+        lines = [parse_node(line) for line in _text(home / NODES_CONF).splitlines() if not line.startswith("vars ")]
+    except (OSError, ValueError):
+        return False
+    return any(line.primary == own.id and line.host != own.host for own in lines if own.myself for line in lines)
 
 
 def had_password(folder: Path) -> bool:

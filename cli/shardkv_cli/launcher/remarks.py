@@ -30,8 +30,6 @@ def memory_remarks(plan: LaunchPlan, available: int) -> Iterator[str]:
     """Say how much memory the nodes may need, and warn if that is more than the ``available`` bytes."""
     needed = memory_needed(plan)
     if needed is None:
-        if not plan.local:
-            yield f"Without maxmemory, the nodes may use all {available // _MB:,} MB of this host."
         return
     yield (
         f"The {len(plan.nodes)} node(s) may need {needed // _MB:,} MB together: each twice its maxmemory while it "

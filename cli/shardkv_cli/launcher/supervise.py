@@ -22,6 +22,7 @@ from ..client import connect, is_loading, speaks_tls
 from ..exits import OK, PROBLEM, Failure
 from .backoff import Backoff
 from .board import Board, NodeStatus
+from .node_files import may_hand_over
 from .plan import NodeSpec
 
 LOG = "node.log"
@@ -29,6 +30,9 @@ OUTPUT = "node.out"
 PROBE_SECONDS = 0.1
 PROBE_TIMEOUT = 2.0
 REFRESH_SECONDS = 0.5
+#: How long a stopping primary may take to hand over before the next one begins, and how long all of them together.
+TURN_SECONDS = 2.0
+ALL_TURNS_SECONDS = 20.0
 TAIL_BYTES = 4096
 
 
@@ -58,6 +62,7 @@ class Launcher:
             try:
                 async with trio.open_nursery() as helpers:
                     helpers.start_soon(self._handle_signals, signals)
+                    helpers.start_soon(self._stop_nodes)
                     if self._board.live:
                         helpers.start_soon(self._refresh)
                     async with trio.open_nursery() as keepers:
@@ -90,7 +95,7 @@ class Launcher:
         """Stops the nodes. The reason is reported at exit."""
         if self.failure is None and not self._stop.is_set():
             self.failure = reason
-            self._begin_stop()
+            self._stop.set()
 
     async def _handle_signals(self, signals: AsyncIterator[int]) -> None:
         async for number in signals:
@@ -102,13 +107,26 @@ class Launcher:
                     process.kill()
             else:
                 self._board.say("Stopping the nodes; a second signal kills them.")
-                self._begin_stop()
+                self._stop.set()
 
-    def _begin_stop(self) -> None:
-        """Send SIGTERM, whichever signal the launcher got, because that makes a primary hand over first."""
-        self._stop.set()
-        for process in self._processes.values():
+    async def _stop_nodes(self) -> None:
+        """Once a stop is requested, by whichever signal, send SIGTERM, which makes a primary hand over first.
+
+        Such primaries take turns, because only one election can be won in an epoch, and writes wait for the others.
+        """
+        await self._stop.wait()
+        primaries = []
+        for spec in self._specs:
+            if (process := self._processes.get(spec.probe.port)) is None:
+                continue
+            if may_hand_over(spec.home):
+                primaries.append(process)
+            else:
+                process.terminate()
+        for process in primaries:
             process.terminate()
+            with trio.move_on_after(min(TURN_SECONDS, ALL_TURNS_SECONDS / len(primaries))):
+                await process.wait()
 
     async def _refresh(self) -> None:
         while True:

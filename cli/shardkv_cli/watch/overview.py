@@ -28,6 +28,7 @@ class NodeRates:
     misses: float = 0.0
     lag: int | None = None
     trouble: str = ""
+    in_sync: bool | None = None  #: whether a replica is in the in-sync set; None without ``durability quorum``
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +120,7 @@ def _rates(node: Node, before: Reading | Failure | None, offsets: dict[str, int]
         rate("keyspace_misses"),
         _lag(node, polled, offsets),
         _trouble(node, polled),
+        polled.info["durability_in_sync"] == "1" if "durability_in_sync" in polled.info else None,
     )
 
 
@@ -141,6 +143,8 @@ def _trouble(node: Node, polled: Reading) -> str:
         return "loading"
     if polled.info.get("master_link_status", "up") != "up":
         return "copying" if polled.info.get("master_sync_in_progress") == "1" else "link down"
+    if polled.info.get("durability_in_sync") == "0":
+        return "standby" if polled.info.get("durability_standby") == "1" else "not in sync"
     return ""
 
 

@@ -133,6 +133,7 @@ def body(seen: Overview, wishes: DisplayOptions, room: int, listed: int, width: 
 def shards_table(shards: Sequence[Shard]) -> FittingTable:
     """One row per shard."""
     heads = [shard.primary for shard in shards]
+    in_sync = [in_sync_of(shard) for shard in shards]
     return FittingTable(
         [
             Column("primary", [str(one.node.address) for one in heads]),
@@ -143,6 +144,7 @@ def shards_table(shards: Sequence[Shard]) -> FittingTable:
             Column("clients", [str(one.clients) for one in heads], rank=6, right=True),
             Column("cpu", [f"{100 * one.cpu:.0f}%" for one in heads], rank=5, right=True),
             Column("lag", [lag_of(shard) for shard in shards], rank=2, right=True),
+            *([Column("in sync", in_sync, rank=1, right=True)] if any(in_sync) else []),
             Column("state", [state_of(shard) for shard in shards]),
         ],
         bare=True,
@@ -160,10 +162,20 @@ def lag_of(shard: Shard) -> str:
     return show_bytes(max(lags)) if lags else ""
 
 
+def in_sync_of(shard: Shard) -> str:
+    """How many of its replicas are in the in-sync set, as in ``1/2``. Empty without ``durability quorum``."""
+    states = [replica.in_sync for replica in shard.replicas]
+    return f"{states.count(True)}/{len(states)}" if any(state is not None for state in states) else ""
+
+
 def state_of(shard: Shard) -> str:
-    """What is wrong with its nodes, each by its port; ``ok``."""
+    """What is wrong with its nodes, or ``ok``. A replica on its primary's host is named by its port alone."""
     troubles = [shard.primary.trouble] if shard.primary.trouble else []
-    troubles += [f"{one.node.address.port} {one.trouble}" for one in shard.replicas if one.trouble]
+    for replica in (replica for replica in shard.replicas if replica.trouble):
+        address = replica.node.address
+        troubles.append(
+            f"{address.port if address.host == shard.primary.node.address.host else address} {replica.trouble}"
+        )
     return ", ".join(troubles) or "ok"
 
 
@@ -209,6 +221,7 @@ def node_document(node: NodeRates) -> dict[str, Any]:
         "keys": node.keys,
         "clients": node.clients,
         "lag": node.lag,
+        "in_sync": node.in_sync,
         "state": node.trouble or "ok",
         "error": polled.message if isinstance(polled, Failure) else None,
     }

@@ -10,6 +10,7 @@ from typing import Any, Final, TypeAlias
 
 from shardkv.cluster.nodes import Node, ranges_of
 from shardkv.cluster.peers import Liveness
+from shardkv.cluster.view import ClusterView
 from shardkv.commands.server.info.info import SECTIONS
 from shardkv.engine.engine import Engine
 from shardkv.observation.monitor_line import quoted
@@ -82,12 +83,13 @@ def cluster(engine: Engine, history: History, after: int) -> Iterator[bytes]:
     yield _json(document)[:-1] + b',"nodes":['
     nodes = list(view.nodes.values())
     for start in range(0, len(nodes), NODES):
-        some = b",".join(_json(_node(one, seen.get(one.id, _UNHEARD))) for one in nodes[start : start + NODES])
+        some = b",".join(_json(_node(one, seen.get(one.id, _UNHEARD), view)) for one in nodes[start : start + NODES])
         yield some if start == 0 else b"," + some
     yield b"]}"
 
 
-def _node(node: Node, seen: Liveness) -> dict[str, Any]:
+def _node(node: Node, seen: Liveness, view: ClusterView) -> dict[str, Any]:
+    recorded = view.in_sync.get(node.shard_id)
     return {
         "id": node.id,
         "ip": node.ip,
@@ -100,6 +102,7 @@ def _node(node: Node, seen: Liveness) -> dict[str, Any]:
         "slots": list(ranges_of(node.slots)),
         "keys": seen.keys,
         "connected": seen.connected,
+        "in_sync": recorded.names(node.id) if recorded is not None and recorded.copies else None,
     }
 
 

@@ -95,6 +95,8 @@ class ClusterView {
         element("span", { class: "code", title: node.hostname || node.id }, addressOf(node)),
         node.id === myself ? element("span", { class: "soft" }, " this node") : null,
         fault ? element("span", { class: "bad" }, ` ${fault}`) : null,
+        node.primary && !fault && typeof node.in_sync === "boolean"
+          ? element("span", { class: node.in_sync ? "good" : "soft" }, node.in_sync ? " in sync" : " not in sync") : null,
       ].filter(Boolean);
     };
     const { primary, replicas } = shard, fault = faultOf(primary);
