@@ -183,6 +183,7 @@ faults: servers ## crash tests of file operations, and lost writes compared with
 	$(BIN)/python -m tests.faults
 	$(BIN)/python -m tests.faults.storm
 	$(BIN)/python -m tests.faults.three_hosts
+	$(BIN)/python -m tests.faults.sharded_life
 	$(BIN)/python -m tests.faults.histories
 
 .PHONY: bench

@@ -188,6 +188,10 @@ class Containers(_Spaces):
         for number in range(self._count):
             (_ETC / self._space(number) / "hosts").write_text("\n".join(["127.0.0.1 localhost", *names, ""]))
 
+    def plug(self, number: int, connected: bool) -> None:
+        """Connect a host to the bridge, or drop all its traffic."""
+        _ip("-n", self._between, "link", "set", f"kv{number}", *(("master", "bridge0") if connected else ("nomaster",)))
+
     def within(self, number: int) -> tuple[str, ...]:
         """The command prefix for running on a host."""
         return ("ip", "netns", "exec", self._space(number))

@@ -1,0 +1,190 @@
+"""The three shards on three hosts of docs/operating.md: one launcher on each host, in the production configuration.
+
+The commands are the page's own. Only addresses, ports, paths and passwords are replaced.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final, Self
+
+from shardkv_cli.cluster.view import parse_nodes
+from shardkv_cli.launcher.processes import read_record
+
+from .certificates import Authority
+from .manual import blocks
+from .ports import free_run_of_ports
+from .processes import wait_for
+from .production import configuration
+from .wire import Client
+
+LAUNCH, CREATE = blocks("docs/operating.md", "text", "## Three shards on three hosts")[:2]
+_TLS: Final = shlex.split(re.findall(r"^tls=\((.*)\)$", CREATE, re.MULTILINE)[0])
+_BIN: Final = Path(sys.executable).parent
+
+
+class LaunchedHost:
+    """One host. ``lines`` are added to its configuration file, and ``prefix`` runs a command on it."""
+
+    def __init__(self, cluster: Launched, ip: str, count: int, lines: str, prefix: Sequence[str]) -> None:
+        self.cluster, self.ip, self._lines, self._prefix = cluster, ip, lines, prefix
+        self.nodes = [f"{ip}:{cluster.port + number}" for number in range(count)]
+        self.folder = cluster.folder / ip
+        self.folder.mkdir()
+        self.launcher: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> None:
+        """Write the file with the cluster's current secrets, and run the launcher. Does not wait for the nodes."""
+        cluster, file = self.cluster, self.folder / "node.conf"
+        text = configuration(cluster.folder, cluster.password, cluster.secret)
+        for offset, port in enumerate((7000, 6379, 9121)):
+            text = text.replace(f"port {port}\n", f"port {cluster.port + 3 * offset}\n")
+        file.touch(0o600)
+        file.write_text(text + self._lines)
+        line = re.sub("/etc/shardkv|/var/lib/shardkv", str(self.folder), LAUNCH)
+        words = shlex.split(line.replace("--nodes 3", f"--nodes {len(self.nodes)}"))
+        with (self.folder / "output").open("wb") as output:
+            self.launcher = subprocess.Popen(
+                [*self._prefix, *words], stdout=output, stderr=output, env=cluster.environment
+            )
+
+    @property
+    def output(self) -> str:
+        return (self.folder / "output").read_text()
+
+    def wait_ready(self) -> None:
+        wait_for(lambda: "node(s) answer" in self.output or self.launcher.poll() is not None, 90, "the nodes answer")
+        assert self.launcher.poll() is None, self.output
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
+        self.launcher.send_signal(how)
+        assert self.launcher.wait(60) == 0, self.output
+
+    def kill(self) -> None:
+        if record := read_record(self.folder):
+            record.stop(signal.SIGKILL, 30)
+        if self.launcher is not None:
+            self.launcher.kill()
+            self.launcher.wait()
+
+
+class Launched:
+    """The hosts and the operator's tools. At the end of a ``with`` block all processes are killed."""
+
+    def __init__(self, folder: Path, replicas: int = 2) -> None:
+        self.folder, self.replicas, self.port = folder, replicas, free_run_of_ports(9)
+        self.password, self.secret = "first-password", "first-secret"
+        self.hosts: list[LaunchedHost] = []
+        self._authorities: list[Authority] = []
+        self.trust_new_authority()
+        self.issue_certificates()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for host in self.hosts:
+            host.kill()
+
+    def trust_new_authority(self) -> None:
+        """Add an authority to the file that nodes and clients trust."""
+        (folder := self.folder / f"authority-{len(self._authorities)}").mkdir()
+        self._authorities.append(Authority(folder))
+        (self.folder / "ca.crt").write_bytes(b"".join(each.file.read_bytes() for each in self._authorities))
+        self.context = self._authorities[0].client()
+        self.context.check_hostname = False  # as redis-cli
+        self.context.load_verify_locations(self.folder / "ca.crt")
+
+    def issue_certificates(self, names: Sequence[str] = ("node", "client")) -> None:
+        """Replace these certificates with some of the newest authority."""
+        for name in names:
+            for file, suffix in zip(self._authorities[-1].issue(name), ("crt", "key"), strict=True):
+                shutil.copy(file, self.folder / f"{name}.{suffix}")
+
+    def add_host(self, ip: str, lines: str = "", prefix: Sequence[str] = (), nodes: int = 0) -> LaunchedHost:
+        self.hosts.append(LaunchedHost(self, ip, nodes or self.replicas + 1, lines, prefix))
+        return self.hosts[-1]
+
+    def start(self, *hosts: LaunchedHost) -> None:
+        for host in hosts:
+            host.start()
+        for host in hosts:
+            host.wait_ready()
+
+    @property
+    def environment(self) -> dict[str, str]:
+        return os.environ | {"PATH": f"{_BIN}{os.pathsep}{os.environ['PATH']}", "REDISCLI_AUTH": self.password}
+
+    def create(self) -> str:
+        """Run the page's second block in bash, and return what it prints. The hosts' addresses must end in 1, 2, 3."""
+        meanings = {"10.0.0.": self.hosts[0].ip[:-1], "7000": self.port, "7002": self.port + self.replicas}
+        meanings |= {"change-me": self.password, "--replicas 2": f"--replicas {self.replicas}"}
+        script = re.sub("|".join(map(re.escape, meanings)), lambda found: str(meanings[found[0]]), CREATE)
+        return self.run("bash", "-ec", script, answers="y\n")
+
+    def run(self, *words: object, answers: str = "") -> str:
+        """Run a command that must succeed, and return what it prints, in one line."""
+        with self.begin(*words) as process:
+            said = process.communicate(answers, timeout=300)[0]
+        assert process.returncode == 0, f"{words}: {said}"
+        return " ".join(said.split())
+
+    @contextmanager
+    def begin(self, *words: object) -> Iterator[subprocess.Popen[str]]:
+        pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
+        with subprocess.Popen([*map(str, words)], cwd=self.folder, env=self.environment, text=True, **pipes) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+    def admin_words(self, verb: str, *words: object) -> tuple[object, ...]:
+        return "shardkv-admin", verb, *_TLS, *words
+
+    def admin(self, verb: str, *words: object) -> str:
+        return self.run(*self.admin_words(verb, *words))
+
+    def redis_cli(self, *words: object) -> str:
+        return self.run("redis-cli", *_TLS, *words)
+
+    @property
+    def seed(self) -> str:
+        """A node whose launcher runs."""
+        return next(host.nodes[0] for host in self.hosts if host.launcher and host.launcher.poll() is None)
+
+    def wait_until_healthy(self) -> str:
+        """Wait until ``check`` passes, and return what it says."""
+        said = []
+        wait_for(lambda: not said.append(self.admin("check", self.seed)), 120, "check passes")
+        return said[-1]
+
+    def connect(self, place: str, *login: str, timeout: float = 20.0) -> Client:
+        host, port = place.split(":")
+        client = Client(host, int(port), timeout=timeout, tls=self.context)
+        try:
+            client.must("AUTH", *(login or [self.password]))
+        except BaseException:
+            client.close()
+            raise
+        return client
+
+    def shards(self) -> list[list[str]]:
+        """The nodes of each shard, with the primary first."""
+        with self.connect(self.seed) as client:
+            lines = parse_nodes(client.must("CLUSTER", "NODES").decode())
+        heads = sorted((line for line in lines if line.slots), key=lambda line: line.slots)
+        return [
+            [str(head.address), *(str(line.address) for line in lines if line.primary == head.id)] for head in heads
+        ]
+
+    def primaries_on(self, host: LaunchedHost) -> int:
+        return sum(shard[0] in host.nodes for shard in self.shards())
