@@ -17,7 +17,7 @@ from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.string cimport memcpy
-from posix.time cimport CLOCK_MONOTONIC, CLOCK_REALTIME
+from posix.time cimport CLOCK_BOOTTIME, CLOCK_REALTIME
 
 from xxhash import xxh3_64
 
@@ -182,7 +182,7 @@ cdef class Rounds(ClientTable):
         """Run rounds until the time ``until`` (returns True), or until nothing is ready within ``wait`` seconds."""
         cdef epoll_event[ROUND] events
         cdef int ready, timeout
-        cdef double spare, began, now = clock_seconds(CLOCK_MONOTONIC)
+        cdef double spare, began, now = clock_seconds(CLOCK_BOOTTIME)
         self.tasks_have_io = False
         self.fast_path.called_python = True
         self.received = 0
@@ -205,9 +205,9 @@ cdef class Rounds(ClientTable):
                     self.tasks_have_io |= ready == 1
                     return False
                 self.received += 1
-                began = clock_seconds(CLOCK_MONOTONIC)
+                began = clock_seconds(CLOCK_BOOTTIME)
                 self.round(events, ready)
-                wait, now = self.wait, clock_seconds(CLOCK_MONOTONIC)
+                wait, now = self.wait, clock_seconds(CLOCK_BOOTTIME)
                 self.round_seconds = now - began
                 if PyDict_GET_SIZE(<PyObject *>self.postponed):
                     return True

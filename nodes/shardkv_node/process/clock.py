@@ -2,13 +2,21 @@
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
-#: Monotonic seconds, for durations.
-stopwatch: Final[Callable[[], float]] = time.perf_counter
+if sys.platform == "linux":
+    _CLOCK = time.CLOCK_BOOTTIME
+else:
+    _CLOCK = time.CLOCK_MONOTONIC
+
+#: Monotonic seconds, for durations. They go on while the machine is suspended, or a lease would outlive a suspension.
+#: The compiled rounds read the same clock.
+stopwatch: Final[Callable[[], float]] = partial(time.clock_gettime, _CLOCK)
 
 
 def unix_ms() -> int:
@@ -27,11 +35,15 @@ class SteadyClock:
     __slots__ = ("_anchor",)
 
     def __init__(self) -> None:
-        self._anchor = time.time() - time.monotonic()
+        self._anchor = time.time() - stopwatch()
 
     def __call__(self) -> float:
         """Seconds since 1970."""
-        return self._anchor + time.monotonic()
+        return self._anchor + stopwatch()
+
+    def to_stopwatch(self, moment: float) -> float:
+        """Convert a time of this clock to one of ``stopwatch``."""
+        return moment - self._anchor
 
 
 def log_stamp(style: str = "legacy") -> str:

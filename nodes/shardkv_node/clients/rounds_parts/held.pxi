@@ -10,7 +10,7 @@ cdef inline double holding_since(Rounds rounds) except -1:
     on."""
     if not rounds.quorum.holds():
         return 0
-    cdef double now = clock_seconds(CLOCK_MONOTONIC)
+    cdef double now = clock_seconds(CLOCK_BOOTTIME)
     return 0 if rounds.quorum.may_send(now) else now
 
 
@@ -87,7 +87,7 @@ cdef bint read_acks(Rounds rounds, int fd) except -1:
     if not data:
         return False
     if len(data) < sizeof(room) and rounds.quorum.take_acks(
-        <object>client.session, data, clock_ms(CLOCK_REALTIME), clock_seconds(CLOCK_MONOTONIC)
+        <object>client.session, data, clock_ms(CLOCK_REALTIME), clock_seconds(CLOCK_BOOTTIME)
     ):
         rounds.bytes_in += len(data)
         rounds.reads += 1

@@ -31,7 +31,7 @@ cdef bint read_primary(Rounds rounds) except -1:
     rounds.received += len(data)
     field_add(<PyObject *>rounds.stats, STREAM_IN, len(data))
     field_add(upstream, RECEIVED, len(data))
-    now = <object>clock_seconds(CLOCK_MONOTONIC)
+    now = <object>clock_seconds(CLOCK_BOOTTIME)
     field_set(<PyObject *>rounds.link, LAST_IO, now)
     field_set(<PyObject *>rounds.link, STREAMED, now)
     if PyBytes_GET_SIZE(field_get(upstream, HALF)):

@@ -97,12 +97,12 @@ cdef bint write_aof(Rounds rounds) except -1:
     del rounds.records[:]
     if is_annotated:
         data = with_checksum(field_get(writer, CHECKSUM), data)
-    cdef double began = clock_seconds(CLOCK_MONOTONIC)
+    cdef double began = clock_seconds(CLOCK_BOOTTIME)
     try:
         written = OS.write(descriptor, data)
     except OSError:
         pass  # the writer tries again
-    if written < len(data) or clock_seconds(CLOCK_MONOTONIC) - began >= NOTABLE_SECONDS:
+    if written < len(data) or clock_seconds(CLOCK_BOOTTIME) - began >= NOTABLE_SECONDS:
         rounds.fast_path.called_python = True
         rounds.aof.append(data, began, written)
     else:
