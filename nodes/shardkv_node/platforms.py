@@ -9,6 +9,7 @@ import os
 import resource
 import select
 import socket
+import struct
 import sys
 import tempfile
 import termios
@@ -80,6 +81,8 @@ TCP_KEEPIDLE: Final[int] = getattr(socket, "TCP_KEEPALIVE" if _MACOS else "TCP_K
 _HUNG_UP: Final[int] = getattr(select, "POLLRDHUP", select.POLLIN)  # macOS reports POLLHUP, along with the input
 _IP_BIND_ADDRESS_NO_PORT: Final = 24
 _SO_NWRITE: Final = 0x1024
+#: The fields ``tcpi_retransmits``, ``tcpi_rto`` and ``tcpi_last_ack_recv`` of Linux's ``struct tcp_info``.
+_TCP_INFO: Final = struct.Struct("=2xB5xI44xI")
 
 
 def has_hung_up(sock: socket.socket) -> bool:
@@ -94,6 +97,17 @@ def unacknowledged(sock: socket.socket) -> int:
     if sys.platform == "darwin":
         return sock.getsockopt(socket.SOL_SOCKET, _SO_NWRITE)
     return int.from_bytes(fcntl.ioctl(sock, termios.TIOCOUTQ, bytes(4)), sys.byteorder)
+
+
+def seconds_unanswered(fd: int) -> float:
+    """For how long the other host has acknowledged nothing on a TCP connection that keeps sending the same data again.
+    It is 0 for a connection that works, whether or not the other process reads it, and on systems other than Linux."""
+    info, size = ctypes.create_string_buffer(_TCP_INFO.size), ctypes.c_uint(_TCP_INFO.size)
+    if sys.platform != "linux" or libc().getsockopt(fd, socket.IPPROTO_TCP, socket.TCP_INFO, info, ctypes.byref(size)):
+        return 0.0
+    retransmissions, timeout_us, silent_ms = _TCP_INFO.unpack(info.raw)
+    # The timeout doubles with each retransmission, so it is about the time since the data were first sent.
+    return float(min(silent_ms / 1e3, timeout_us / 1e6)) if retransmissions else 0.0
 
 
 def bind_without_port(sock: socket.socket, host: str) -> None:

@@ -21,13 +21,13 @@ from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
 from .failover.position import Position
 from .failover.replica_staleness import ReplicaStaleness
-from .failover.state import Comparison, Election, ManualFailover, Resignation, Watch
+from .failover.state import Comparison, Election, ManualFailover, Resignation, Tail, Watch
 from .migration.state import Doubts, Losses, Strays, Succession
 from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Peer
 from .phases import Phase, Standing
 from .promises import Promises
-from .quorum.state import Leadership, Selection, Standbys
+from .quorum.state import Leadership, Recording, Replies, Selection, Standbys
 from .replica_lag import ReplicaLag
 from .state import GossipRate, Health, Partners, Search
 from .view import ClusterView
@@ -52,6 +52,7 @@ class Core:
         self.rng = rng
         self.now = now
         self.started = now
+        self.process = rng.getrandbits(62) + 1
         self.out: list[Effect] = []
         # What the node has reported
         self.data = Progress(0)
@@ -64,6 +65,7 @@ class Core:
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
         self.election = Election()
+        self.tail = Tail()
         self.manual = ManualFailover()
         self.resignation = Resignation()
         must_compare = bool(view.me.slots and view.shard_mates) and not view.newborn
@@ -73,6 +75,8 @@ class Core:
         self.partners = Partners()
         self.change: Change | None = None
         self.leadership = Leadership()
+        self.replies = Replies()
+        self.recording = Recording(view.in_sync)
         self.selection = Selection()
         self.standbys = Standbys()
         # Slots that move
@@ -97,6 +101,8 @@ class Core:
         """When this node next broadcasts its configuration."""
         self.refused_at = float("-inf")
         """When this node last logged that another node cannot join."""
+        self.clone_logged_at = float("-inf")
+        """When this node last logged that two processes have one node ID."""
         self.address_confirmed = False
         self.search = Search(now)
         self.sent: dict[type, int] = dict.fromkeys(COUNTER_NAMES, 0)
@@ -342,6 +348,8 @@ class Core:
                 shared=self.settings.shared_digest,
                 takes_secret=self.settings.has_secret,
                 replica_port=me.replica_port,
+                process=self.process,
+                hint=self.settings.last_hint,
             )
         return self._header
 

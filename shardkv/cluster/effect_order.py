@@ -3,6 +3,8 @@
 Some changes of the view are commitments, such as a vote. While such a view is being written, the effects that would
 reveal it to other nodes wait in a queue, and the machine goes on processing events. Effects that reveal nothing are
 performed at once: routes that add no slots, pauses, deletions, answers and log lines.
+
+A leader's change of its in-sync set delays no effect. The machine is told when it is on disk, and counts it only then.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from .effects import Answer, Deliver, DropSlots, Effect, Log, PauseWrites, Persist, Resolve, Route
+from .events import Stored
 from .view import ClusterView
 
 _SAFE = (PauseWrites, DropSlots, Resolve, Deliver, Answer, Log)
@@ -38,6 +41,9 @@ class EffectOrder:
         self._records = records
         self._held: deque[tuple[int, Effect]] = deque()  #: each with the number of the view that it waits for
         self._awaited = 0
+        self._unreported: deque[tuple[int, ClusterView]] = (
+            deque()
+        )  #: the views that await ``Stored``, with their numbers
         self._opened = 0  #: the number of the last view that opens a slot for MIGRATE
         self._route_due: ClusterView | None = None  #: the latest route's view; earlier ones are obsolete
         self.routed: ClusterView | None = None  #: of the last route that was let through
@@ -56,7 +62,9 @@ class EffectOrder:
     def admits(self, effect: Effect) -> bool:
         """Take the machine's next effect, and return whether to perform it now."""
         if isinstance(effect, Persist):
-            number = self._records.write(effect.view, urgent=effect.awaited)
+            number = self._records.write(effect.view, urgent=effect.awaited or effect.reported)
+            if effect.reported:
+                self._unreported.append((number, effect.view))
             if effect.awaited:
                 self._awaited = number
             if effect.opens:
@@ -72,6 +80,13 @@ class EffectOrder:
             self._held.append((self._awaited, effect))
             return False
         return True
+
+    def take_report(self) -> Stored | None:
+        """Return the event to pass to the machine, if a view that it has asked about has reached the disk."""
+        report = None
+        while self._unreported and self._unreported[0][0] <= self._records.written:
+            report = Stored(self._unreported.popleft()[1])
+        return report
 
     def due(self) -> Iterator[Effect]:
         """Remove and yield the held effects whose views are on disk."""

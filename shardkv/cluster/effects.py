@@ -19,13 +19,16 @@ sends requests on it, and replies return on the same link.
     Write nodes.conf (``nodesconf.dump(view)``) atomically, with fsync. If ``awaited``, it must be on disk before this
     node sends anything else, even for a later event; only logs, pauses, deletions and routes that add no slots may come
     first. Otherwise the change is safe to lose in a crash and may be written shortly after. ``opens``: it marks a slot
-    as migrating, and must be on disk before MIGRATE deletes a key of that slot.
+    as migrating, and must be on disk before MIGRATE deletes a key of that slot. If ``reported``, write it without
+    delay, and then report ``Stored``.
 ``Route``
     Route client requests by this view from now on.
 ``Follow``
     Become a replica of this node (its address: ``machine.view.nodes[primary]``); None: become a primary. Repeated when
     the primary's address changes (reconnect then), and when it has answered there on a new link. While
     ``machine.primary_found`` is false, the address may belong to another node.
+``Fetch``
+    Replicate from this node until the next ``Follow``, but accept no full sync from it.
 ``PauseWrites``
     Pause client writes (reads continue) for at most ``seconds``, and report the final offset with ``Progress``.
     0 ends the pause.
@@ -38,7 +41,7 @@ sends requests on it, and replies return on the same link.
     Resolve these hosts in the background and report each with ``Resolved``. Skip hosts that are unknown or already
     being resolved: the machine retries.
 ``AwaitCopies``
-    From now on, hold replies until these copies have acknowledged the writes (``state/replication/answers.py``).
+    From now on, hold replies until these copies have acknowledged the writes (``state/replication/quorum_acks.py``).
 ``Answer``
     The reply to an ``Ordered``.
 ``Deliver``
@@ -72,6 +75,7 @@ class Persist:
     view: ClusterView
     awaited: bool = True
     opens: bool = False
+    reported: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +115,13 @@ class Follow:
     """Become a replica of this node; None: become a primary."""
 
     primary: NodeId | None
+
+
+@dataclass(frozen=True, slots=True)
+class Fetch:
+    """Get the last writes of the primary from another of its replicas."""
+
+    sibling: NodeId
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +184,7 @@ Effect: TypeAlias = (
     | Send
     | Route
     | Follow
+    | Fetch
     | PauseWrites
     | DropSlots
     | CountKeys

@@ -14,6 +14,7 @@ from .slot_state import SlotState
 
 if TYPE_CHECKING:
     from .bus.messages import Message
+    from .view import ClusterView
 
 LinkId: TypeAlias = int
 """A bus connection. Positive: outbound, numbered by the machine (``Connect``). Negative: inbound, numbered by the bus
@@ -99,6 +100,23 @@ class Progress:
     """On a primary, the last ``machine.slot_state`` that the awaited copies have acknowledged."""
     disk_fault: bool = False
     """Writes are refused, because the AOF or a snapshot cannot be written."""
+    full_syncs: int = 0
+    """How many replicas are getting a full sync from this node."""
+
+
+@dataclass(frozen=True, slots=True)
+class Stored:
+    """The view of a ``Persist`` with ``reported`` is on disk."""
+
+    view: ClusterView
+
+
+@dataclass(frozen=True, slots=True)
+class Hinted:
+    """A busy hint has arrived in the name of this node. The machine checks it (``busy.py``)."""
+
+    node: str
+    hint: bytes
 
 
 @dataclass(frozen=True, slots=True)
@@ -158,4 +176,6 @@ Event: TypeAlias = (
     | Emptied
     | KeysLeft
     | Resolved
+    | Stored
+    | Hinted
 )

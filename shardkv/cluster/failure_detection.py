@@ -14,7 +14,7 @@ from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
-from .write_lease import leased_until
+from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
     from .core import Core
@@ -192,7 +192,7 @@ def _in_minority(core: Core) -> bool:
     reachable = len(view.reachable_voters())
     if not view.me.owns_slots:
         return reachable < view.quorum
-    until = leased_until(core)
+    until = accepts_requests_until(core)
     core.health.due = until if now < until else now + _LOOK_AGAIN
     if now >= until and view.state == "ok" and view.voter_list.ids:
         core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")

@@ -4,9 +4,17 @@ Redis scans all nodes ten times a second. Here each peer has one entry in a time
 that a rule could fire. Messages from a peer only make that time later, so an entry is checked when it is due and
 rescheduled if there is nothing to do. A thousand idle peers cost nothing.
 
-The rules, in node timeouts T: ping a peer that has not answered any node for T/2; drop a link older than T on which a
-ping is unanswered for T/2, and reconnect; suspect a peer that is silent for T since an unanswered ping; abandon a
-handshake after max(T, 1 s), retrying every second until then. Also ping one of five random peers every second.
+With a node timeout T, the rules are these:
+
+- A node pings a peer that has not answered any node for T/2, and every second one of five random peers. A primary also
+  pings a voter that has not answered its last lease request.
+- It replaces a link older than T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends on
+  its own link says nothing about this one.
+- It suspects a peer that is silent on both links for T since an unanswered ping.
+- It abandons a handshake after T or one second, whichever is longer, and retries every second until then.
+
+Silence counts only from a peer's last busy hint (``busy.py``). A node that has stood still itself first gives its peers
+time to be heard.
 """
 
 from __future__ import annotations
@@ -27,6 +35,8 @@ if TYPE_CHECKING:
 _PING_EVERY = 1.0
 _GREET_EVERY = 1.0
 _NEVER = float("inf")
+_STALL = 0.1
+"""A check that comes later than this fraction of the node timeout shows that this node has stood still."""
 _AGAIN = 0.01
 """Minimum seconds between two checks of a peer, so that rounding cannot cause a busy loop."""
 
@@ -88,6 +98,7 @@ def link_lost(core: Core, link: int) -> None:
 def _look(core: Core, peer: Peer) -> None:
     node = core.view.nodes[peer.id]
     timeout = core.settings.node_timeout
+    _excuse_after_stall(core, peer, timeout)
     if node.flags & HANDSHAKE:
         if core.now >= peer.born + core.settings.handshake_timeout:
             core.remove_nodes([peer.id])
@@ -98,12 +109,19 @@ def _look(core: Core, peer: Peer) -> None:
         _check_link(core, peer, timeout)
     if peer.link is None and core.now >= peer.redial_at and not node.flags & NOADDR:
         core.dial(peer)
-    if peer.ping_sent and not node.flags & (FAILING | HANDSHAKE) and core.now >= _silent_since(peer) + timeout:
+    if peer.ping_sent and not node.flags & (FAILING | HANDSHAKE) and core.now >= _suspect_at(peer, timeout):
         suspect(core, peer)
         notify_replicas(core, node)
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
     if moment < _NEVER:
         core.schedule_check(peer, max(moment, core.now + _AGAIN))
+
+
+def _excuse_after_stall(core: Core, peer: Peer, timeout: float) -> None:
+    """Wait for an answer that may be in the socket already. That happens once for each silence, so that a node that is
+    always late still notices failures."""
+    if peer.ping_sent and core.now > peer.due + timeout * _STALL and peer.excused_until < _unanswered_since(peer):
+        peer.excused_until = core.now + timeout * RENEWAL
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
@@ -121,24 +139,29 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
         core.cut(peer.link)
         peer.redial_at = core.now
     elif peer.link_up and core.now >= peer.last_ping + timeout / 2:
-        # The peer is active on its own link but has not answered on ours: the ping may have been lost.
-        ping_without_gossip(core, peer)
+        ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     """When the next ping is due. A lease partner must answer directly; gossip about it does not count."""
     due = peer.pong_received + timeout / 2
+    if peer.id in core.view.voter_list.ids and core.view.me.slots:
+        return min(due, peer.link_heard + timeout * (RENEWAL + _STALL))
     return min(due, peer.acked + timeout * RENEWAL) if peer.id in partners(core) else due
 
 
-def _silent_since(peer: Peer) -> float:
-    return max(peer.ping_sent, peer.data_received)
+def _unanswered_since(peer: Peer) -> float:
+    return max(peer.ping_sent, peer.link_heard, peer.hints.received)
+
+
+def _suspect_at(peer: Peer, timeout: float) -> float:
+    return max(_unanswered_since(peer) + timeout, peer.data_received + timeout, peer.excused_until)
 
 
 def _link_stale_at(peer: Peer, timeout: float) -> float:
     if not peer.link_up:
-        return peer.link_since + timeout  # a hanging connect, even if the peer is active on its own link
-    return max(peer.link_since + timeout, _silent_since(peer) + timeout / 2)
+        return peer.link_since + timeout  # the connect hangs
+    return max(peer.link_since + timeout, _unanswered_since(peer) + timeout / 2, peer.excused_until)
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
@@ -155,11 +178,11 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
             moments.append(_link_stale_at(peer, timeout))
             if peer.link_up:
                 moments.append(peer.last_ping + timeout / 2)
-            if peer.id in partners(core):
+            if peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.view.me.slots):
                 # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.last_ping, core.now) + timeout * RENEWAL)
     if peer.link is None and not node.flags & NOADDR:
         moments.append(peer.redial_at)
     if peer.ping_sent and not node.flags & (FAILING | HANDSHAKE):
-        moments.append(_silent_since(peer) + timeout)
+        moments.append(_suspect_at(peer, timeout))
     return min(moments, default=_NEVER)

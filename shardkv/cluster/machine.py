@@ -26,6 +26,8 @@ These modules share one ``Core`` and do not import this one:
 - ``message_handling``, ``administration``: incoming messages, and CLUSTER commands
 - ``links``, ``gossip``: when to connect and ping, and what the pings tell
 - ``admission``: who may join a cluster that has a password
+- ``clones``: which of two processes with one node ID counts
+- ``busy``, ``retries``: peers that are slow to answer
 - ``addresses``, ``discovery``: address changes, and rediscovery after all addresses have changed
 - ``failure_detection``: PFAIL, FAIL and the cluster state
 - ``serving``: who may serve. It calls the steps of these three in order:
@@ -55,12 +57,15 @@ from shardkv.resp.replies import Reply
 from .administration import known, perform
 from .admission import admit_link, admit_message
 from .bus.messages import COUNTER_NAMES, Header, Pong
+from .busy import receive_hint
+from .clones import admit_process
 from .core import Core
 from .discovery import ask, greet, lose, search
 from .effects import Answer, Effect, Follow, Persist, Route
 from .events import (
     Emptied,
     Event,
+    Hinted,
     Inherited,
     KeysLeft,
     LinkLost,
@@ -70,6 +75,7 @@ from .events import (
     Received,
     Reconfigured,
     Resolved,
+    Stored,
     Strayed,
     Tick,
 )
@@ -85,7 +91,7 @@ from .migration.succession import receive_slot_state, tend_succession
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .phases import Standing
-from .quorum.durability import is_member, is_standby
+from .quorum.durability import is_member, is_standby, receive_stored
 from .quorum.leading import admits, leads
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
@@ -95,7 +101,7 @@ from .slot_claims import announce
 from .slot_state import SlotState
 from .view import ClusterView
 from .voters.changes import change_voters
-from .write_lease import leased_until
+from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
     from random import Random
@@ -138,7 +144,7 @@ class ClusterMachine:
         due = min(deadline(core), core.health.due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
         if core.change is not None:
             due = min(due, core.change.due)
-        due = min(due, core.doubts.due, core.comparison.due)
+        due = min(due, core.doubts.due, core.comparison.due, core.replies.due)
         if core.view.me.is_replica:
             due = min(due, core.election.due, core.watch.due, lag_deadline(core))
         return due if core.manual.until is None else min(due, core.manual.until)
@@ -161,9 +167,12 @@ class ClusterMachine:
     @property
     def failover_pending(self) -> bool:
         """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up or for
-        this primary's final offset, or this primary for its replicas before it takes slots."""
+        this primary's final offset, or this primary for its replicas before it takes slots, or this candidate for the
+        last writes."""
         core = self._core
-        return bool(core.succession.taking) or (core.manual.until is not None and not core.manual.paused)
+        return bool(core.succession.taking or core.tail.sibling) or (
+            core.manual.until is not None and not core.manual.paused
+        )
 
     @property
     def slot_state(self) -> SlotState | None:
@@ -189,7 +198,7 @@ class ClusterMachine:
     @property
     def is_admitting(self) -> bool:
         """Whether ``Progress`` is needed promptly, because this primary waits for a replica in order to admit it."""
-        return bool(self._core.leadership.joining and self._core.leadership.settled)
+        return bool(self._core.leadership.joining)
 
     @property
     def copies_in_sync(self) -> int:
@@ -220,17 +229,18 @@ class ClusterMachine:
     @property
     def primary_found(self) -> bool:
         """Whether the primary's address is confirmed. If all addresses can change at once, another node may have it
-        now, and syncing from that node would overwrite this replica's data."""
+        now, and syncing from that node would overwrite this replica's data. The primary must also have answered this
+        process once, which it does not if it takes the process for a clone."""
         core = self._core
         peer = core.peers.get(core.view.me.primary or "")
         found = peer is None or (peer.link is not None and peer.answered_on == peer.link)
-        return found or not core.settings.seeds
+        return found or (peer is not None and peer.answered_on is not None and not core.settings.seeds)
 
     @property
     def leased_until(self) -> float:
         """The time until which this node may serve. For a primary that concerns its slots, and for a replica reads."""
         core = self._core
-        return leased_until(core) if core.view.me.owns_slots else readable_until(core)
+        return accepts_requests_until(core) if core.view.me.owns_slots else readable_until(core)
 
     @property
     def inherited_strays(self) -> int:
@@ -252,7 +262,7 @@ class ClusterMachine:
         self._started = True
         time_out(core)
         if isinstance(event, Received):
-            if admit_message(core, event):
+            if admit_message(core, event) and admit_process(core, event):
                 handle_message(core, event)
         elif isinstance(event, Tick):
             tend(core)
@@ -271,6 +281,10 @@ class ClusterMachine:
             core.out.append(Answer(event.ticket, self._perform_order(event)))
         elif isinstance(event, Progress):
             self._progress(event)
+        elif isinstance(event, Stored):
+            receive_stored(core, event.view)
+        elif isinstance(event, Hinted):
+            receive_hint(core, event)
         elif isinstance(event, Inherited):
             receive_slot_state(core, event.state)
         elif isinstance(event, Strayed):
@@ -331,7 +345,8 @@ class ClusterMachine:
             return effects
         first: list[Effect] = []
         if starting or view.differs_durably(before):
-            first = [Persist(view, starting or view.promises_beyond(before), view.opens_beyond(before)), Route(view)]
+            awaited, reported = starting or view.promises_beyond(before), view.in_sync != before.in_sync
+            first = [Persist(view, awaited, view.opens_beyond(before), reported), Route(view)]
         elif view.state != before.state or view.doubted != before.doubted:
             first = [Route(view)]
         if starting and view.me.primary is not None:
@@ -382,6 +397,16 @@ class ClusterMachine:
         """The replication offset that another node has last told; 0 if there is none."""
         peer = self._core.peers.get(node)
         return 0 if peer is None else peer.offset
+
+    def silence_of(self, node: NodeId) -> float:
+        """Return how many seconds before the last event another node was last heard on the bus."""
+        peer = self._core.peers.get(node)
+        return float("inf") if peer is None else self._core.now - peer.data_received
+
+    def takes_hints(self, node: NodeId) -> bool:
+        """Whether another node's release knows busy hints."""
+        peer = self._core.peers.get(node)
+        return peer is not None and peer.hints.announced is not None
 
     def relay_key(self, node: NodeId) -> bytes | None:
         """The key for greetings to a node: empty if it has no endpoint port, None if it has not been heard."""

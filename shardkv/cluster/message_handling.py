@@ -17,6 +17,7 @@ from .bus.messages import (
     Alert,
     AuthAck,
     AuthRequest,
+    Duplicate,
     Fail,
     Header,
     LeaseGrant,
@@ -38,6 +39,8 @@ from .bus.messages import (
     VotersRequest,
 )
 from .bus.validation import valid_address, valid_header
+from .busy import learn_chain
+from .clones import receive_duplicate
 from .discovery import found
 from .effects import Follow
 from .events import Received
@@ -52,13 +55,13 @@ from .migration.strays import receive_strays
 from .migration.succession import learn_moves
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
-from .publishing import receive_publish, receive_publish_part
+from .publishing import confirm_receipt, receive_publish, receive_publish_part
 from .quorum.durability import receive_sync_request
-from .quorum.leading import receive_sync_ack
+from .quorum.leading import receive_sync_ack, repeat_sync_request
 from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
-from .voters.leases import receive_lease_grant, receive_lease_request
+from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
 
 if TYPE_CHECKING:
     from .core import Core
@@ -80,6 +83,9 @@ def handle_message(core: Core, event: Received) -> None:
         core.cut(link)
         return
     core.received[type(message)] += 1
+    if isinstance(message, Duplicate):
+        receive_duplicate(core, message)
+        return
     if peer is not None:
         _note_sender(core, peer, link, header)
     if isinstance(message, Ping | Meet | Pong):
@@ -117,21 +123,28 @@ def handle_message(core: Core, event: Received) -> None:
     elif isinstance(message, Alert):
         receive_alert(core, peer)
     elif isinstance(message, StepAside):
-        receive_step_aside(core, peer.id)
+        receive_step_aside(core, peer.id, message)
     elif isinstance(message, Publish | PublishShard):
         receive_publish(core, message)
+        confirm_receipt(core, peer, link)
     elif isinstance(message, PublishPart):
         receive_publish_part(core, peer, message)
+        confirm_receipt(core, peer, link)
 
 
 def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
-    peer.data_received = core.now
+    silence, peer.data_received = core.now - peer.data_received, core.now
+    if link == peer.link:
+        peer.link_heard = core.now
+    learn_chain(peer, header.hint)
     peer.offset = header.offset
     peer.discovered = bool(header.mflags & DISCOVERED)
     peer.relay_key = header.relay_key
     peer.shares_config, peer.takes_secret = header.shared is not None, header.takes_secret
     peer.keys, peer.position = header.keys, header.position
     if peer.id == core.view.me.primary:
+        if not header.ok and silence < core.settings.node_timeout:
+            core.replica_staleness.discount(core.now, silence)
         core.replica_staleness.record_primary_offset(core.now, header.offset, core.data.offset)
         receive_paused(core, header)
         if header.mflags & RESIGNING:
@@ -193,7 +206,9 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
     if peer.id == core.view.me.primary:
         primary_answered(core, peer)
     if peer.answered_on != peer.link:
-        peer.answered_on = peer.link
+        peer.answered_on, peer.process = peer.link, pong.header.process
+        repeat_lease_request(core, peer)
+        repeat_sync_request(core, peer)
         if peer.id == core.view.me.primary:
             core.out.append(Follow(peer.id))
     if pong.recognised:

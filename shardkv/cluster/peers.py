@@ -16,6 +16,18 @@ if TYPE_CHECKING:
 
 
 @dataclass(slots=True)
+class Hints:
+    """What this node knows of a peer's busy hints. Its rules are in ``busy.py``."""
+
+    announced: bytes | None = None
+    """``Header.hint`` of the peer's last message."""
+    last: bytes = b""
+    """The last valid hint since that value was announced, or else the value itself."""
+    received: float = 0.0
+    """When the last valid hint arrived."""
+
+
+@dataclass(slots=True)
 class Peer:
     """One other node, seen from here. Times are seconds since the epoch, 0 for never."""
 
@@ -28,6 +40,19 @@ class Peer:
     link_since: float = 0.0
     answered_on: int | None = None
     """The last outbound link on which it answered."""
+    link_heard: float = 0.0
+    """When a message last arrived on an outbound link to the peer."""
+    process: int = 0
+    """``Header.process`` of that message."""
+    clone: tuple[int, float] = (0, 0.0)
+    """Another process that has used the peer's ID, and when it first did (``clones.py``)."""
+    receipt_sent: float = 0.0
+    """When this node last sent the peer a ``Receipt``."""
+    excused_until: float = 0.0
+    """Until this time the peer is not blamed for an unanswered ping, because this node has stood still itself."""
+    hints: Hints = field(default_factory=Hints)
+    copy_id: str = ""
+    """The ID of the peer's copy, according to its last ``SyncAck``."""
     proven_until: float = 0.0
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     inbound: int | None = None

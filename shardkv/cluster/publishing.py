@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from .bus.messages import Publish, PublishPart, PublishShard
+from .bus.messages import Publish, PublishPart, PublishShard, Receipt
 from .effects import Deliver
 from .orders import SendPublish
 from .peers import Peer
@@ -47,6 +47,13 @@ def _messages(core: Core, order: SendPublish) -> list[Publish | PublishShard | P
         PublishPart(core.header, whole[at : at + PART], at, size, len(order.channel), order.sharded)
         for at in range(0, size, PART)
     ]
+
+
+def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
+    """Show a sender of messages that its link works. It would otherwise close a link whose pings wait behind them."""
+    if core.now >= peer.receipt_sent + core.settings.node_timeout / 8:
+        peer.receipt_sent = core.now
+        core.send(link, Receipt(core.header))
 
 
 def receive_publish(core: Core, message: Publish | PublishShard) -> None:

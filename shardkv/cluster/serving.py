@@ -24,13 +24,15 @@ from .failover.comparison import compare
 from .failover.election import campaign
 from .failover.manual_failover import tend_manual
 from .failover.primary_watch import watch
-from .failover.resignation import resign_if_unable
+from .failover.resignation import resign_if_unable, resign_if_unfollowed
+from .failover.tail import end_fetch_if_done
 from .failure_detection import assess_if_due, is_lost_alone
 from .front import serving
 from .migration.losses import follow_failed_heir
 from .phases import Phase, Standing
 from .quorum.durability import is_member, is_standby
-from .quorum.leading import await_copies, has_leadership, lead_shard
+from .quorum.leading import awaits_replicas, has_leadership, lead_shard
+from .quorum.replies import TOO_FEW_REPLICAS, allow_time_to_ask, await_copies
 from .voters.leases import renew_lease
 
 if TYPE_CHECKING:
@@ -41,16 +43,19 @@ def advance(core: Core) -> None:
     """Take every step that is possible now. Called after every event."""
     follow_failed_heir(core)
     tend_manual(core)
+    end_fetch_if_done(core)
     if core.view.me.is_replica:
         watch(core)
         campaign(core)
     compare(core)
     renew_lease(core)
+    allow_time_to_ask(core)
     assess_if_due(core)
     lead_shard(core)
     _enter(core, _standing(core))
     await_copies(core)
     resign_if_unable(core)
+    resign_if_unfollowed(core)
 
 
 def _standing(core: Core) -> Standing:
@@ -71,6 +76,8 @@ def _standing(core: Core) -> Standing:
         return Standing(Phase.COMPARING, core.comparison.reason)
     if down and not core.health.backed:
         return Standing(Phase.AWAITING_LEASE, "most voters have not confirmed that it is the primary")
+    if awaits_replicas(core):
+        return Standing(Phase.AWAITING_LEADERSHIP, TOO_FEW_REPLICAS)
     if core.settings.quorum and not has_leadership(core):
         return Standing(Phase.AWAITING_LEADERSHIP, "no majority of nodes agrees which copies are in sync")
     return Standing(Phase.SERVING if core.manual.pausing_for is None else Phase.RESIGNING, down or cut)

@@ -48,6 +48,10 @@ class Settings:
     """The key with which other nodes sign the connections that they relay to this one (``front.py``)."""
     shared_digest: bytes = b""
     """The digest of the cluster-wide options and users that this node has stored (``shared_config.py``)."""
+    busy_timeout: float = 15.0
+    """For how long a peer's busy hints postpone its failure; 0: not at all."""
+    last_hint: bytes = b""
+    """The value against which other nodes check this one's next busy hint (``busy.py``)."""
     has_secret: bool = False
     seeds: tuple[tuple[str, int], ...] = ()
     """Hosts and bus ports for rediscovery; empty if addresses never change all at once."""

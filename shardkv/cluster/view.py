@@ -370,16 +370,21 @@ class ClusterView:
 
     def promises_beyond(self, other: ClusterView) -> bool:
         """Whether this view has a commitment that ``other`` lacks: a vote, an epoch, slots, a role, stray or offered
-        slots, an in-sync set, voters or a lease holder. Other changes can be relearned from peers after a crash."""
+        slots, a shard's leader, voters or a lease holder. Other changes can be relearned from peers after a crash."""
         me, before = self.me, other.me
         arriving = self.strays & ~(other.strays | before.slots)
         return (
             self.last_vote_epoch != other.last_vote_epoch
-            or (self.in_sync, self.voter_list, self.holders) != (other.in_sync, other.voter_list, other.holders)
+            or (self.voter_list, self.holders) != (other.voter_list, other.holders)
+            or (self.in_sync is not other.in_sync and self._leaders() != other._leaders())
             or (me.id, me.primary, me.config_epoch) != (before.id, before.primary, before.config_epoch)
             or bool(me.slots & ~before.slots or arriving)
             or any(slots & ~other.offered.get(node, 0) for node, slots in self.offered.items())
         )
+
+    def _leaders(self) -> dict[str, object]:
+        """Return what the leases of the shards' leaders rest on, which does not depend on the members of their sets."""
+        return {shard: (noted.ballot, noted.since[:2], bool(noted.copies)) for shard, noted in self.in_sync.items()}
 
     def opens_beyond(self, other: ClusterView) -> bool:
         """Whether a slot is migrating here but not in ``other``. That becomes a commitment once a key is moved."""

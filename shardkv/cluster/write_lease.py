@@ -68,3 +68,9 @@ def leased_until(core: Core) -> float:
     )
     answered = acked[needed - 1] + core.settings.node_timeout if len(acked) >= needed else 0.0
     return max(answered, core.leases.granted_until)
+
+
+def accepts_requests_until(core: Core) -> float:
+    """Until when this primary runs requests. With quorum durability that may be after the end of its lease, because it
+    then holds the replies until the lease is renewed (``quorum/replies.py``)."""
+    return max(leased_until(core), core.replies.asking_until)

@@ -18,7 +18,7 @@ from ..persist.loading import LoadProgress
 from ..resp.encoder import respond
 from ..resp.replies import NO_REPLY
 from ..state.ports import ClusterPort, DataPlane, ForwarderPort, Peers
-from ..state.replication.held_replies import read_reply
+from ..state.replication.held_replies import mark_replies
 from ..state.replication.key_scopes import keys_in, revealed_by
 from ..state.session import Session
 from ..state.world import World
@@ -55,7 +55,7 @@ class Engine:
         self.scripts = ctx.scripts
         self.proxy: Proxying | None = None
         processor = Processor(ctx)
-        self.perform = processor.perform
+        self._perform = processor.perform
         self.answer = processor.answer
         self.observers.waiting.after_fault = partial(propagate_outcome, ctx)
 
@@ -108,21 +108,30 @@ class Engine:
         outer, ctx.requester = ctx.requester, session
         try:
             if self.replication.quorum_acks.holds:
-                self._run_and_mark(session, requests)
+                keys, before = self._revealed_keys(session, requests), len(session.out)
+                self._run_each(session, requests)
+                mark_replies(session.out, before, keys)
             else:
                 self._run_each(session, requests)
         finally:
             ctx.requester = outer
 
-    def _run_and_mark(self, session: Session, requests: list[list[bytes]]) -> None:
-        """Run requests, and mark their replies if they can reveal only the keys that they name (``held_replies.py``).
-        Those of a client that gets messages stay unmarked, because a message may come between them."""
-        listens = session.tracking is not None or session.subscribed or session.monitoring
-        keys = None if listens else keys_in(requests, self.commands.look_up, revealed_by)
-        out, before = session.out, len(session.out)
-        self._run_each(session, requests)
-        if keys is not None and len(out) > before:
-            out[before:] = [read_reply(b"".join(out[before:]), keys)]
+    def perform(self, session: Session, words: list[bytes]) -> None:
+        """Run one request through the gates, and add its reply to the session's output."""
+        if not self.replication.quorum_acks.holds:
+            self._perform(session, words)
+            return
+        keys, before = self._revealed_keys(session, [words]), len(session.out)
+        self._perform(session, words)
+        mark_replies(session.out, before, keys)
+
+    def _revealed_keys(self, session: Session, requests: list[list[bytes]]) -> list[bytes] | None:
+        """Return the keys that the replies to these requests can reveal, or None for any (``held_replies.py``)."""
+        if session.tracking is not None or session.subscribed or session.monitoring:
+            return None  # a message may come between the replies
+        if self.readiness.busy is not None:
+            return []  # neither BUSY nor a command that is allowed during a script reveals data
+        return keys_in(requests, self.commands.look_up, revealed_by)
 
     def _run_each(self, session: Session, requests: list[list[bytes]]) -> None:
         """Run requests, with or without the gates."""
@@ -148,9 +157,9 @@ class Engine:
             words = requests[at]
             at += 1
             if self.statistics.slot_counts is None:
-                self.perform(session, words)
+                self._perform(session, words)
             else:
-                self.statistics.slot_counts.measure(self.perform, session, words)
+                self.statistics.slot_counts.measure(self._perform, session, words)
 
     def _run_ungated(self, session: Session, requests: list[list[bytes]], at: int) -> int:
         """Run requests from index ``at`` while the session stays plain and the node skips checks. Returns the next
@@ -185,7 +194,7 @@ class Engine:
             ):
                 at = after
             else:
-                self.perform(session, words)
+                self._perform(session, words)
         return at
 
     @staticmethod

@@ -12,14 +12,26 @@ from ..declaration.spec import NOT_QUEUED, Command
 from ..errors import Loading, OutOfMemory, ReplyError
 from ..resp.replies import QUEUED
 from ..state.client_pause import POSTPONED
+from ..state.clients.reserve import INTRODUCTIONS, TOO_MANY_CLIENTS, is_privileged
 from ..state.context import Context
 from ..state.mode import Mode
 from ..state.readiness import NO_REPLICAS, READ_ONLY
+from ..state.replication.key_scopes import keys_in, revealed_by
 from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
 from ..state.standing import standing
 
 OUT_OF_MEMORY: Final = OutOfMemory()
+
+
+def within_maxclients(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+    """Close a connection on the reserve that turns out to be an ordinary client's."""
+    if not session.on_reserve or command.name in INTRODUCTIONS:
+        return None
+    session.on_reserve = session.close_after_reply = not is_privileged(session)
+    session.refresh()
+    ctx.statistics.stats.rejected_connections += session.on_reserve
+    return ReplyError(TOO_MANY_CLIENTS) if session.on_reserve else None
 
 
 def protected(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
@@ -88,8 +100,8 @@ def durable(ctx: Context, session: Session, command: Command, words: list[bytes]
 
 
 def enough_replicas(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
-    """NOREPLICAS for writes while ``min-replicas-to-write`` is not met. A new primary postpones them instead, while
-    its replicas connect."""
+    """NOREPLICAS for writes while ``min-replicas-to-write`` is not met. With quorum durability, a primary first
+    postpones them while its replicas connect."""
     if not ctx.readiness.lacks_replicas or session.is_primary or not ctx.scripts.store.writes(session, command, words):
         return None
     if ctx.replication.quorum_acks.order.gathering and not_paused(ctx, session, command, words):
@@ -99,7 +111,11 @@ def enough_replicas(ctx: Context, session: Session, command: Command, words: lis
 
 def has_quorum(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
     """NOREPLICAS while ``durability quorum`` cannot rule out lost writes and stale reads."""
-    return None if session.is_primary else ctx.replication.downstream.quorum_refusal()
+    refusal = None if session.is_primary else ctx.replication.downstream.quorum_refusal()
+    if refusal is None:
+        return None
+    keys = keys_in([words], ctx.commands.look_up, revealed_by)
+    return None if ctx.replication.quorum_acks.allows_read(keys, ctx.time.stopwatch()) else refusal
 
 
 def writable_here(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:

@@ -24,6 +24,7 @@ Gate: TypeAlias = Callable[[Context, Session, Command, list[bytes]], Any]
 #: Errors that are not wrapped in EXECABORT, because clients act on them.
 REDIRECTIONS: Final = frozenset({"MOVED", "ASK", "CROSSSLOT", "CLUSTERDOWN", "TRYAGAIN", "REDIRECT"})
 GATES: Final[tuple[Gate, ...]] = (
+    checks.within_maxclients,  # a connection that was accepted beyond maxclients
     checks.protected,  # DEBUG and MODULE; before authentication, as in Redis
     checks.authenticated,  # NOAUTH
     checks.outside_transactions,  # commands that MULTI cannot queue

@@ -47,6 +47,7 @@ class Replica:
     reads_extended: bool = field(default=False, kw_only=True)  #: REPLCONF capa rdb-14
     follows: str = field(default="", kw_only=True)  #: the id of its primary in a cluster
     version: str = ""
+    tail_only: bool = field(default=False, kw_only=True)  #: it accepts only a partial resynchronization
     snapshot_only: bool = False  #: REPLCONF rdb-only: nothing follows the snapshot
     without_data: bool = False  #: REPLCONF rdb-filter-only leaves the data out
     without_functions: bool = False

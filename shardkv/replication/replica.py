@@ -14,7 +14,7 @@ returns effects (``replica_effects.py``), in order. It uses neither sockets nor 
 A snapshot is passed to the loader as ``Chunk`` effects followed by ``Transferred``. Once it is loaded, the caller calls
 ``loaded``. The stream then follows as ``Streamed``, unparsed.
 
-A refused handshake is retried with a delay that doubles up to ``PAUSE_MAX``. After unusable data (``fail``) the delay
+A refused handshake is retried with a delay that doubles up to a limit. After unusable data (``fail``) the delay
 doubles up to ``FAILURE_DELAY_MAX``. An established link that breaks is reconnected at once. Input is untrusted: lines,
 lengths and marks have limits, and a violation closes the link.
 """
@@ -64,6 +64,8 @@ READS: Final = b"rdb-12"
 READS_EXTENDED: Final = b"rdb-14"
 #: Precedes the id of the cluster node that the replica means to follow. Another one may have its address now.
 FOLLOWS: Final = b"follows-"
+#: Announces that the replica wants only the rest of the stream, which a replica without a primary can give too.
+TAIL_ONLY: Final = b"tail-only"
 #: No snapshot is larger than this.
 SIZE_MAX: Final = 1 << 50
 
@@ -115,6 +117,8 @@ class Settings:
     announce_ip: bytes
     announce_port: int
     primary: bytes = b""  #: its id in a cluster
+    tail_only: bool = False  #: a full sync is refused
+    pauses: tuple[float, float] = (PAUSE, PAUSE_MAX)  #: the first and the longest delay before a retry
 
 
 class ReplicaLink:
@@ -139,7 +143,7 @@ class ReplicaLink:
         self._was_down = 0.0  #: total seconds of earlier outages
         self._offer: tuple[str, int] | None = None
         self._retry_at = now
-        self._pause = PAUSE
+        self._pause = settings.pauses[0]
         self._failure_delay = PAUSE
         self._stable_since = now
         self._logged_failure = ""  #: the ongoing failure that was last logged
@@ -244,7 +248,7 @@ class ReplicaLink:
     def restart(self, now: float) -> None:
         """The caller closes the connection, which is stuck. The next one is made at once."""
         self.lost(now, "")
-        self._retry_at = now
+        self._retry_at, self._pause = now, self.settings.pauses[0]
 
     def cancel(self) -> list[Effect]:
         """Close the link permanently."""
@@ -295,7 +299,7 @@ class ReplicaLink:
         if settings.announce_ip:
             requests.append(("REPLCONF ip-address", (b"REPLCONF", b"ip-address", settings.announce_ip)))
         follows = [FOLLOWS + settings.primary] if settings.primary else []
-        named = (b"eof", b"psync2", READS, READS_EXTENDED, *follows)
+        named = (b"eof", b"psync2", READS, READS_EXTENDED, *follows, *[TAIL_ONLY] * settings.tail_only)
         abilities = [word for ability in named for word in (b"capa", ability)]
         requests.append(("REPLCONF capa", (b"REPLCONF", *abilities)))
         requests.append(("REPLCONF version", (b"REPLCONF", b"version", ANNOUNCED_VERSION)))
@@ -337,6 +341,8 @@ class ReplicaLink:
         words = line.split()
         if self._failover and line.startswith(b"-"):
             return [FailoverRefused(_shown(line)), *self._disconnect(now, f"The failover was refused: {_shown(line)}")]
+        if self.settings.tail_only and not line.startswith(b"+CONTINUE"):
+            return self._disconnect(now, f"The last writes cannot be fetched: {_shown(line)}")
         if line.startswith(b"+"):
             self._failover = False
         if words and words[0] == b"+FULLRESYNC":
@@ -420,7 +426,7 @@ class ReplicaLink:
         self._was_down = self.seconds_down(now)
         self.down_since, self.up_since = None, now
         self.last_io = self.streamed = self._ack_sent_at = self._stable_since = now
-        self._pause = PAUSE
+        self._pause = self.settings.pauses[0]
         self._logged_failure = ""
         data, self._buffer = self._buffer, b""
         effects: list[Effect] = [Online(), Send(acknowledgement(offset))]
@@ -439,7 +445,7 @@ class ReplicaLink:
             self._retry_at = now
         else:
             self._retry_at = now + self._pause
-            self._pause = min(self._pause * 2, PAUSE_MAX)
+            self._pause = min(self._pause * 2, self.settings.pauses[1])
         effects: list[Effect] = [Hangup()]
         if reason != self._logged_failure:
             effects.append(Note("warning", reason))

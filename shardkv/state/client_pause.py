@@ -22,7 +22,7 @@ class Reason(Enum):
     FAILOVER = 2  #: a replica is about to take over
     SHUTDOWN = 3  #: the node is shutting down
     DEMOTION = 4  #: the node becomes a replica as soon as nodes.conf says so
-    REPLICAS = 5  #: a new primary waits for the replicas of ``min-replicas-to-write``
+    REPLICAS = 5  #: a primary waits for the replicas of ``min-replicas-to-write``, or for its lease
 
 
 class Pause:

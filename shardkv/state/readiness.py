@@ -154,6 +154,12 @@ class Readiness:
         """Whether this is a primary with fewer good replicas than ``min-replicas-to-write``."""
         return CheckReason.MIN_REPLICAS in self.check_reasons and not self.is_replica
 
+    @property
+    def keeps_keys(self) -> bool:
+        """Whether expiration and eviction must not delete keys now: during a pause, and while no quorum would
+        acknowledge the deletion."""
+        return self.pausing.until is not None or CheckReason.NO_QUORUM in self.check_reasons
+
     # ---- pauses
 
     def pause(self, until: int, writes_only: bool, reason: Reason = Reason.CLIENT) -> None:

@@ -93,6 +93,8 @@ class Session:
     queues_on_fast_path: SharedField[bool] = True  #: the same whether in MULTI or not, and without READONLY
     unhindered: SharedField[bool] = True  #: ``on_fast_path`` whether in MULTI, blocked or neither
     restricted: SharedField[bool] = False  #: ACL rules or a RESP2 subscription may forbid a request
+    #: it was accepted beyond ``maxclients``, and has not shown yet that it may stay (``clients/reserve.py``)
+    on_reserve: bool = field(default=False, kw_only=True)
     bulky: bool = False  #: a large request is partly received
     unix_socket: SharedField[bool] = False
     secure: bool = False  #: connected over TLS
@@ -213,6 +215,7 @@ class Session:
         self.mode = Mode.REDIRECTED if routes_itself and not self.offered.hides_cluster else self.offered
         free = (
             self.authenticated
+            and not self.on_reserve
             and not self.bulky
             and not self.reply_off
             and not self.reply_skip

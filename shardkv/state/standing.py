@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from ..cluster.phases import Phase, Standing
+from ..cluster.quorum.replies import TOO_FEW_REPLICAS
 from .context import Context
 
 
@@ -20,5 +21,5 @@ def standing(ctx: Context) -> Standing:
     elif replication.stale:
         reason = "it is not in step with its primary"
     elif not reason and readiness.lacks_replicas and replication.quorum_acks.waits:
-        reason = "it has fewer in-sync replicas than min-replicas-to-write"
+        reason = TOO_FEW_REPLICAS
     return Standing(phase, reason)

@@ -56,9 +56,14 @@ class ReleasedNode(Node):
 
     def __init__(self, **options: OptionValue) -> None:
         super().__init__(**options)
-        folders = [source(self.commit) / folder for folder in ("", "nodes", "cli")]
+        self.program = self.command()
+
+    @classmethod
+    def command(cls) -> Sequence[str]:
+        """The words that start a node of this version."""
+        folders = [source(cls.commit) / folder for folder in ("", "nodes", "cli")]
         found = f"PYTHONPATH={os.pathsep.join(map(str, folders))}"
-        self.program: Sequence[str] = ("env", found, sys.executable, "-m", "shardkv_cli.node")
+        return ("env", found, sys.executable, "-m", "shardkv_cli.node")
 
 
 class SecondReleasedNode(ReleasedNode):

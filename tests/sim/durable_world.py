@@ -15,7 +15,7 @@ from typing import Any
 from shardkv_testing.simulation.hosts import Host
 from shardkv_testing.simulation.network import Cluster
 
-from shardkv.cluster.effects import AwaitCopies, Effect, Follow
+from shardkv.cluster.effects import AwaitCopies, Effect, Fetch, Follow
 from shardkv.cluster.events import Event, Inherited, Progress, Tick
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.quorum.in_sync import Copy, InSync
@@ -57,6 +57,8 @@ class Data:
     """As a replica: it has fully synced since its start."""
     linked: str = ""
     """The primary that it is linked to."""
+    fetches_from: str = ""
+    """The ID of the sibling from which it gets its primary's last writes."""
     loaded_at: float = 0.0
     logged_at: float = 0.0
     """From when its AOF has the data of the last full sync."""
@@ -102,6 +104,10 @@ class DurableWorld(Cluster):
         self.syncs = syncs
         self.jitter = 0.3
         """How often a replica gets only a part of the writes that it lacks."""
+        self.full_sync_seconds = 0.0
+        """The least time that a full sync takes."""
+        self.cut_off = 0
+        """How many clients were disconnected in place of a reply."""
         super().__init__(count, seed, **{"quorum": True, **settings})
 
     # Nodes ----------------------------------------------------------------------------------------------------------
@@ -112,7 +118,7 @@ class DurableWorld(Cluster):
         store.held, store.unanswered = no_replies(), []
         store.logged_at = store.frozen_until = 0.0
         host.skew = self.rng.uniform(-7200, 7200) if self.skews else 0.0
-        store.whole, store.linked = False, ""
+        store.whole, store.linked, store.fetches_from = False, "", ""
         for replica in self.stores.values():
             replica.linked = "" if replica.linked == host.name else replica.linked
         self._renew(store)
@@ -145,7 +151,7 @@ class DurableWorld(Cluster):
 
     def freeze(self, name: str, seconds: float) -> None:
         """SIGSTOP, and SIGCONT later."""
-        self.stores[name].frozen_until = self.now + seconds
+        self.stores[name].frozen_until = max(self.stores[name].frozen_until, self.now + seconds)
 
     def heal(self) -> None:
         """All replicas are near again too."""
@@ -186,8 +192,12 @@ class DurableWorld(Cluster):
 
     def _perform(self, host: Host, effect: Effect) -> None:
         store = self.stores[host.name]
+        if isinstance(effect, Fetch | Follow):
+            store.fetches_from = effect.sibling if isinstance(effect, Fetch) else ""
         if isinstance(effect, AwaitCopies):
-            if store.held.abandoned_by(effect, self.now + host.skew, lambda: store.unanswered):
+            self._write_state(host)
+            if lost := store.held.abandoned_by(effect, self.now + host.skew, lambda: store.unanswered):
+                self.cut_off += len(lost)
                 store.unanswered.clear()
             store.quorum_acks.obey(effect)
         elif isinstance(effect, Follow) and (effect.primary is None or effect.primary != host.following):
@@ -208,15 +218,31 @@ class DurableWorld(Cluster):
         by_id = {self.id(name): host for name, host in self.hosts.items()}
         for host in self.hosts.values():
             if host.machine is not None and self.now >= self.stores[host.name].frozen_until:
-                self._replicate(host, by_id.get(host.following or ""))
+                self._replicate(host, by_id.get(self.source_of(host)))
                 self._report_progress(host)
         self._at(self.now + STEP, self._flow)
+
+    def source_of(self, host: Host) -> str:
+        """The ID of the node from which a host replicates."""
+        return self.stores[host.name].fetches_from or host.following or ""
+
+    def _fetch(self, host: Host, sibling: Host) -> None:
+        store, source = self.stores[host.name], self.stores[sibling.name]
+        store.linked, there = "", len(store.log)
+        is_cut = (host.name, sibling.name) in self.cuts or (sibling.name, host.name) in self.cuts
+        if not (is_cut or self.is_frozen(sibling.name) or host.disk_is_full) and source.log[:there] == store.log:
+            store.log = list(source.log)
+            if store.find_state(there):
+                self._handle(host, Inherited(store.state))
 
     def _replicate(self, host: Host, primary: Host | None) -> None:
         assert host.machine is not None
         store = self.stores[host.name]
         if host.machine.view.me.is_primary or primary is None or primary.machine is None:
             store.linked = ""
+            return
+        if store.fetches_from:
+            self._fetch(host, primary)
             return
         source = self.stores[primary.name]
         if host.disk_is_full or primary.machine.view.me.is_replica:
@@ -236,7 +262,7 @@ class DurableWorld(Cluster):
             if not (store.whole or there) or source.log[:there] != store.log:
                 self._renew(store)
                 store.log, store.whole, store.state = [], False, None
-                store.loaded_at = self.now + self.rng.random()
+                store.loaded_at = self.now + self.full_sync_seconds + self.rng.random()
                 store.logged_at = store.loaded_at + self.rng.random()
                 return
         if not store.whole and self.now < store.loaded_at:
@@ -303,7 +329,10 @@ class DurableWorld(Cluster):
         replicated = state if store.quorum_acks.safe >= store.stated else None
         copies, transferring = (store.copy_id, states, serial), self._is_transferring(host)
         progress = (size, size, silence, bool(store.linked), False, *copies, transferring, position, replicated)
-        self._handle(host, Progress(*progress, disk_fault=host.disk_is_full))
+        syncs = sum(
+            other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
+        )
+        self._handle(host, Progress(*progress, disk_fault=host.disk_is_full, full_syncs=syncs))
 
     def _is_transferring(self, host: Host) -> bool:
         return False
@@ -327,7 +356,9 @@ class DurableWorld(Cluster):
         store = self.stores[host.name]
         now = self.now + host.skew
         return (
-            now < host.machine.leased_until and not store.quorum_acks.order.refusal and self.now >= store.frozen_until
+            now < host.machine.leased_until
+            and not store.quorum_acks.order.refuses_all
+            and self.now >= store.frozen_until
         )
 
     def ask(self, name: str, key: int, value: int | None = None, pause: float = 0.0, slow: float = 0.0) -> None:
@@ -342,15 +373,20 @@ class DurableWorld(Cluster):
         self._at(self.now + pause, self._carry_out, host, host.lives, operation, slow)
 
     def _takes_writes(self, host: Host) -> bool:
-        copies = self.stores[host.name].quorum_acks.order.copies or ()
-        return self.now >= host.paused_until and not host.disk_is_full and len(copies) >= host.settings.min_replicas
+        order = self.stores[host.name].quorum_acks.order
+        is_paused = self.now < host.paused_until or order.gathering
+        return (
+            not (is_paused or host.disk_is_full)
+            and len(order.copies or ()) - order.missing >= host.settings.min_replicas
+        )
 
     def _carry_out(self, host: Host, life: int, operation: Operation, slow: float) -> None:
         store = self.stores[host.name]
         if host.lives != life or host.machine is None or host.machine.view.me.is_replica:
             return
+        acks = store.quorum_acks
         if (
-            store.quorum_acks.order.refusal
+            (acks.order.refusal and not acks.allows_read([b"%d" % operation.key], self.now + host.skew))
             or store.unanswered
             or not (operation.value is None or self._takes_writes(host))
         ):
@@ -374,7 +410,12 @@ class DurableWorld(Cluster):
         """After a slow request a node looks at its lease, before the round's replies reach the queue."""
         if host.lives == life and host.machine is not None:
             self._handle(host, Tick())
+            store = self.stores[host.name]
+            replies = list(store.unanswered)
             self._end_round(host)
+            for reply in replies:
+                if store.held.take_early(reply, reply.moment + host.skew):
+                    self._reply(host, reply)
 
     def _end_round(self, host: Host) -> None:
         store, now = self.stores[host.name], self.now + host.skew

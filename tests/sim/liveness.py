@@ -1,4 +1,5 @@
-"""Liveness under quorum durability: a majority that is left in peace serves, if it can know that it has every write."""
+"""Liveness after faults of several hosts: a majority that is left in peace serves, if it can know that it has every
+write. For the faults of one host there is no such condition, which ``tests/sim/outages`` checks."""
 
 from __future__ import annotations
 

@@ -5,6 +5,7 @@ Each rule has a history that it decides and a mutation that shows it. ``SEED=n H
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import count
 from random import Random
 
@@ -15,7 +16,7 @@ from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.phases import Phase
-from shardkv.cluster.quorum import leading
+from shardkv.cluster.quorum import leading, replies
 from shardkv.state.replication.held_replies import HeldReplies
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
@@ -266,6 +267,7 @@ def clocks_differ(seed):
 
 
 def release_the_round(patch):
+    disable(serving, "allow_time_to_ask", None)(patch)
     abandoned_by = HeldReplies.abandoned_by
     patch.setattr(HeldReplies, "abandoned_by", lambda held, order, now, _: abandoned_by(held, order, now, list) and [])
 
@@ -285,8 +287,9 @@ def offer_at_once(patch):
 
 
 def count_lag(patch):
-    answer = leading._answer
-    patch.setattr(leading, "_answer", lambda *told, abandon: answer(*told, abandon=False))
+    send = replies._send
+    patch.setattr(leading, "_keep_enough", lambda core, noted, replicas: replicas)
+    patch.setattr(replies, "_send", lambda core, order: send(core, replace(order, abandon=False)))
 
 
 def fix_the_round(patch):

@@ -251,7 +251,7 @@ def keep_own_vote_in_memory(patch):
 
 
 def disable(module, name, result):
-    return lambda patch: patch.setattr(module, name, lambda *_: result)
+    return lambda patch: patch.setattr(module, name, lambda *_, **__: result)
 
 
 RULES = {

@@ -13,7 +13,7 @@ import ctypes
 import os
 import shutil
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from functools import cache
 from pathlib import Path
@@ -147,6 +147,20 @@ class Network(_Spaces):
         """Undo ``mute``."""
         for other in self._others(side):
             self._neighbour("del", side, other)
+
+    def forget_connections(self, side: Side, ports: Container[int]) -> None:
+        """Drop all packets of a side's open connections to these ports, as a firewall does that has lost its state. New
+        connections work."""
+        with self.inside(side):
+            Path("/proc/sys/net/ipv4/conf/lo/disable_policy").write_text("0")
+            listed = subprocess.run(["ss", "-Htn", "state", "established"], capture_output=True, text=True, check=True)
+            rules = []
+            for line in listed.stdout.splitlines():
+                (near, near_port), (far, far_port) = (end.rsplit(":", 1) for end in line.split()[2:4])
+                if int(near_port) in ports or int(far_port) in ports:
+                    ends = f"src {far} dst {near} proto tcp sport {far_port} dport {near_port}"
+                    rules.append(f"xfrm policy update {ends} dir in action block\n")
+            subprocess.run(["ip", "-batch", "-"], input="".join(rules), text=True, check=True)
 
     def _others(self, side: Side) -> list[Side]:
         return [other for other in self.sides if other != side]

@@ -22,7 +22,12 @@ NODE_TIMEOUT = 4
 
 @pytest.fixture(scope="module")
 def started():
-    with Production(cluster_node_timeout=NODE_TIMEOUT * 1000, enable_debug_command="yes") as cluster:
+    with Production(
+        cluster_node_timeout=NODE_TIMEOUT * 1000,
+        cluster_busy_timeout=0,
+        enable_debug_command="yes",
+        busy_reply_threshold=60_000,
+    ) as cluster:
         yield cluster
 
 
@@ -58,9 +63,8 @@ def answer(cluster, *words):
     return first(cluster.client, *words)
 
 
-LEASE_AND_MORE = 1.1 * NODE_TIMEOUT
+LEASE_AND_MORE = 1.75 * NODE_TIMEOUT
 SET, SLEEP = ("SET", "order", "paid"), ("DEBUG", "SLEEP", LEASE_AND_MORE)
-# It ends before busy-reply-threshold, so nothing else runs until its reply is made.
 SLOW_SET = """
 local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
 local began, reply = now(), redis.call('SET', KEYS[1], 'paid')
@@ -75,7 +79,7 @@ return reply
     [[SET, SLEEP], [("MULTI",), SET, SLEEP, ("EXEC",)], [("EVAL", SLOW_SET, 1, "order", LEASE_AND_MORE)]],
     ids=["pipeline", "transaction", "script"],
 )
-def test_a_request_that_outlasts_the_lease_releases_no_reply(cluster, requests):
+def test_a_write_that_outlasts_its_primary_gets_no_reply(cluster, requests):
     answer(cluster, "SET", "order", "open")
     primary = cluster.primary()
     with primary.connect(primary.endpoint, cluster.password) as client:

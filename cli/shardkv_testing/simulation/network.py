@@ -385,6 +385,8 @@ class Cluster:
             if filled:
                 self._handle(host, KeysLeft(filled))
             self._report_progress(host)
+        if (stored := host.effects.take_report()) is not None:
+            self._handle(host, stored)
         self._schedule_tick(host)
 
     def _perform(self, host: Host, effect: Effect) -> None:

@@ -16,6 +16,7 @@ from ..platforms import TCP_KEEPIDLE
 from ..process.clock import stopwatch
 from .connection import Connection
 from .poller import READ, Poller
+from .reserve import REFUSAL, Reserve
 
 if TYPE_CHECKING:
     from trio.socket import SocketType
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
 ACCEPT_REST_SECONDS: Final = 0.1
 
 TOO_MANY: Final = b"-ERR max number of clients reached\r\n"
-_TOO_MANY_WITH_LINKS: Final = b"-ERR max number of clients + cluster connections reached\r\n"
 _DENIED: Final = (
     b"-DENIED Redis is running in protected mode because protected mode is enabled and no password is set for "
     b"the default user. In this mode connections are only accepted from the loopback interface. If you want to "
@@ -76,6 +76,7 @@ class Acceptor:
         self._log = log
         self._take = take
         self._clients = clients
+        self._reserve = Reserve(engine)
         self._probe = secrets.token_bytes(16)
         self._listeners: dict[int, socket.socket] = {}
         self._families: dict[int, socket.AddressFamily] = {}
@@ -111,7 +112,8 @@ class Acceptor:
         self.stop_listening(list(self._listeners.values()))
 
     def look(self) -> None:
-        """Resume accepting after a pause; called about ten times a second."""
+        """Resume accepting after a pause, and clear the reserve; called about ten times a second."""
+        self._reserve.expire()
         if self._resting_until and stopwatch() >= self._resting_until:
             self._resting_until = 0.0
             for fd in self._listeners:
@@ -164,8 +166,9 @@ class Acceptor:
         refusal = b""
         cluster = self._engine.sharding.cluster if arrival is None else None
         links = 0 if cluster is None else len(cluster.links())
-        if self._clients() + links >= self._config.maxclients:
-            refusal = TOO_MANY if cluster is None else _TOO_MANY_WITH_LINKS
+        is_full = self._clients() + links >= self._config.maxclients
+        if is_full and (cluster is None or not self._reserve.make_room(cluster.view)):
+            refusal = TOO_MANY if cluster is None else REFUSAL
         elif isinstance(peer, tuple) and self.denies(peer):
             refusal = _DENIED
         elif arrival is not None and arrival.relay and self.denies(arrival.relay_address):
@@ -201,7 +204,10 @@ class Acceptor:
         parser.authenticated = session.authenticated
         if not isinstance(taken, socket.SocketType):
             taken.on_established = partial(self._log_in_by_certificate, session, parser)
-        self._take(Connection(taken, session, parser))
+        connection = Connection(taken, session, parser)
+        if is_full:
+            self._reserve.add(connection)
+        self._take(connection)
 
     def _log_in_by_certificate(self, session: Session, parser: RequestParser, secure: SecureSocket) -> None:
         field = self._config.tls_auth_clients_user

@@ -72,6 +72,7 @@ class Reactor:
         self._reader = Reader(engine, connections, self._sender, log)
         self.reception = Acceptor(engine, self._poller, log, connections.add, connections.by_fd.__len__)
         self.await_copies = self._sender.await_copies
+        self.record_slow_command = self._sender.record_slow_command
         self._woken, self._postponed = connections.woken, connections.postponed
         self._callbacks: dict[int, Callable[[], None]] = {}  #: for descriptors other than clients and listeners
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas

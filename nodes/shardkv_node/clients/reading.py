@@ -34,6 +34,9 @@ BATCH: Final = 64
 FIRST_BATCH: Final = 4
 #: How long one client's pipeline runs before other clients get a turn.
 TURN_SECONDS: Final = 0.002
+#: With quorum durability, a reply from ``FastPath.feed`` waits for all writes. Those may be waiting for the very
+#: replica that is introducing itself, so a connection's first commands do not go that way.
+HANDSHAKE_COMMANDS: Final = 8
 
 
 class Reader:
@@ -64,6 +67,7 @@ class Reader:
             and fast_path.accepts(session)
             and connection.parser.settled
             and self._engine.scripts.running is None
+            and (session.commands >= HANDSHAKE_COMMANDS or not self._sender.held.acks.holds)
         ):
             session.query_pending = 0
             connection.partial_request = fast_path.feed(session, data, connection)

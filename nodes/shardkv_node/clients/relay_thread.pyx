@@ -23,12 +23,19 @@ cdef extern from "<sys/epoll.h>" nogil:
 
 cdef extern from "<sys/socket.h>" nogil:
     const int SHUT_WR
+    int getsockopt(int fd, int level, int name, void *value, unsigned int *size)
+
+cdef extern from "<netinet/tcp.h>" nogil:
+    struct tcp_info:
+        unsigned int tcpi_retransmits, tcpi_rto, tcpi_unacked, tcpi_last_ack_recv
+    const int SOL_TCP, TCP_INFO
 
 cdef enum:
     PIECE = 64 * 1024
     PIECES_MOST = 4  #: of one socket before the others get their turn
     EVENTS = 64
     ALL = -1  #: in place of a pair's descriptors: close all pairs
+    DEAD = -2  #: in place of the first descriptor, and followed by milliseconds: see ``close_dead``
 
 
 cdef struct End:
@@ -44,6 +51,7 @@ cdef struct End:
 cdef struct Pair:
     End client, front
     bint closed
+    bint in_flight  #: the front's host may not have acknowledged all that was sent to it
     Pair *before
     Pair *after
 
@@ -59,6 +67,16 @@ cdef ssize_t send_some(End *target, const char *data, size_t size) noexcept nogi
     """The bytes that the socket has accepted, or -1."""
     cdef ssize_t sent = send(target.fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL)
     return 0 if sent < 0 and errno == EAGAIN else sent
+
+
+cdef bint is_dead(Pair *pair, unsigned int patience_ms) noexcept nogil:
+    """Compare ``platforms.seconds_unanswered`` with a limit."""
+    cdef tcp_info info
+    cdef unsigned int size = sizeof(info)
+    if not pair.in_flight or getsockopt(pair.front.fd, SOL_TCP, TCP_INFO, &info, &size):
+        return False
+    pair.in_flight = info.tcpi_unacked != 0
+    return info.tcpi_retransmits != 0 and min(info.tcpi_last_ack_recv, info.tcpi_rto // 1000) >= patience_ms
 
 
 @cython.final
@@ -98,6 +116,10 @@ cdef class ThreadPipes:
         """See Pipes."""
         os.write(self.mailbox, struct.pack("ii", ALL, ALL))
 
+    def close_dead(self, double patience):
+        """See Pipes."""
+        os.write(self.mailbox, struct.pack("ii", DEAD, int(min(patience, 3600) * 1000)))
+
     def run(self):
         """The thread. It ends with the process."""
         cdef epoll_event[EVENTS] events
@@ -116,13 +138,18 @@ cdef class ThreadPipes:
 
     cdef void take_orders(self) noexcept nogil:
         cdef int[2 * EVENTS] fds
+        cdef Pair *pair
+        cdef Pair *following
         cdef ssize_t i, size = read(self.orders, fds, sizeof(fds))
         for i in range(size // <ssize_t>(2 * sizeof(int))):
-            if fds[2 * i] != ALL:
+            if fds[2 * i] >= 0:
                 self.open_pair(fds[2 * i], fds[2 * i + 1])
                 continue
-            while self.pairs != NULL:
-                self.close_pair(self.pairs)
+            following = self.pairs
+            while following != NULL:
+                pair, following = following, following.after
+                if fds[2 * i] == ALL or is_dead(pair, fds[2 * i + 1]):
+                    self.close_pair(pair)
 
     cdef void open_pair(self, int client, int front) noexcept nogil:
         cdef Pair *pair = <Pair *>calloc(1, sizeof(Pair))
@@ -162,6 +189,7 @@ cdef class ThreadPipes:
         cdef Pair *pair = end.pair
         if pair.closed:
             return
+        pair.in_flight = True
         end.hung_up |= events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR) != 0
         end.readable |= end.hung_up or events & EPOLLIN != 0
         if not pair.client.ended and not self.copy(&pair.client, &pair.front):

@@ -32,6 +32,8 @@ class Sender:
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.commit: Callable[[], None] | None = None  #: writes the AOF; called before replies are sent
         self.held: HeldReplies[Connection] = HeldReplies(engine.replication.quorum_acks)
+        #: the clients whose last command was slow, each with their count of commands and with when that one began
+        self._slow: dict[Connection, tuple[int, float]] = {}
 
     def end_round(self, replicas_first: bool) -> None:
         """Send the stream, write the AOF, then send the held replies that are due and the replies of this round."""
@@ -48,6 +50,8 @@ class Sender:
             for connection, data in self.held.due():
                 self.release(connection, data)
         self._send_each(answered)
+        if self._slow:
+            self._release_slow()
 
     def _send_each(self, answered: Iterable[Connection]) -> None:
         for connection in answered:
@@ -141,10 +145,26 @@ class Sender:
 
     # ---- durability quorum
 
+    def record_slow_command(self, session: Session, began: float) -> None:
+        """A command has ended that may have outlasted the lease. Its reply is still right if it began within it."""
+        connection = self._connections.by_session.get(session.id)
+        if connection is not None and self.held.acks.holds and began < self.held.acks.order.until <= stopwatch():
+            self._slow[connection] = session.commands, began
+
+    def _release_slow(self) -> None:
+        for connection, (commands, began) in list(self._slow.items()):
+            is_last = connection.session.commands == commands and not connection.session.closed
+            if is_last and (replies := self.held.take_early(connection, began)):
+                self.release(connection, b"".join(replies))
+            if not (is_last and connection.held):
+                del self._slow[connection]
+
     def await_copies(self, order: AwaitCopies, unanswered: Callable[[], Iterable[Session]]) -> None:
         """Change what replies wait for, and cut off the clients whose replies will never be safe."""
         connections, downstream = self._connections, self._engine.replication.downstream
         downstream.flush()
+        if order.abandon:
+            self._release_slow()
         for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._at_risk(unanswered())):
             if not connection.session.closed:
                 connection.cut_off()

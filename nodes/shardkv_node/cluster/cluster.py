@@ -17,6 +17,7 @@ import trio
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
 from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
+from shardkv.cluster.busy import read_hint
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import (
@@ -33,10 +34,10 @@ from shardkv.cluster.events import (
 from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration_tasks import MigrationTask
-from shardkv.cluster.nodes import ALL_SLOTS, FAILING, Node, NodeId, bitmap_of, slots_of
+from shardkv.cluster.nodes import ALL_SLOTS, NodeId, bitmap_of, slots_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of, foreign_slots
-from shardkv.cluster.routing import client_port, exported_slots, imported_slots, readable_bitmap, served_bitmap
+from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.shared_config import Entries, SharedConfig
 from shardkv.cluster.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
@@ -44,8 +45,6 @@ from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
-from shardkv.replication.replica import State
-from shardkv.replication.stuck_link import OutageWatch
 from shardkv.resp.replies import Reply
 from shardkv.state.client_pause import FOREVER, Reason
 from shardkv.state.session import Session
@@ -63,6 +62,7 @@ from .config_sync import ConfigSync
 from .definition_sync import DefinitionSync
 from .dialling import Dialler
 from .driver import ClusterDriver
+from .following import Following
 from .name_servers import NameServers
 from .nodes_file import NodesFile
 from .proxy import RequestForwarder
@@ -71,6 +71,7 @@ from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
 from .slot_migration import SlotJob, SlotJobs
 from .slot_state_stream import SlotStateStream
+from .slow_requests import SlowRequests
 from .startup import first_view, lock_nodes_file
 from .transaction_links import TransactionLinks
 
@@ -114,8 +115,6 @@ class ClusterNode:
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
-        self._outages = OutageWatch()
-        self._redialled_for = (0, "")  #: the ballot of a leader
         self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
         self._unreachable: frozenset[NodeId] = frozenset()
@@ -139,6 +138,8 @@ class ClusterNode:
         self.machine = self.shared.machine = ClusterMachine(
             view, settings, Random(secrets.randbits(128)), self._clock()
         )
+        self._following = Following(self._engine, self.machine, self._log)
+        self._slow = SlowRequests(self._engine, self._reactor, self.machine, self._log, self._reconfigure)
         self._listening = listen_tcp(self._config.bind, view.me.bus_port, self._config.tcp_backlog)
         secret = self._config.cluster_auth_secret
         if not secret and not self._passwords():
@@ -164,6 +165,7 @@ class ClusterNode:
             records=self._file,
             route=self._route,
             follow=self._follow,
+            fetch=self._following.fetch,
             pause_writes=self._pause_writes,
             drop_slots=self.drop_slots,
             count_keys=self._count_keys,
@@ -239,7 +241,7 @@ class ClusterNode:
             await nursery.start(self.shared.run)
             await nursery.start(self.bus.run)
             self.driver.submit(self._progress())
-            await nursery.start(self.endpoint.run, self._listening, self.bus.take)
+            await nursery.start(self.endpoint.run, self._listening, self.bus.take, self._take_hint)
             nursery.start_soon(self.driver.run)
             nursery.start_soon(repeat, PROGRESS_SECONDS, self._report_progress)
             nursery.start_soon(self._report_progress_often)
@@ -264,8 +266,8 @@ class ClusterNode:
         self._jobs.look()
         self._proxy.announce()
         self._forget_empty_strays()
-        self._redial_if_stuck()
-        self._redial_if_led()
+        self._following.check_link(self.redial)
+        self._slow.check_in()
         still_idle()
         self._reactor.flush_woken()
         if self.machine.failover_pending or (self.machine.is_admitting and self.driver.persisted):
@@ -274,31 +276,6 @@ class ClusterNode:
     def _report_progress_soon(self) -> None:
         self._progress_needed.set()
         self._reactor.yield_soon()
-
-    def _redial_if_led(self) -> None:
-        """A new primary refuses replicas until it leads its shard. Its writes may wait for this one, so skip the pause
-        before the next attempt, once."""
-        view, link = self.machine.view, self._engine.replication.link
-        noted = view.in_sync.get(view.me.shard_id)
-        if link is None or link.state is not State.CONNECT or noted is None or not noted.number:
-            return
-        if noted.leader == view.me.primary and noted.ballot != self._redialled_for:
-            self._redialled_for = noted.ballot
-            self.redial()
-
-    def _redial_if_stuck(self) -> None:
-        """Replace a link to the primary that has not recovered from an outage, although the bus has."""
-        machine, replication = self.machine, self._engine.replication
-        primary = machine.view.my_shard_primary
-        if replication.link is not None and self._outages.finds_stuck(
-            replication.link,
-            clock.stopwatch(),
-            (replication.history.offset, machine.offset_of(primary.id)),
-            suspected=bool(primary.flags & FAILING),
-            heard=machine.is_in_sync or machine.is_standby,
-        ):
-            self._log("notice", "The primary is reachable again, but the link to it is stuck: reconnecting.")
-            self.redial()
 
     def _forget_empty_strays(self) -> None:
         """Report the inherited stray slots that the primary has finished deleting."""
@@ -340,6 +317,11 @@ class ClusterNode:
         if self.machine.failover_pending:
             self._progress_needed.set()
         self._reactor.flush_woken()
+
+    def _take_hint(self, data: bytes) -> None:
+        hint = read_hint(data)
+        if hint.node not in self._unreachable:
+            self.driver.submit(hint)
 
     def _is_outdated_by(self, header: Header) -> bool:
         return self.machine.is_behind(header) and is_slowed()
@@ -395,29 +377,20 @@ class ClusterNode:
 
     def _follow(self, primary: NodeId | None) -> None:
         """Replicate this node at its current address, or stop replicating."""
-        replication = self._engine.replication
         self._proxy.view_changed()
         if primary is None:
-            replication.promote()
+            self._engine.replication.promote()
             self._slot_states.write()
             return
         node = self.machine.view.nodes.get(primary)
         if node is None:
             return  # forgotten while nodes.conf was being written; another Follow comes next
         self.slot_state_changed()
-        address = self._replication_address(node)
-        if node.ip and replication.address != address:
-            replication.replicate_from(*address)
-        else:
-            replication.options_changed(frozenset())  # it may be another node at the same address
-            replication.downstream.transport.resume_stream()  # its address may have only just been confirmed
-
-    def _replication_address(self, node: Node) -> tuple[str, int]:
-        return node.ip, client_port(node, self._config.tls_replication)
+        self._following.follow(node)
 
     def may_sync(self) -> bool:
         """Whether this replica may sync from its primary's address."""
-        return self.machine.primary_found
+        return self.machine.primary_found or bool(self._engine.replication.sibling)
 
     def _pause_writes(self, seconds: float) -> None:
         """Pause writes for a manual failover and report the final offset."""
@@ -442,6 +415,8 @@ class ClusterNode:
     def lease_over(self) -> None:
         """See ``ClusterPort``. A primary's machine now detects that it is in a minority; a replica's data is too
         stale."""
+        if self._engine.scripts.running is not None and self._engine.replication.quorum_acks.holds:
+            return  # replies wait for the lease anyway, and the bus is not read until the script has ended
         if not self._renew_lease():
             self._engine.time.lease = 1 << 62  # the machine now decides when to resume
             self.driver.submit(Tick())
@@ -458,14 +433,15 @@ class ClusterNode:
         silence, linked = replication.silence, replication.linked
         position, replicated = self._slot_states.position(loading=loading), self._slot_states.replicated
         data = (offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated)
-        return Progress(*data, disk_fault=self._engine.readiness.disk_fault is not None)
+        syncs = sum(bool(replica.follows) and replica.copy is None for replica in replication.primary.replicas.values())
+        return Progress(*data, disk_fault=self._engine.readiness.disk_fault is not None, full_syncs=syncs)
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
         self._slot_states.write()
         if self.machine.is_admitting:
             self._report_progress_soon()
-        until = order.until - self._clock() + clock.stopwatch()
+        until = self._clock.to_stopwatch(order.until)
         # A CLUSTER command that takes the node's slots away has exposed no write, and gets its reply.
         self._reactor.await_copies(
             replace(order, until=until), partial(unanswered, self._engine.context, running=not self._ordering)
@@ -512,7 +488,7 @@ class ClusterNode:
 
     def _reconfigure(self) -> None:
         settings = settings_of(self._config, self._relay_key, self.shared.digest, self.endpoint.listening.replica_port)
-        self.driver.submit(Reconfigured(settings))
+        self.driver.submit(Reconfigured(replace(settings, last_hint=self._slow.last_hint)))
 
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()
@@ -649,7 +625,7 @@ class ClusterNode:
         """Drop the bus messages of these nodes (DEBUG PARTITION) and return their addresses."""
         self._unreachable = nodes
         parted = [self.machine.view.nodes[node] for node in nodes if node in self.machine.view.nodes]
-        return frozenset(map(self._replication_address, parted))
+        return frozenset(map(self._following.address_of, parted))
 
     def links(self) -> list[LinkRecord]:
         """Records of the bus links."""

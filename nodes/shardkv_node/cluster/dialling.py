@@ -19,6 +19,8 @@ import trio
 
 from shardkv.cluster.routing import client_port
 
+from ..clients.dead_links import patience_of, probe_when_idle
+
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
     from shardkv.config import Config
@@ -48,6 +50,11 @@ class Dialler:
         self._tls = tls
         self._login_for = login_for
 
+    @property
+    def patience(self) -> float:
+        """After how many seconds without an answer from the other host a connection counts as dead."""
+        return patience_of(self._config)
+
     def is_secure(self, node: Node) -> bool:
         """Whether connections to a node use TLS."""
         return (self._config.tls_cluster or self._config.tls_replication) and bool(node.tls_port)
@@ -72,4 +79,6 @@ class Dialler:
         return await self._tls.enter(sock) if self.is_secure(node) else sock
 
     async def _dial(self, node: Node) -> trio.SocketStream:
-        return await dial(self._config.bind_source_addr, node.ip or "127.0.0.1", self.port(node))
+        stream = await dial(self._config.bind_source_addr, node.ip or "127.0.0.1", self.port(node))
+        probe_when_idle(stream.socket, self._config)
+        return stream

@@ -24,6 +24,7 @@ from shardkv.cluster.effects import (
     Disconnect,
     DropSlots,
     Effect,
+    Fetch,
     Follow,
     Level,
     Log,
@@ -78,6 +79,7 @@ class ClusterDriver:
         records: Records,
         route: Callable[[ClusterView], None],
         follow: Callable[[NodeId | None], None],
+        fetch: Callable[[NodeId], None],
         pause_writes: Callable[[float], None],
         drop_slots: Callable[[tuple[int, ...]], None],
         count_keys: Callable[[int], None],
@@ -95,6 +97,7 @@ class ClusterDriver:
         self.depart = self._order.depart
         self._route = route
         self._follow = follow
+        self._fetch = fetch
         self._pause_writes = pause_writes
         self._drop_slots = drop_slots
         self._count_keys = count_keys
@@ -153,8 +156,8 @@ class ClusterDriver:
         try:
             for effect in self._order.due():
                 self._perform(effect)
-            while self._events:
-                for effect in self._machine.handle(self._events.popleft(), self._clock()):
+            while (event := self._events.popleft() if self._events else self._order.take_report()) is not None:
+                for effect in self._machine.handle(event, self._clock()):
                     if isinstance(effect, Answer):
                         answers.append(effect)
                     elif self._order.admits(effect):
@@ -189,6 +192,8 @@ class ClusterDriver:
                 self._route(view)
             case Follow(primary):
                 self._follow(primary)
+            case Fetch(sibling):
+                self._fetch(sibling)
             case PauseWrites(seconds):
                 self._pause_writes(seconds)
             case DropSlots(slots):

@@ -17,6 +17,8 @@ from hiredis import pack_command
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
 from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 
+from ..platforms import seconds_unanswered
+
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
 
@@ -94,6 +96,10 @@ class Link:
     def backlog(self) -> int:
         """Bytes not sent yet."""
         return len(self._unsent)
+
+    def is_dead(self, patience: float) -> bool:
+        """Whether the other host has not acknowledged this connection's output for so many seconds."""
+        return self._sock is not None and not self.closed and seconds_unanswered(self._sock.fileno()) >= patience
 
     # ---- sending
 

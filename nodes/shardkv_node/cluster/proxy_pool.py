@@ -110,7 +110,7 @@ class Pool:
             self._reactor.flush_woken()
 
     def _close_unneeded(self, links: dict[_Key, Link], *, stay: bool) -> None:
-        """Close idle connections, and those to nodes that are gone or have moved."""
+        """Close idle and dead connections, and those to nodes that are gone or have moved."""
         nodes, now = self._views().nodes, trio.current_time()
         for key, link in list(links.items()):
             node = nodes.get(link.node.id)
@@ -119,6 +119,7 @@ class Pool:
                 link.used = now
             # Without a majority a frozen node is never marked FAIL, and reads would wait for it without a time limit.
             silent = node is not None and node.flags & PFAIL and link.may_be_abandoned
+            gone = gone or (not link.idle and link.is_dead(self._dialler.patience))
             if gone or silent or (link.used < now - IDLE_SECONDS_MAX and not stay and not link.protocol.purpose):
                 link.close()
             if link.closed:

@@ -42,6 +42,7 @@ def settings_of(config: Config, relay_key: bytes = b"", shared_digest: bytes = b
         relay_key=relay_key,
         shared_digest=shared_digest,
         has_secret=bool(config.cluster_auth_secret),
+        busy_timeout=config.cluster_busy_timeout / 1000,
         forget_ttl=config.cluster_blacklist_ttl,
         quorum=config.durability == "quorum",
         min_replicas=config.min_replicas_to_write if config.min_replicas_max_lag else 0,

@@ -1,4 +1,4 @@
-"""Sorts the connections to the bus port by their first byte: a relay's greeting for a client, or a link of the bus."""
+"""Sorts the connections to the bus port by their first byte: a relay's greeting, a busy hint, or a link of the bus."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from shardkv.cluster import front
+from shardkv.cluster import busy, front
 
 from ..process.clock import stopwatch
 
@@ -24,21 +24,25 @@ Greeted: TypeAlias = Callable[[socket.socket, tuple[str, int], bytes], None]
 
 
 class Greetings:
-    """Each connection is given to ``greeted`` or to ``bus``."""
+    """Each connection is given to ``greeted`` or to ``bus``, unless it brings only a hint for ``hinted``."""
 
-    def __init__(self, reactor: Reactor, greeted: Greeted, bus: Callable[[socket.socket], None]) -> None:
+    def __init__(
+        self, reactor: Reactor, greeted: Greeted, bus: Callable[[socket.socket], None], hinted: Callable[[bytes], None]
+    ) -> None:
         self._reactor = reactor
         self._greeted = greeted
         self._bus = bus
+        self._hinted = hinted
         self._silent: dict[socket.socket, float] = {}  #: with the time of arrival, oldest first
 
     def arrive(self, sock: socket.socket, peer: tuple[str, int], received: bytes = b"") -> None:
         """Take a new connection, or go on with one that has sent a part of its greeting."""
         try:
-            if not received and sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT) != front.MAGIC:
+            kind = received[:1] or sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
+            if kind not in (front.MAGIC, busy.MAGIC):
                 self._to_bus(sock)
                 return
-            while missing := front.missing_from(received):
+            while missing := front.missing_from(received) if kind == front.MAGIC else busy.HINT_SIZE - len(received):
                 if not (piece := sock.recv(missing, socket.MSG_DONTWAIT)):
                     raise ConnectionError
                 received += piece
@@ -48,7 +52,11 @@ class Greetings:
             self._close(sock)
         else:
             self._forget(sock)
-            self._greeted(sock, peer, received[front.HEAD_SIZE :])
+            if kind == front.MAGIC:
+                self._greeted(sock, peer, received[front.HEAD_SIZE :])
+            else:
+                sock.close()
+                self._hinted(received)
 
     def _wait(self, sock: socket.socket, readable: Callable[[], None]) -> None:
         self._silent.setdefault(sock, stopwatch())

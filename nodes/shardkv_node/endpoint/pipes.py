@@ -12,6 +12,7 @@ from typing import Final, Protocol
 
 import trio
 
+from ..platforms import seconds_unanswered
 from ..process.faults import start_unless_stopping
 
 PIECE: Final = 64 * 1024
@@ -26,6 +27,9 @@ class Pipes(Protocol):
     def close_all(self) -> None:
         """Close all pairs."""
 
+    def close_dead(self, patience: float) -> None:
+        """Close the pairs whose front has acknowledged nothing for so many seconds (``clients/dead_links.py``)."""
+
     def __len__(self) -> int: ...
 
 
@@ -34,7 +38,7 @@ class TaskPipes:
 
     def __init__(self, nursery: trio.Nursery) -> None:
         self._nursery = nursery
-        self._pairs: set[trio.CancelScope] = set()
+        self._pairs: dict[trio.CancelScope, int] = {}  #: each with the descriptor that leads to the front
 
     def __len__(self) -> int:
         return len(self._pairs)
@@ -42,7 +46,7 @@ class TaskPipes:
     def add(self, client: int, front: int) -> None:
         """See Pipes."""
         pair = trio.CancelScope()
-        self._pairs.add(pair)
+        self._pairs[pair] = front
         start_unless_stopping(
             self._nursery, self._join, pair, trio.socket.socket(fileno=client), trio.socket.socket(fileno=front)
         )
@@ -51,6 +55,12 @@ class TaskPipes:
         """See Pipes."""
         for pair in self._pairs:
             pair.cancel()
+
+    def close_dead(self, patience: float) -> None:
+        """See Pipes."""
+        for pair, front in self._pairs.items():
+            if seconds_unanswered(front) >= patience:
+                pair.cancel()
 
     async def _join(
         self, pair: trio.CancelScope, client: trio.socket.SocketType, front: trio.socket.SocketType
@@ -62,7 +72,7 @@ class TaskPipes:
                     await _copy(front, client)
                     pair.cancel()
         finally:
-            self._pairs.discard(pair)
+            del self._pairs[pair]
             for sock in (client, front):
                 with sock, suppress(OSError):
                     sock.shutdown(socket.SHUT_RDWR)  # a forked child may have the descriptor too

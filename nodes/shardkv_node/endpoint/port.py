@@ -90,11 +90,13 @@ class EndpointPort:
         self,
         bus_port: Sequence[socket.socket],
         bus: Callable[[socket.socket], None],
+        hinted: Callable[[bytes], None],
         *,
         task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
-        """Serve until cancelled. That includes accepting on the bus port: ``bus`` gets what is not for a client."""
-        greetings = Greetings(self._reactor, self._take_relayed, bus)
+        """Serve until cancelled. That includes accepting on the bus port: ``bus`` gets the links of the bus, and
+        ``hinted`` the busy hints."""
+        greetings = Greetings(self._reactor, self._take_relayed, bus, hinted)
 
         def look() -> None:
             greetings.expire()
@@ -190,7 +192,7 @@ class EndpointPort:
         """Take a client of the endpoint port."""
         if self.is_front:
             self._serve(sock, Arrival(peer))
-        elif self._relays.relayed + self._relays.waiting >= self._config.maxclients:
+        elif self._relays.is_full:
             self._engine.statistics.stats.rejected_connections += 1
             refuse(self._config, sock, TOO_MANY)
         else:

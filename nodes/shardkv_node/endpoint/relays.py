@@ -21,6 +21,7 @@ from shardkv.cluster import front
 from shardkv.extensions import is_compiled
 
 from ..clients.accepting import keepalive
+from ..clients.dead_links import patience_of, probe_when_idle
 from ..platforms import bind_without_port, has_hung_up
 from ..process.clock import stopwatch
 from ..process.periodic import Alarm
@@ -34,8 +35,10 @@ if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..process.logs import Log
 
-#: Seconds between two attempts to reach a front that does not accept. One connection makes them for all.
+#: The least and the most seconds between two attempts to reach a front that does not accept. One connection makes them
+#: for all.
 _RETRY_SECONDS: Final = 0.01
+_LONGEST_RETRY_SECONDS: Final = 0.2
 #: A connection waits for a front for two node timeouts and this many seconds, as a forwarded request does.
 _PATIENCE_SECONDS: Final = 10.0
 #: A client that the first front accepts within this many seconds has not waited. If it has closed its sending side, it
@@ -89,6 +92,7 @@ class Relays:
         self._refused: dict[_Client, None] = {}  #: those of them without a running attempt
         self._retry = Alarm(self._try_oldest)
         self._retry_is_set = False
+        self._pause = _RETRY_SECONDS
         self._told = ""  #: the logged reason why connections are given up
         self._pipes: Pipes | None = None
         self._nursery: trio.Nursery
@@ -102,6 +106,13 @@ class Relays:
     def waiting(self) -> int:
         """How many are not yet."""
         return len(self._waiting)
+
+    @property
+    def is_full(self) -> bool:
+        """Whether one more client would exceed ``maxclients``, or take descriptors that the node itself needs."""
+        clients, most = self.relayed + self.waiting, self._config.maxclients
+        descriptors = raise_descriptor_limit(3 * most)  # its own clients, and two for each relayed one
+        return clients >= most or 2 * clients + self._reactor.clients >= descriptors
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Keep the connections until cancelled."""
@@ -120,7 +131,7 @@ class Relays:
 
     def follow(self, myself: NodeId, node: Node | None) -> None:
         """Close the relayed connections, and take those that wait to another front, or to none."""
-        self._myself, self._front = myself, node
+        self._myself, self._front, self._pause = myself, node, _RETRY_SECONDS
         self._close_relayed()
         for client in list(self._waiting):
             client.delayed = True
@@ -150,7 +161,9 @@ class Relays:
             self._give_up(client, reason)
 
     def expire(self) -> None:
-        """Close the connections that have waited too long, or whose clients have left. Call it regularly."""
+        """Close the connections that have waited too long, have died, or whose clients have left. Call it regularly."""
+        if self._pipes:
+            self._pipes.close_dead(patience_of(self._config))
         limit = stopwatch() - 2 * self._config.cluster_node_timeout / 1000 - _PATIENCE_SECONDS
         for client in list(self._waiting):
             if client.has_given_up:
@@ -209,7 +222,7 @@ class Relays:
             self._failed(client, f"the primary {node.address} does not serve")
         else:
             self._join(client, upstream)
-            self._told = ""
+            self._told, self._pause = "", _RETRY_SECONDS
             for other in list(self._refused):
                 self._attempt(other)
 
@@ -220,7 +233,8 @@ class Relays:
         pipes = self._pipes = self._pipes if self._pipes is not None else self._start_pipes()
         for sock in (client.sock, upstream):
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            keepalive(sock, self._config.tcp_keepalive)
+        keepalive(client.sock, self._config.tcp_keepalive)
+        probe_when_idle(upstream, self._config)
         client.sock.setblocking(False)
         self._reactor.remove_reader(upstream.fileno())
         del self._waiting[client]
@@ -237,7 +251,8 @@ class Relays:
     def _retry_soon(self) -> None:
         if self._front is not None and not self._retry_is_set:
             self._retry_is_set = True
-            self._retry.set(_RETRY_SECONDS)
+            self._retry.set(self._pause)
+            self._pause = min(self._pause * 1.25, _LONGEST_RETRY_SECONDS)
             self._reactor.yield_soon()
 
     def _try_oldest(self) -> None:
@@ -271,7 +286,6 @@ class Relays:
         refuse(self._config, client.sock, f"-CLUSTERDOWN The endpoint cannot be served: {reason}\r\n".encode())
 
     def _start_pipes(self) -> Pipes:
-        raise_descriptor_limit(3 * self._config.maxclients)  # its own clients, and two for each relayed one
         if is_compiled("..clients.relay_thread", __package__):
             from ..clients.relay_thread import ThreadPipes
 

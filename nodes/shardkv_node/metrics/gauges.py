@@ -47,5 +47,5 @@ def readings(engine: Engine) -> Iterator[Reading]:
     quorum = engine.config.durability == "quorum"
     yield Reading("durability_quorum", int(quorum))
     if quorum and me.owns_slots:
-        yield Reading("durability_refusing", int(bool(engine.replication.quorum_acks.order.refusal)))
+        yield Reading("durability_refusing", int(engine.replication.quorum_acks.order.refuses_all))
         yield Reading("durability_copies_in_sync", machine.copies_in_sync)

@@ -99,13 +99,14 @@ class MetricsServer:
         return refusal(500, "Internal error: see the server log.")
 
     async def _route(self, peer: object, request: h11.Request) -> Answer:
-        if self._connections > CONNECTIONS_MAX:
+        path = request.target.split(b"?", 1)[0]
+        if self._connections > CONNECTIONS_MAX and path not in (b"/health", b"/ready", b"/front"):
             return refusal(503, "Too many connections.", last=True)
         if self._denies(peer):
             return refusal(403, "Protected mode is on, and no password is set: only local connections are allowed.")
         if request.method not in (b"GET", b"HEAD"):
             return refusal(405, "Only GET and HEAD are supported.", ("Allow", "GET, HEAD"))
-        match request.target.split(b"?", 1)[0]:
+        match path:
             case b"/metrics":
                 return await self._metrics(request)
             case b"/health":

@@ -32,6 +32,7 @@ from shardkv.replication.replica_effects import (
 )
 from shardkv.state.replication.replication import Replication
 
+from ..clients.dead_links import probe_when_idle
 from ..clients.polled import Polled, send_all
 from ..clients.reactor import Reactor
 from ..clients.tls import SecureSocket, Tls
@@ -293,6 +294,8 @@ class ReplicaClient:
                     await trio.sleep_forever()
             try:
                 sock = unwrapped(await dial(self._engine.config.bind_source_addr, host, port))
+                if self._engine.config.cluster_enabled:
+                    probe_when_idle(sock, self._engine.config)
             except OSError as error:
                 reason = _error_text(error)
             except ValueError:

@@ -79,6 +79,11 @@ class Header:
     takes_secret: bool = False
     """Whether other nodes can log in to the sender with the cluster's secret."""
     replica_port: int = 0
+    process: int = 0
+    """A random number that the sender has drawn at its start (``clones.py``). Earlier releases do not send it."""
+    hint: bytes | None = None
+    """The value against which the sender's next busy hint is checked (``busy.py``). It is None if the sender's release
+    knows no such hints."""
 
 
 @dataclass(slots=True)
@@ -214,9 +219,11 @@ class Alert:
 
 @dataclass(frozen=True, slots=True)
 class StepAside:
-    """A restarted primary's request that a replica with more data take over."""
+    """A primary's request that a replica take over. Either the replica has more data, or ``unfollowed`` is set: no
+    replica can follow the primary."""
 
     header: Header
+    unfollowed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -244,7 +251,10 @@ class SyncRequest:
 @dataclass(frozen=True, slots=True)
 class SyncAck:
     """The reply to the ``SyncRequest`` with the same three numbers. ``copy_id``: the sender's copy id. ``known``: its
-    record for the shard, if it refuses. ``knows_standby``: its release reads ``SyncRequest.standby``."""
+    record for the shard, if it refuses. ``knows_standby``: its release reads ``SyncRequest.standby``.
+
+    While the sender is still writing a later change of the set to its disk, it answers with the number 1. That renews
+    the lease, and a second reply follows."""
 
     header: Header
     term: int
@@ -309,6 +319,21 @@ class VotersAck:
     recorded: bool
 
 
+@dataclass(frozen=True, slots=True)
+class Receipt:
+    """Published messages are arriving on this link. So the link works, although a ping may wait behind them."""
+
+    header: Header
+
+
+@dataclass(frozen=True, slots=True)
+class Duplicate:
+    """The receiver is ignored, because another process with its node ID answers at ``address``."""
+
+    header: Header
+    address: str
+
+
 Message: TypeAlias = (
     Ping
     | Pong
@@ -331,6 +356,8 @@ Message: TypeAlias = (
     | LeaseGrant
     | VotersRequest
     | VotersAck
+    | Receipt
+    | Duplicate
 )
 
 MESSAGES: Final[dict[int, type[Message]]] = {
@@ -355,6 +382,8 @@ MESSAGES: Final[dict[int, type[Message]]] = {
     81: LeaseGrant,
     82: VotersRequest,
     83: VotersAck,
+    84: Receipt,
+    85: Duplicate,
 }
 """Types by code. Up to 10 the codes are Redis's (9, MODULE, is not used here); none ever changes its meaning."""
 
@@ -382,5 +411,7 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     LeaseGrant: "lease-ack",
     VotersRequest: "voters-req",
     VotersAck: "voters-ack",
+    Receipt: "receipt",
+    Duplicate: "duplicate",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""

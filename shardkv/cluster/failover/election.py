@@ -34,9 +34,11 @@ from ..gossip import ping_without_gossip
 from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
+from ..retries import next_attempt
 from ..slot_claims import announce
 from ..voters.ballots import ballot_refusal, cast_vote
 from .state import Candidacy
+from .tail import awaits_tail
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -72,6 +74,9 @@ def campaign(core: Core) -> None:
     if not candidacy.epoch:
         _reconsider(core, candidacy)
         if core.now >= candidacy.election_at:
+            if awaits_tail(core):
+                election.due = core.tail.until
+                return
             _become_candidate(core, candidacy)
     elif core.now >= candidacy.ask_again_at and _is_lost(core, candidacy):
         core.log("warning", f"Failover election for epoch {candidacy.epoch} failed: no majority of votes in time.")
@@ -172,7 +177,9 @@ def _become_candidate(core: Core, candidacy: Candidacy) -> None:
 
 def _request(core: Core, candidacy: Candidacy) -> None:
     """Request the votes that are missing, or will not count much longer."""
-    candidacy.ask_again_at = core.now + _ASK_AGAIN
+    candidacy.ask_again_at = max(
+        core.now + _ASK_AGAIN, min(next_attempt(core, candidacy.asked_at), core.now + _VOTE_LIFE / 2)
+    )
     view, votes, forced = core.view, candidacy.votes, core.manual.ordered
     may_renew = view.myself not in votes or view.current_epoch == candidacy.epoch
     if may_renew and not _refusal(core, view.myself, core.header, forced):

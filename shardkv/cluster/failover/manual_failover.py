@@ -12,12 +12,14 @@ from typing import TYPE_CHECKING
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply
 
-from ..bus.messages import PAUSED, Header, MfStart, Ping
+from ..bus.messages import PAUSED, Header, MfStart, Ping, StepAside
 from ..effects import PauseWrites
 from ..nodes import FAIL, NOFAILOVER, NodeId
 from ..orders import Failover
 from ..peers import Peer
+from ..quorum.durability import guarding_set, is_member
 from ..quorum.leading import take_over
+from ..quorum.selection import usable
 from ..slot_claims import bump_without_consensus
 from ..voters.changes import drop_lost_voters
 from .election import become_primary
@@ -94,6 +96,9 @@ def tend_manual(core: Core) -> None:
     me = core.view.me
     if core.manual.pausing_for is not None and not me.is_primary:
         reset_manual_failover(core)  # the failover succeeded: another node is the primary
+    if core.manual.pausing_for is not None and _has_lost_successor(core):
+        core.log("warning", f"Manual failover aborted: replica {core.manual.pausing_for} does not answer.")
+        reset_manual_failover(core)
     if core.manual.until is None:
         return
     if me.is_replica and core.manual.target is not None and core.data.offset >= core.manual.target:
@@ -126,7 +131,8 @@ def receive_mfstart(core: Core, replica: Peer) -> None:
         return
     reset_manual_failover(core)
     core.manual.until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
-    core.manual.pausing_for = replica.id
+    core.manual.pausing_for, core.manual.pausing_since = replica.id, core.now
+    core.manual.successor_process = replica.process
     core.log("warning", f"Manual failover requested by replica {replica.id}.")
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(_PAUSE_LIFE * core.settings.manual_failover_timeout))
@@ -137,6 +143,16 @@ def _has_successor(core: Core) -> bool:
     first = core.peers.get(core.manual.pausing_for or "")
     asking = core.now < core.resignation.asked_at + core.settings.manual_failover_timeout
     return asking and first is not None and first.link_up
+
+
+def _has_lost_successor(core: Core) -> bool:
+    """Whether this primary should resume its writes early. That is safe only with an in-sync set, because the replica
+    may still be elected."""
+    noted, peer, timeout = guarding_set(core), core.peers.get(core.manual.pausing_for or ""), core.settings.node_timeout
+    if noted is None or peer is None or core.now < core.manual.pausing_since + timeout:
+        return False
+    follows = any(state.copy.node == peer.id for state in usable(core, noted.copies))
+    return not follows or peer.process != core.manual.successor_process or core.now >= peer.link_heard + timeout
 
 
 def confirm_pause(core: Core) -> None:
@@ -162,17 +178,18 @@ def receive_paused(core: Core, header: Header) -> None:
         core.log("warning", f"Received replication offset for paused master manual failover: {header.offset}")
 
 
-# After a restart ----------------------------------------------------------------------------------------------------
+# At the primary's request -------------------------------------------------------------------------------------------
 
 
-def receive_step_aside(core: Core, primary: NodeId) -> None:
-    """Take over from a primary that has less data than this replica, for as long as it keeps asking."""
-    if core.view.me.primary != primary:
+def receive_step_aside(core: Core, primary: NodeId, request: StepAside) -> None:
+    """Take over from a primary that has less data than this replica or no replicas, for as long as it keeps asking."""
+    if core.view.me.primary != primary or (request.unfollowed and (core.data.disk_fault or not is_member(core))):
         return
     core.election.call(core.now + core.settings.manual_failover_timeout)
     if core.view.me.flags & NOFAILOVER:
         return
     if not core.manual.ordered:
-        core.log("warning", f"Primary {primary} restarted with less data than I have: taking over.")
+        reason = "has no replica that can follow it" if request.unfollowed else "restarted with less data than I have"
+        core.log("warning", f"Primary {primary} {reason}: taking over.")
     core.manual.until = core.election.called_until
     _start_election(core)

@@ -5,7 +5,8 @@ not announced a higher offset on the bus. The other is a bus message from the pr
 has reached, which also works when nobody writes.
 
 ``staleness`` is the time between the last such sign and the moment when any node last heard from the primary. The
-replica may lack the writes of that period.
+replica may lack the writes of that period. The time in which the primary has said that it serves no clients, as after
+its restart, does not count.
 """
 
 from __future__ import annotations
@@ -40,6 +41,10 @@ class ReplicaStaleness:
             if len(self._marks) == _MARKS:
                 self._marks.pop()  # keep the oldest marks: they show when the gap began
             self._marks.append((now, theirs))
+
+    def discount(self, now: float, seconds: float) -> None:
+        """The primary has accepted no writes for this long."""
+        self.covered = min(self.covered + seconds, now)
 
     def progressed(self, now: float, ours: int, silence: float | None, linked: bool) -> None:
         """Record the replica's offset ``ours``. The last byte arrived ``silence`` seconds ago (None: no complete

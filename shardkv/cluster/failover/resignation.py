@@ -6,6 +6,9 @@ that cannot take over ignores it too, so each gets a short turn.
 
 A replica that is about to stop sends the same flag to its primary, if it is in the in-sync set and its shard has a
 standby (``quorum/selection.py``). It keeps acknowledging until the standby has taken its place.
+
+With quorum durability, a primary also steps down if its replicas answer on the bus but none can follow it, for example
+because its data port is blocked. A member of the in-sync set has every acknowledged write, so it takes over at once.
 """
 
 from __future__ import annotations
@@ -15,13 +18,15 @@ from typing import TYPE_CHECKING
 
 from shardkv.resp.replies import Reply
 
-from ..bus.messages import RESIGNING, Ping
+from ..bus.messages import RESIGNING, Ping, StepAside
+from ..busy import is_busy
 from ..gossip import ping
 from ..nodes import FAIL, FAILING, NOFAILOVER, NodeId
 from ..orders import Failover, Resign
 from ..peers import Peer
 from ..phases import Phase
 from ..quorum.durability import guarding_set, is_member, is_standby, standbys
+from ..quorum.in_sync import Copy
 from .manual_failover import fail_over
 
 if TYPE_CHECKING:
@@ -31,6 +36,8 @@ _TURN = 0.25
 """Seconds that a replica has to answer before the next one is asked."""
 _PATIENCE = 1.0
 """Seconds after which the primary stops without a successor, unless one has answered."""
+_UNFOLLOWED = 0.6
+"""For how many node timeouts a primary lacks replicas before it steps down. They have dialled again by then."""
 
 
 def resign(core: Core, order: Resign) -> Reply:
@@ -62,6 +69,31 @@ def resign_if_unable(core: Core) -> None:
     if core.now >= resignation.asked_at + _PATIENCE and (replicas := _candidates(core)):
         _ask(core, replicas[resignation.turns % len(replicas)].id)
         resignation.turns += 1
+
+
+def resign_if_unfollowed(core: Core) -> None:
+    """Ask a member to take over while no replica follows this leader. Called after every event.
+
+    The successor may fare no better and hand the shard back, so a node waits twice as long each time."""
+    resignation, noted, timeout = core.resignation, guarding_set(core), core.settings.node_timeout
+    if core.data.linked or any(
+        state.late < timeout / 2 or is_busy(core, state.copy.node) for state in core.data.copies
+    ):
+        resignation.unfollowed_terms.clear()
+        return
+    if noted is None or not core.leadership.term or core.data.full_syncs or core.now < resignation.asked_at + _TURN:
+        return
+    patience = _UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
+    if core.now < core.replies.lacking_since + patience:
+        return
+    for peer in _candidates(core):
+        if Copy(peer.id, peer.copy_id) in noted.copies and core.now < peer.link_heard + timeout / 2:
+            if core.leadership.term not in resignation.unfollowed_terms:
+                core.log("warning", f"No replica can follow this primary. Failing over to {peer.id}.")
+            resignation.unfollowed_terms.add(core.leadership.term)
+            resignation.asked_at = core.now
+            core.send_to(peer.id, StepAside(core.header, unfollowed=True))
+            return
 
 
 def _candidates(core: Core) -> list[Peer]:

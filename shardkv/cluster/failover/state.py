@@ -58,6 +58,18 @@ class Election:
 
 
 @dataclass(slots=True)
+class Tail:
+    """A candidate's attempt to fetch the last writes of ``primary`` from ``sibling``. Its rules are in ``tail.py``."""
+
+    sibling: NodeId = ""
+    primary: NodeId = ""
+    until: float = inf
+    """When the candidate stands without those writes."""
+    retry_at: float = 0.0
+    """The earliest time for another attempt."""
+
+
+@dataclass(slots=True)
 class ManualFailover:
     """Either side of a failover that does not wait for a failure. Its rules are in ``manual_failover.py``."""
 
@@ -73,6 +85,9 @@ class ManualFailover:
     """The replica stands for election although its primary has not failed."""
     # ---- the primary
     pausing_for: NodeId | None = None
+    pausing_since: float = 0.0
+    successor_process: int = 0
+    """The process of that replica, which forgets the failover if it restarts."""
     paused: bool = False
     """The primary has paused its writes, and its offset is final."""
 
@@ -98,6 +113,8 @@ class Resignation:
     turns: int = 0
     """How often it has asked a replica because it cannot write."""
     replaced_at: float | None = None
+    unfollowed_terms: set[int] = field(default_factory=set)
+    """The terms in which this node has stepped down for lack of replicas, since replication last worked."""
 
 
 @dataclass(slots=True)

@@ -36,7 +36,7 @@ _ASK_EVERY = 0.05
 def begin_taking(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
     """Take slots from their ``previous`` owners, as soon as the replicas know of it."""
     core.succession.begin_taking(slots, previous)
-    if not core.settings.quorum or (core.leadership.last_order.copies == () and not core.succession.unsettled):
+    if not core.settings.quorum or (core.replies.order.copies == () and not core.succession.unsettled):
         complete_taking(core)
 
 

@@ -22,7 +22,6 @@ from typing import TYPE_CHECKING
 from ..effects import CountKeys, DropSlots
 from ..nodes import Node, NodeId, bitmap_of, slots_of
 from ..phases import Phase
-from ..quorum.durability import guarding_set
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -108,9 +107,9 @@ def follow_successor(core: Core) -> None:
 
 def follow_failed_heir(core: Core) -> None:
     """Follow a node of this shard that has taken its slots and failed before it could say so itself. This copy may be
-    the last one in sync, and only a replica can stand for election."""
+    the last one, and only a replica can stand for election."""
     me = core.view.me
-    if core.view.my_shard_primary.slots or guarding_set(core) is None:
+    if core.view.my_shard_primary.slots:
         return
     for heir in core.view.nodes.values():
         if heir.slots and heir.failing and heir.shard_id == me.shard_id:

@@ -70,10 +70,11 @@ def _note_left(core: Core, before: ClusterView) -> None:
 def _renew(core: Core) -> None:
     """Bring this primary's slot state up to date. A primary that may have less data than a replica, or is being
     replaced, leaves it as it is, because it must not add to its replication stream."""
-    view, awaited = core.view, core.leadership.last_order.copies
+    view, awaited = core.view, core.replies.order.copies
     may_lead = leads(core) or not (view.me.slots or view.successor_of(view.me).slots)
     silent = core.comparison.pending or core.manual.pausing_for is not None or not may_lead
-    if not silent and (view is not core.succession.stated_view or core.succession.taking):
+    is_new_term = core.succession.state is not None and core.succession.state.term != core.leadership.term
+    if not silent and (view is not core.succession.stated_view or is_new_term or core.succession.taking):
         core.succession.stated_view, me = view, view.me
         core.succession.left = {
             node: slots & ~me.slots for node, slots in core.succession.left.items() if slots & ~me.slots

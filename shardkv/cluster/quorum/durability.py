@@ -19,12 +19,14 @@ each shard in its nodes.conf.
    them (``failover/comparison.py``).
 5. The leader holds a lease. A node that records a set promises to accept no other leader for one node timeout
    (``promises.py``). The leader counts from when it sent the request, minus 5 % for clock drift, and only sends replies
-   that were produced within the lease.
+   to requests that it had received before the lease ended. A renewal in the same term also covers the time since the
+   last lease, because no other node can have led meanwhile (``replies.py``).
 
 No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
 leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has
 the write. The new leader was in that set (3) with the same copy (4). No read is stale, because that node waited for the
-old lease to expire before it accepted the new leader (5).
+old lease to expire before it accepted the new leader (5). ``tests/model/quorum.pml`` states the same rules for a
+model checker.
 
 In Paxos terms, all nodes are acceptors, replicas included, so a failover does not change the acceptor set. A *ballot*
 is an epoch and its leader. A ``SyncRequest`` with number 0 asks for a promise to reject lower ballots. The accepted
@@ -42,6 +44,7 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..bus.validation import valid_id
+from ..busy import is_busy
 from ..promises import LEASE_MAX
 from .in_sync import Copy, InSync
 from .state import Standbys
@@ -50,6 +53,7 @@ if TYPE_CHECKING:
     from ..core import Core
     from ..nodes import Node, NodeId
     from ..peers import Peer
+    from ..view import ClusterView
 
 
 def guarding_set(core: Core) -> InSync | None:
@@ -66,7 +70,8 @@ def is_member(core: Core) -> bool:
 
 def standbys(core: Core) -> tuple[Copy, ...]:
     """On a replica: the copies that its leader leaves out of the set only for their speed."""
-    return core.standbys.copies if core.now < core.standbys.until else ()
+    is_current = core.now < core.standbys.until or is_busy(core, core.view.me.primary or "")
+    return core.standbys.copies if is_current else ()
 
 
 def is_standby(core: Core) -> bool:
@@ -105,11 +110,36 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
     if request.known is not None and valid_id(shard):
         learn(core, shard, request.known)
     agreed = _sound(request) and _note(core, shard, leader.id, request)
-    known = None if agreed else core.view.in_sync.get(shard)
     if agreed and request.number and leader.id == core.view.me.primary:
         core.standbys = Standbys(request.standby, core.now + request.lease)
-    numbers = (request.term, request.number, request.sent)
+    _answer(core, link, request, agreed=agreed)
+
+
+def _answer(core: Core, link: int, request: SyncRequest, *, agreed: bool) -> None:
+    """Send the ``SyncAck``. A change of the set that is not on disk yet is confirmed later, but its lease at once."""
+    shard, number = request.header.shard_id, request.number
+    if agreed and not is_recorded(core, shard, (request.term, request.header.sender, number)):
+        core.recording.owed[shard], number = (link, request), 1
+    known = None if agreed else core.view.in_sync.get(shard)
+    numbers = (request.term, number, request.sent)
     core.send(link, SyncAck(core.header, *numbers, agreed, core.data.copy_id, known, knows_standby=True))
+
+
+def is_recorded(core: Core, shard: str, version: tuple[int, str, int]) -> bool:
+    """Whether this node may rely on a version of a set that is in its view. It may always rely on a leader's first set,
+    because all effects wait until that is on disk (``ClusterView.promises_beyond``)."""
+    stored = core.recording.stored.get(shard)
+    return version[2] <= 1 or (stored is not None and stored.since >= version)
+
+
+def receive_stored(core: Core, view: ClusterView) -> None:
+    """Confirm the changes of in-sync sets that have reached the disk."""
+    recording = core.recording
+    recording.stored = view.in_sync
+    for shard, (link, request) in list(recording.owed.items()):
+        if is_recorded(core, shard, (request.term, request.header.sender, request.number)):
+            del recording.owed[shard]
+            _answer(core, link, request, agreed=True)
 
 
 def _sound(request: SyncRequest) -> bool:

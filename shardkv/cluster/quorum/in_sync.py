@@ -70,8 +70,9 @@ class AwaitCopies:
     - If ``refusal`` is set, the engine refuses commands with keys, and gives this reason.
     - If ``abandon`` is set, the replies that wait can never be sent, because another node may lead the shard or too few
       copies are left.
-    - If ``gathering`` is set, the replicas of a new primary are still connecting. The engine then postpones the writes
-      that ``min-replicas-to-write`` would refuse.
+    - If ``gathering`` is set, the primary is waiting for its replicas or its lease, and the engine postpones writes.
+    - ``missing`` is the number of ``copies`` that do not answer. They do not count for ``min-replicas-to-write``.
+    - If ``allows_reads`` is set, the refusal spares the reads whose replies would not have to wait.
     """
 
     copies: SharedField[tuple[Copy, ...] | None]
@@ -80,6 +81,13 @@ class AwaitCopies:
     refusal: SharedField[str] = ""
     abandon: bool = False
     gathering: bool = False
+    missing: int = 0
+    allows_reads: bool = False
+
+    @property
+    def refuses_all(self) -> bool:
+        """Whether the engine refuses every command with keys."""
+        return bool(self.refusal) and not self.allows_reads
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,8 +95,8 @@ class CopyState:
     """The progress of a connected replica that has identified its copy.
 
     - ``caught_up`` is set if the replica lacks only the latest writes.
-    - ``whole`` is set if the last ``AwaitCopies`` includes the replica, and it has every write that may have been
-      acknowledged.
+    - ``whole`` is set if the replica has every write that may have been acknowledged, and the last ``AwaitCopies``
+      lets no further write be acknowledged without it.
     - ``late`` is the number of seconds for which the primary has been waiting for its acknowledgement.
     - ``behind`` is set while it is slower than another replica, and ``steady`` is the number of seconds since that was
       last the case.

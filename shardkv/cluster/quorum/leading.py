@@ -1,8 +1,12 @@
 """The primary's part of quorum durability, whose rules are in ``durability.py``.
 
-The primary asks to become its shard's leader, has a majority of all nodes record the in-sync set, and decides which
-acknowledgements a reply must wait for. If its own copy is not in the set, it first has to show that no surviving copy
-has more data (``failover/comparison.py``).
+The primary asks to become its shard's leader, and has a majority of all nodes record the in-sync set. If its own copy
+is not in the set, it first has to show that no surviving copy has more data (``failover/comparison.py``).
+``replies.py`` tells the engine what follows for the clients.
+
+Only a member can take over, so the set does not shrink below ``min-replicas-to-write`` replicas. The primary cannot
+tell whether its replicas have failed or it has, and it could not acknowledge a write without them anyway. For the same
+reason, a new leader records its first set only when that many replicas have joined it.
 """
 
 from __future__ import annotations
@@ -10,12 +14,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
-from ..effects import AwaitCopies
-from ..nodes import HANDSHAKE
-from ..phases import Phase
+from ..nodes import FAILING, HANDSHAKE
 from ..retries import RENEWAL, next_attempt
 from ..voters.leases import DRIFT
-from .durability import guarding_set, learn
+from .durability import evidence, guarding_set, is_recorded, learn
 from .in_sync import Copy, InSync
 from .selection import choose, note_choice, usable
 
@@ -24,14 +26,8 @@ if TYPE_CHECKING:
     from ..nodes import NodeId
     from ..peers import Peer
 
-_GRACE = 1.0
-"""Before a majority has agreed, a new primary accepts commands for this many seconds and holds their replies. It
-refuses later commands."""
-_PATIENCE = 2
-"""Those replies wait for this many more node timeouts. By then the former leader's lease has ended."""
-_GATHERING = 2.0
-"""After the agreement, writes wait this many seconds for ``min-replicas-to-write`` before they are refused."""
-_ASK_AGAIN = 0.2
+GATHERING = 2.0
+"""For how many seconds a leader waits for the replicas that ``min-replicas-to-write`` needs."""
 _NEVER = float("inf")
 
 
@@ -69,13 +65,13 @@ def lead_shard(core: Core) -> None:
     """Take the next step as the leader of a shard. Called after every event."""
     lead, view, quorum = core.leadership, core.view, core.settings.quorum
     lead.due = _NEVER
+    if view.me.is_replica and core.data.linked:
+        lead.followed_term = core.position.term
     noted = view.in_sync.get(view.me.shard_id) if view.in_sync else None
     if not view.me.owns_slots or not (quorum or (noted is not None and noted.copies)):
         _retire(core)
         return
-    if not lead.since:
-        lead.since, lead.trouble_at = core.now, core.now + _GRACE
-        lead.patient_until, lead.gathering_until = lead.trouble_at + _PATIENCE * core.settings.node_timeout, _NEVER
+    lead.since = lead.since or core.now
     if lead.term and (noted is None or noted.ballot != (lead.term, view.myself)):
         _resign(core, core.now)
     if core.data.copy_id and not lead.term and (not core.comparison.pending or _sponsored(core)):
@@ -111,7 +107,7 @@ def _retire(core: Core) -> None:
 def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
-    sender.knows_standby = ack.knows_standby
+    sender.knows_standby, sender.copy_id = ack.knows_standby, ack.copy_id
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
@@ -125,7 +121,8 @@ def _backed(core: Core, number: int) -> float | None:
     """Return None unless a majority has recorded this change of the set, or a later one. Otherwise return when the
     oldest request of that majority was sent, which is when the lease began."""
     nodes, acks = core.view.nodes, core.leadership.acks
-    needed = sum(not node.flags & HANDSHAKE for node in nodes.values()) // 2  # besides this one
+    needed = sum(not node.flags & HANDSHAKE for node in nodes.values()) // 2 + 1
+    needed -= is_recorded(core, core.view.me.shard_id, (core.leadership.term, core.view.myself, number))
     if not needed:
         return _NEVER
     times = sorted((sent for node, (noted, sent) in acks.items() if noted >= number and node in nodes), reverse=True)
@@ -141,7 +138,9 @@ def _request_leadership(core: Core) -> None:
     lead, view = core.leadership, core.view
     noted = view.in_sync.get(view.me.shard_id) or InSync(1, view.myself)
     stands = lead.claim and noted.ballot == (lead.claim, view.myself)
-    if stands and _backed(core, 0) is not None:
+    # This node is one of the majority, so its own promise to the former leader must have ended too.
+    is_free = not core.promises.reason_to_refuse(view.me.shard_id, view.myself, core.now)
+    if stands and is_free and _backed(core, 0) is not None:
         _become_leader(core)
         return
     if core.now < lead.ask_at:
@@ -159,14 +158,14 @@ def _request_leadership(core: Core) -> None:
     for node in view.nodes:
         if node not in lead.acks:
             core.send_to(node, request)
-    if _backed(core, 0) == _NEVER:
+    if is_free and _backed(core, 0) == _NEVER:
         lead.due = core.now  # this node alone is a majority
 
 
 def _become_leader(core: Core) -> None:
     lead = core.leadership
     assert core.view.me.owns_slots
-    lead.term, lead.claim, lead.forced, lead.acks, lead.ask_at = lead.claim, 0, False, {}, 0.0
+    lead.term, lead.claim, lead.acks, lead.ask_at, lead.changed_at = lead.claim, 0, {}, 0.0, core.now
     core.log("notice", f"This node leads its shard as of epoch {lead.term}.")
 
 
@@ -179,33 +178,44 @@ def _maintain_set(core: Core) -> None:
     noted = view.in_sync[view.me.shard_id]
     lead.joining = ()
     wanted = _wanted(core, noted) if core.settings.quorum else ()
+    if wanted is None:
+        _await_replicas(core)
+        return
     if not noted.number or frozenset(wanted) != frozenset(noted.copies):
         noted = InSync(*noted.ballot, wanted, (*noted.ballot, noted.number + 1))
         core.view = view.noting(view.me.shard_id, noted)
         lead.asked.update(dict.fromkeys(wanted))
-        lead.ask_at = core.now
+        lead.ask_at = lead.changed_at = core.now
+        lead.forced, lead.followed_term = False, 0
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
     if _backed(core, noted.number) is not None:
         lead.settled, lead.asked = noted.copies, {}
-    else:  # also when nodes have joined, and the majority has grown
-        lead.ask_at = min(lead.ask_at, core.now + _ASK_AGAIN)
     if core.now >= lead.ask_at:
-        pace = core.settings.node_timeout * RENEWAL
-        lead.ask_at = core.now + (min(pace, _ASK_AGAIN) if lead.asked else pace)
+        renewal = core.now + core.settings.node_timeout * RENEWAL
+        lead.ask_at = next_attempt(core, lead.changed_at) if lead.asked else renewal
         _spread(core, noted, core.settings.node_timeout)
     lead.due = lead.ask_at
 
 
-def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
-    """Return the next in-sync set.
+def _await_replicas(core: Core) -> None:
+    """Keep asking the other nodes for their copies and for a greater ballot, while this leader has no set yet."""
+    lead = core.leadership
+    if core.now >= lead.ask_at and (question := evidence(core)) is not None:
+        lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
+        core.broadcast(question)
+    lead.due = lead.ask_at
+
+
+def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...] | None:
+    """Return the next in-sync set, or None if a new leader has too few replicas for its first.
 
     Replies first wait for each chosen replica, and the set does not change until all of these have every acknowledged
     write. So a standby has joined by the time the member that it replaces leaves.
     """
     lead = core.leadership
     members = noted.copies if noted.number else ()
-    certain = core.data.awaited == lead.last_order.serial
+    certain = core.data.awaited == core.replies.order.serial and core.replies.term == lead.term
     mine = Copy(core.view.myself, core.data.copy_id)
     if sponsored := _sponsored(core):
         return mine, sponsored
@@ -218,10 +228,28 @@ def _wanted(core: Core, noted: InSync) -> tuple[Copy, ...]:
     else:
         lead.joining = tuple(state.copy for state in chosen if state.copy not in members)
         others = tuple(copy for copy in members if copy.node != mine.node)
-    wanted = (mine, *dict.fromkeys(others))
+    if (enough := _keep_enough(core, noted, tuple(dict.fromkeys(others)))) is None:
+        return None
+    wanted = (mine, *enough)
     if note_choice(core, members, replicas, wanted):
         lead.ask_at = core.now
     return wanted
+
+
+def _keep_enough(core: Core, noted: InSync, replicas: tuple[Copy, ...]) -> tuple[Copy, ...] | None:
+    """Add the members of the last set to these replicas if they are too few. Returns None if a new leader cannot do
+    that, because it does not know that those members have all of its data."""
+    lead = core.leadership
+    if len(replicas) >= core.settings.min_replicas or lead.forced:
+        return replicas
+    others = {node.id: node for node in core.view.shard_mates if all(node.id != copy.node for copy in replicas)}
+    kept = tuple(copy for copy in noted.copies if copy.node in others)
+    if noted.number or not kept:
+        return (*replicas, *kept)
+    # The leader from which this node has its data does have all of them. A set with it lets this node serve reads.
+    is_predecessor = all((lead.followed_term, copy.node) == noted.since[:2] for copy in kept)
+    has_waited = core.now >= lead.changed_at + GATHERING or all(node.flags & FAILING for node in others.values())
+    return (*replicas, *kept) if is_predecessor and has_waited else None
 
 
 def admits(core: Core, node: NodeId) -> bool:
@@ -233,66 +261,33 @@ def admits(core: Core, node: NodeId) -> bool:
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
     """Ask all nodes to record the set and grant a lease."""
+    core.broadcast(_request_for(core, noted, lease))
+
+
+def _request_for(core: Core, noted: InSync, lease: float) -> SyncRequest:
     standby = core.selection.standby
-    request = SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease, standby=standby)
-    for node in core.view.nodes:
-        core.send_to(node, request)
+    return SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease, standby=standby)
 
 
-# Releasing replies --------------------------------------------------------------------------------------------------
+def repeat_sync_request(core: Core, peer: Peer) -> None:
+    """Ask a node again on a new link, because the last request may have been lost with the old one."""
+    noted = guarding_set(core)
+    if noted is not None and noted.number and noted.ballot == (core.leadership.term, core.view.myself):
+        core.send_to(peer.id, _request_for(core, noted, core.settings.node_timeout))
 
 
-def _leased_until(core: Core) -> float:
+def leads_until(core: Core) -> float:
+    """When this leader's lease ends; 0 if it has none."""
     backed = _backed(core, 1) if core.leadership.term else None
     return backed + core.settings.node_timeout * (1 - DRIFT) if backed is not None else 0.0
 
 
 def has_leadership(core: Core) -> bool:
     """Whether a majority has recorded a set of this node, and accepts no other leader yet."""
-    return bool(core.leadership.settled) and core.now < _leased_until(core)
+    return bool(core.leadership.settled) and core.now < leads_until(core)
 
 
-def await_copies(core: Core) -> None:
-    """Tell the engine what replies must wait for, or why it must refuse. Called after every event."""
-    lead, (phase, reason), last = core.leadership, core.standing, core.leadership.last_order
-    if not (core.settings.quorum and core.view.me.owns_slots):
-        waited = last.copies != () or last.until < _NEVER
-        _answer(core, (), _NEVER, abandon=waited and not core.view.me.owns_slots)
-        return
-    until, others = _leased_until(core), None
-    if lead.settled:
-        awaited = dict.fromkeys((*lead.settled, *lead.asked, *lead.joining))
-        others = tuple(sorted(copy for copy in awaited if copy.node != core.view.myself))
-        if until > core.now:
-            lead.trouble_at, lead.patient_until = until, 0.0
-            lead.gathering_until = min(lead.gathering_until, core.now + _GATHERING)
-    lacks = len(others or ()) < core.settings.min_replicas
-    if others is not None and not lacks:
-        lead.gathering_until = 0.0
-    for moment in (lead.trouble_at, lead.patient_until, lead.gathering_until):
-        if core.now < moment:
-            lead.due = min(lead.due, moment)
-    refuses = core.now >= lead.trouble_at or phase in (Phase.LOADING, Phase.COMPARING)
-    refusal = reason if refuses else ""
-    # Only a node that is about to lead keeps replies through a refusal. One that compares may lack writes.
-    waits = core.now < lead.patient_until and phase in (Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP)
-    too_few = lacks and core.settings.min_replicas <= len(last.copies or ())
-    gathering = lacks and not refusal and core.now < lead.gathering_until
-    _answer(core, others, until, refusal, gathering, abandon=too_few or bool(refusal and not waits))
-
-
-def _answer(
-    core: Core,
-    copies: tuple[Copy, ...] | None,
-    until: float,
-    refusal: str = "",
-    gathering: bool = False,
-    *,
-    abandon: bool = False,
-) -> None:
-    last = core.leadership.last_order
-    changed = (copies, until, refusal, gathering) != (last.copies, last.until, last.refusal, last.gathering)
-    if changed or (abandon and not last.abandon):
-        serial = last.serial + (copies != last.copies)
-        core.leadership.last_order = AwaitCopies(copies, serial, until, refusal, abandon, gathering)
-        core.out.append(core.leadership.last_order)
+def awaits_replicas(core: Core) -> bool:
+    """Whether this node leads its shard, but has too few replicas to propose its first set."""
+    lead = core.leadership
+    return bool(lead.term) and lead.settled is None and not lead.asked

@@ -15,6 +15,7 @@ from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from ..busy import is_busy
 from ..nodes import NOFAILOVER
 from .in_sync import Copy, CopyState
 
@@ -33,10 +34,11 @@ _STANDBY_AFTER: Final = 1.0
 
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
-    """Return the replicas that could be in the set. These are the members that answer, and others that have caught
-    up."""
+    """Return the replicas that could be in the set. These are the members that answer or are busy, and others that
+    have caught up."""
     patience = core.settings.node_timeout / 2
-    return [state for state in core.data.copies if state.late < patience and (state.copy in members or state.caught_up)]
+    alive = (state for state in core.data.copies if state.late < patience or is_busy(core, state.copy.node))
+    return [state for state in alive if state.copy in members or state.caught_up]
 
 
 def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> list[CopyState]:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from ..bus.messages import SyncRequest
 from ..effects import AwaitCopies
 from ..nodes import NodeId
-from .in_sync import Copy
+from .in_sync import Copy, InSync
 
 
 @dataclass(slots=True)
@@ -16,19 +18,15 @@ class Leadership:
     Its rules are in ``leading.py``.
     """
 
-    last_order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
-    """The last ``AwaitCopies`` sent to the engine."""
     since: float = 0.0
     """When this node became a primary with slots, or lost the right to lead. It is 0 on any other node."""
-    trouble_at: float = 0.0
-    """When this node starts to refuse clients, unless a majority has agreed by then."""
-    patient_until: float = 0.0
-    """Until when held replies may wait for the first agreement of a majority. It is 0 after that agreement."""
-    gathering_until: float = 0.0
-    """Until when writes wait for the replicas that ``min-replicas-to-write`` needs. It is 0 once they have
-    connected."""
     term: int = 0
     """The epoch in which this node became the leader, or 0 if it does not lead."""
+    changed_at: float = 0.0
+    """When this node became the leader, or last proposed a set."""
+    followed_term: int = 0
+    """The term of the last leader whose writes this node got as a replica. It is 0 once this node has recorded a
+    set."""
     claim: int = 0
     """The epoch in which this node is asking to become the leader."""
     forced: bool = False
@@ -43,6 +41,45 @@ class Leadership:
     """The replicas that are about to join the set. Replies already wait for them."""
     ask_at: float = 0.0
     due: float = float("inf")
+
+
+@dataclass(slots=True)
+class Replies:
+    """For how long a primary lets its clients wait before it refuses them. Times are on the machine's clock.
+
+    Its rules are in ``replies.py``.
+    """
+
+    order: AwaitCopies = field(default_factory=lambda: AwaitCopies((), 0, float("inf")))
+    """The last ``AwaitCopies`` sent to the engine."""
+    term: int | None = None
+    """The term in which it was sent. It is 0 before this node leads, and None if it owns no slots."""
+    refuse_at: float = 0.0
+    """When this node starts to refuse clients, unless a majority has agreed by then."""
+    patient_until: float = 0.0
+    """Until when held replies may wait for the first agreement of a majority. It is 0 after that agreement."""
+    lacking_since: float = float("inf")
+    """Since when this leader has been waiting for the replicas that ``min-replicas-to-write`` needs."""
+    last_event: float = 0.0
+    delayed_at: float = 0.0
+    """When this node last found that it had stood still, or that a peer is busy."""
+    asking_until: float = 0.0
+    """Until when this leader keeps its clients without a lease, because it has not had time to renew it."""
+    due: float = float("inf")
+
+    def record_delay(self, now: float) -> None:
+        """A renewal of the lease may be late, although no node has failed."""
+        self.delayed_at = now
+
+
+@dataclass(slots=True)
+class Recording:
+    """Which in-sync sets this node has on its disk. Its rules are in ``durability.py``."""
+
+    stored: Mapping[str, InSync]
+    """The record of each shard in nodes.conf."""
+    owed: dict[str, tuple[int, SyncRequest]] = field(default_factory=dict)
+    """For each shard, the link and the request that are answered once its set is in nodes.conf."""
 
 
 @dataclass(slots=True)

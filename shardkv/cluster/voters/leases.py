@@ -59,6 +59,12 @@ def renew_lease(core: Core) -> None:
     _await_renewal(core)
 
 
+def repeat_lease_request(core: Core, voter: Peer) -> None:
+    """Ask a voter again on a new link, because the last request may have been lost with the old one."""
+    if core.leases.since < _NEVER and voter.id in core.view.voter_list.ids:
+        core.send_to(voter.id, LeaseRequest(core.header, core.now, core.settings.node_timeout))
+
+
 def _await_renewal(core: Core) -> None:
     """A primary that has a lease asks only at the regular interval, however late the answers are."""
     if core.now < backed_until(core):

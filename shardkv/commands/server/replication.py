@@ -14,7 +14,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...replication import comparison
 from ...replication.primary import Phase, Replica
-from ...replication.replica import FOLLOWS, READS, READS_EXTENDED
+from ...replication.replica import FOLLOWS, READS, READS_EXTENDED, TAIL_ONLY
 from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import NO_REPLY, OK, Reply, Simple
 from ...state.context import Context
@@ -209,8 +209,7 @@ def _acknowledged(ctx: Context, words: list[bytes], at: int) -> Any:
             return NO_REPLY
         if len(words) > at + 3 and words[at + 2].lower() == b"copy":
             node, _, copy_id = words[at + 3].decode("ascii", "replace").partition("/")
-            replication = ctx.replication
-            replication.downstream.introduce(ctx.session).copy = (node, copy_id)
+            ctx.replication.downstream.identify(ctx.session, (node, copy_id))
         ctx.replication.acks.acknowledged(ctx.session, offset, fsynced)
     return NO_REPLY
 
@@ -268,6 +267,7 @@ def _set_capability(replica: Replica, text: bytes) -> None:
     replica.speaks_psync2 = replica.speaks_psync2 or text.lower() == b"psync2"
     replica.reads_redis = replica.reads_redis or text.lower() == READS
     replica.reads_extended = replica.reads_extended or text.lower() == READS_EXTENDED
+    replica.tail_only = replica.tail_only or text.lower() == TAIL_ONLY
     if text.startswith(FOLLOWS):
         replica.follows = text.removeprefix(FOLLOWS).decode("latin-1")
 

@@ -97,7 +97,7 @@ class Expiring:
     @property
     def suspended(self) -> bool:
         """Whether expired keys are only hidden and not deleted: when another node decides, and during a pause."""
-        return self.elsewhere or self._readiness.pausing.until is not None
+        return self.elsewhere or self._readiness.keeps_keys
 
     def expire(self, database: Database, key: bytes) -> None:
         """Delete an expired key, publish ``expired`` and propagate DEL or UNLINK. While expiration is suspended, only a
@@ -175,7 +175,7 @@ class Expiring:
     def step(self, now: int, budget_seconds: float) -> bool:
         """One bounded step over all databases (``now`` in Unix milliseconds). True if there is more to do at once."""
         self._revisit_extended(now, budget_seconds)
-        if not self.active or self._readiness.pausing.until is not None:
+        if not self.active or self._readiness.keeps_keys:
             return False
         if self._readiness.is_replica:
             return self._expire_own(now)

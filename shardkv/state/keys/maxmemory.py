@@ -208,7 +208,7 @@ class MemoryLimit:
         return not (
             self._is_stamping
             or self._readiness.loading
-            or self._readiness.pausing.until is not None
+            or self._readiness.keeps_keys
             or self._readiness.busy is not None
             or (self._readiness.is_replica and self._config.replica_ignore_maxmemory)
         )

@@ -129,6 +129,14 @@ class Downstream:
             session.replica = Replica(session.id, session.address.rpartition(":")[0].strip("[]"))
         return session.replica
 
+    def identify(self, session: Session, copy: tuple[str, str]) -> None:
+        """Record which copy a replica has. Close the link that this copy has given up, if its end was not noticed."""
+        replica = self.introduce(session)
+        replica.copy = copy
+        for other in list(self.primary.replicas.values()):
+            if other.copy == copy and other.id < replica.id:
+                self._world.close(self._sessions[other.id])
+
     def answered(self, session: Session) -> None:
         """Disconnect a replica whose request produced a reply, which would corrupt its stream."""
         message = f"Replica generated a reply to command '{session.last_command}', disconnecting it: {session.address}"
@@ -151,7 +159,7 @@ class Downstream:
     def good_replicas(self) -> int:
         """With quorum durability, how many replicas have every acknowledged write; otherwise, how many lag little."""
         if self.quorum_acks.waits:
-            return len(self.quorum_acks.order.copies or ())
+            return len(self.quorum_acks.order.copies or ()) - self.quorum_acks.order.missing
         return self.primary.near(self._time.now, self._config.min_replicas_max_lag)
 
     def await_copies(self, order: AwaitCopies) -> None:

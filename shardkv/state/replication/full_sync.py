@@ -73,7 +73,7 @@ class Synchronizing:
             raise ReplyError("NOMASTERLINK This is not the replica's primary, but another node at its address")
         if cluster is not None and cluster.checks_replicas:
             raise ReplyError("LOADING This node is checking whether its replicas have more data")
-        if self._is_stale():
+        if self._is_stale() and not replica.tail_only:
             raise ReplyError("NOMASTERLINK Can't SYNC while not connected with my master")
         if session.out or session.unsent:
             raise ReplyError("ERR SYNC and PSYNC are invalid with pending output")
@@ -81,6 +81,8 @@ class Synchronizing:
         self._downstream.flush()
         missing = None if replication_id is None else self._downstream.history.blocks_since(replication_id, offset)
         replica.speaks = replication_id is not None
+        if replica.tail_only and (missing is None or not self._downstream.history.known):
+            raise ReplyError("NOMASTERLINK This node does not have the rest of that stream")
         if missing is None:
             if replication_id not in (None, "?"):
                 self.refused += 1

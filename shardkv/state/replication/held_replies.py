@@ -47,6 +47,12 @@ def read_reply(data: bytes, keys: list[bytes]) -> ReadReply:
     return reply
 
 
+def mark_replies(out: list[bytes], start: int, keys: list[bytes] | None) -> None:
+    """Mark a session's output from this index on, unless it can reveal any key."""
+    if keys is not None and len(out) > start:
+        out[start:] = [read_reply(b"".join(out[start:]), keys)]
+
+
 def revealed_in(out: list[bytes]) -> list[bytes] | None:
     """The keys that a session's output can reveal; None if it can reveal any."""
     keys: list[bytes] = []
@@ -107,6 +113,15 @@ class HeldReplies(Generic[Client]):
                 client.held -= len(data)
                 yield client, data
 
+    def take_early(self, client: Client, received: float) -> list[bytes]:
+        """Remove and return a client's replies if they are safe, given that all its requests had been received by this
+        time. They may have been made after the lease had ended."""
+        if not client.held or not self.acks.release(client.awaits, received):
+            return []
+        taken = [data for _, _, replies in self.queue for recipient, data in replies if recipient is client]
+        self._remove({client: None})
+        return taken
+
     def abandoned_by(self, order: AwaitCopies, now: float, unanswered: Callable[[], Iterable[Client]]) -> list[Client]:
         """The clients that must get no further byte if this order is obeyed. ``unanswered`` returns those whose replies
         have not come here yet, or whose requests are still running. After a refusal those replies would not wait."""
@@ -115,9 +130,13 @@ class HeldReplies(Generic[Client]):
         queue = self.queue
         waiting = [client for _, _, replies in queue for client, _ in replies] if order.abandon else []
         lost = dict.fromkeys([*waiting, *unanswered()])
-        kept = [(offset, made, [each for each in replies if each[0] not in lost]) for offset, made, replies in queue]
+        self._remove(lost)
+        return list(lost)
+
+    def _remove(self, clients: dict[Client, None]) -> None:
+        queue = self.queue
+        kept = [(offset, made, [each for each in replies if each[0] not in clients]) for offset, made, replies in queue]
         queue.clear()
         queue.extend(entry for entry in kept if entry[2])
-        for client in lost:
+        for client in clients:
             client.held = 0
-        return list(lost)

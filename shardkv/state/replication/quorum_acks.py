@@ -1,7 +1,7 @@
 """When replies may be sent under ``durability quorum``.
 
 A reply waits until all in-sync replicas have acknowledged the writes that it could reveal. It also waits until this
-node is known to have been the only primary when the reply was made. The cluster (``shardkv.cluster.quorum.leading``)
+node is known to have been the only primary when the reply was made. The cluster (``shardkv.cluster.quorum.replies``)
 names the in-sync replicas in ``AwaitCopies``.
 
 ``engine/fast_path/quorum.pyx`` has the same comparison, compiled. Times are monotonic seconds.
@@ -15,6 +15,7 @@ from math import inf
 from typing import Final
 
 from ...cluster.quorum.in_sync import AwaitCopies, Copy, CopyState
+from ...cluster.quorum.replies import STALL_SECONDS
 from ...extensions import SharedField
 from .key_scopes import LookUp
 from .pace import PACE, Acked, compare
@@ -30,7 +31,18 @@ _OPEN = AwaitCopies((), 0, float("inf"))
 class QuorumAcks:
     """The acknowledged offsets on one primary. ``written`` is the offset after the last write."""
 
-    __slots__ = ("_awaited", "_copies", "_looks", "holds", "order", "recent", "released", "written")
+    __slots__ = (
+        "_awaited",
+        "_copies",
+        "_in_doubt",
+        "_last_look",
+        "_looks",
+        "holds",
+        "order",
+        "recent",
+        "released",
+        "written",
+    )
 
     def __init__(self, look_up: LookUp) -> None:
         self.order: SharedField[AwaitCopies] = _OPEN  #: the latest instruction from the cluster
@@ -40,6 +52,9 @@ class QuorumAcks:
         self._awaited: SharedField[list[Acked]] = []  #: those of the order's copies
         self._looks = deque([(-inf, 0)])  #: the recent values of ``written``, each with when ``states`` first saw it
         self.recent: SharedField[RecentWrites] = RecentWrites(look_up)
+        self._last_look = inf  #: when ``states`` was last called
+        #: ``written`` and ``recent`` as they were when a refusal began. No key changes during a refusal
+        self._in_doubt = (0, RecentWrites(look_up))
         self.written: SharedField[int] = 0
         self.released: SharedField[int] = 0  #: no reply has exposed writes beyond this offset
 
@@ -77,6 +92,8 @@ class QuorumAcks:
         if not self.waits or self.order.copies is None:
             # These writes may have been acknowledged without a wait, or before this node led its shard.
             self.released = self.written
+        if order.refusal and (not self.order.refusal or self.order.copies is None):
+            self._in_doubt = (self.written, self.recent.copy())
         self.order = order
         self.holds = self.waits and not order.refusal
         self._awaited = [self._copies.setdefault(copy, Acked()) for copy in order.copies or ()]
@@ -107,6 +124,16 @@ class QuorumAcks:
         self.released = max(self.released, offset)
         return True
 
+    def allows_read(self, keys: list[bytes] | None, now: float) -> bool:
+        """Whether a read of these keys, or of any if they are None, may run and be answered in spite of a refusal."""
+        if not self.order.allows_reads or now >= self.order.until:
+            return False
+        (written, recent), safe = self._in_doubt, max(self.released, self.safe)
+        offset = recent.last_write(keys, safe) if keys else written
+        if offset <= safe:
+            self.released = max(self.released, offset)
+        return offset <= safe
+
     @property
     def look_at(self) -> float:
         """When ``look`` is due; infinite if all awaited replicas are level."""
@@ -123,12 +150,19 @@ class QuorumAcks:
         awaited = self.order.copies or ()
         for copy in [copy for copy in self._copies if copy not in linked and copy not in awaited]:
             del self._copies[copy]
+        self._discount_stall(now)
         looks = self._looks
         if looks[-1][1] != self.written:
             looks.append((now, self.written))
         while len(looks) > 1 and looks[1][0] <= now - _CLOSE:
             looks.popleft()
         return tuple(self._state(copy, now, is_awaited=copy in awaited) for copy in linked)
+
+    def _discount_stall(self, now: float) -> None:
+        """Do not count the time for which this node has stood still as time for which its replicas were silent."""
+        stall, self._last_look = now - self._last_look - STALL_SECONDS, now
+        for known in self._copies.values() if stall > 0 else ():
+            known.moved = min(known.moved + stall, now)
 
     def _state(self, copy: Copy, now: float, *, is_awaited: bool) -> CopyState:
         known = self._copies.setdefault(copy, Acked(-1, now))
@@ -139,5 +173,6 @@ class QuorumAcks:
         behind = known.is_behind if is_awaited else now - known.passed > PACE
         if behind:
             known.slow_at = now
-        caught_up, whole = now - known.close_since >= _CLOSE, is_awaited and known.offset >= self.released
+        caught_up = now - known.close_since >= _CLOSE
+        whole = (is_awaited or self.order.copies is None) and known.offset >= self.released
         return CopyState(copy, caught_up, whole, now - known.moved, behind, now - known.slow_at)

@@ -45,6 +45,12 @@ class RecentWrites:
         self.unparsed.clear()
         del self.table[:]
 
+    def copy(self) -> RecentWrites:
+        """Return a record that later writes do not change."""
+        copy = RecentWrites(self.look_up)
+        copy.floor, copy.table, copy.unparsed = self.floor, self.table[:], self.unparsed.copy()
+        return copy
+
     def add(self, offset: int, data: bytes, safe: int) -> None:
         """Take the next piece of the stream. No reply has to wait for the writes up to ``safe`` any more."""
         unparsed = self.unparsed

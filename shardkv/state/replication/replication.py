@@ -21,7 +21,7 @@ from ...replication.primary import (
     Ping,
     Snapshot,
 )
-from ...replication.replica import ReplicaLink, Settings, State, acknowledgement
+from ...replication.replica import PAUSE, PAUSE_MAX, ReplicaLink, Settings, State, acknowledgement
 from ...replication.stream import PING
 from ...resp.request_bytes import pack_request
 from ..batch_time import BatchTime
@@ -47,6 +47,8 @@ if TYPE_CHECKING:
     from random import Random
 
 
+#: The seconds before a replica in a cluster first repeats a refused handshake. Writes may be waiting for that replica.
+_FIRST_PAUSE: Final = 0.01
 _FORCED: Final = ReplyError(
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)"
 )
@@ -89,6 +91,7 @@ class Replication:
         self.quorum_acks = downstream.quorum_acks
         self.flush = downstream.flush
         self.address: Endpoint | None = None
+        self.sibling = ""  #: the ID of the node at ``address``, while that is another replica of the same primary
         self.link: ReplicaLink | None = None
         self.feed_in: Upstream | None = None
         self.restored = True  #: False until the data on disk are loaded
@@ -170,7 +173,7 @@ class Replication:
             return None
         return self._time.stopwatch() - link.streamed
 
-    def replicate_from(self, host: str, port: int) -> None:
+    def replicate_from(self, host: str, port: int, *, sibling: str = "") -> None:
         """Become a replica of this address. Loaded data are offered for a partial resynchronization. Sub-replicas stay
         connected until the replication ID changes or the data are replaced."""
         was_primary = self.address is None
@@ -181,7 +184,7 @@ class Replication:
                 self.history.keep(self._config.repl_backlog_size)
         if self.loaded is not None:
             self.history.written, self.loaded = self.loaded, None
-        self.address = (host, port)
+        self.address, self.sibling = (host, port), sibling
         self._readiness.set_replica(True)
         self._remember(self.address)
         self.downstream.listen()
@@ -220,7 +223,7 @@ class Replication:
         """Become a primary, with a new replication ID that continues the old history."""
         if self.address is None:
             return
-        self.address = None
+        self.address, self.sibling = None, ""
         self._remember(None)
         self.link = None
         if self.feed_in is not None:
@@ -247,7 +250,7 @@ class Replication:
     def settings(self) -> Settings:
         """The options of the link as they are now."""
         config, cluster = self._config, self._sharding.cluster
-        primary = "" if cluster is None else cluster.machine.view.me.primary or ""
+        primary = "" if cluster is None else self.sibling or cluster.machine.view.me.primary or ""
         user, password = login_of(config, by_secret=cluster is not None and cluster.machine.shares_secret(primary))
         return Settings(
             timeout=config.repl_timeout,
@@ -256,6 +259,8 @@ class Replication:
             announce_ip=config.replica_announce_ip.encode("utf-8", "surrogateescape"),
             announce_port=config.replica_announce_port or (config.tls_port if config.tls_replication else config.port),
             primary=primary.encode(),
+            tail_only=bool(self.sibling),
+            pauses=(PAUSE, PAUSE_MAX) if cluster is None else (_FIRST_PAUSE, cluster.machine.settings.node_timeout / 4),
         )
 
     def offer(self) -> Endpoint | None:
@@ -354,7 +359,7 @@ class Replication:
         cluster, upstream = self._sharding.cluster, self.feed_in
         if cluster is None or upstream is None or upstream.announced or self._readiness.aof.awaiting_base:
             return
-        if self._config.durability == "quorum" and self.linked:
+        if self._config.durability == "quorum" and self.linked and not self.sibling:
             upstream.announced = True
             copy = f"{cluster.view.myself}/{self.copy_id}".encode()
             self.downstream.transport.send_to_primary(

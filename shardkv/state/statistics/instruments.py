@@ -8,7 +8,7 @@ raises a reason for checks. A large request takes several reads, and its client 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from math import inf
 from typing import TYPE_CHECKING, Final
 
@@ -38,6 +38,8 @@ if TYPE_CHECKING:
 EXACT_SECONDS: Final = 0.001
 #: A Python command that takes this long is timed by itself instead of with its neighbours.
 ALONE_SECONDS: Final = 10e-6
+#: A command that takes this long can outlast a lease.
+LONG_SECONDS: Final = 0.1
 #: A smaller request may arrive in one read, so ``expect`` does not see it.
 READ_AT_ONCE: Final = 32 * 1024
 
@@ -63,6 +65,7 @@ class Instruments:
         "large_requests",
         "latency",
         "long_output",
+        "on_long_command",
         "slow",
         "slow_log",
         "tracks",
@@ -93,6 +96,8 @@ class Instruments:
         self.slow = inf  #: the lowest duration threshold, in seconds
         self.large_reply = inf  #: the lowest threshold for one reply, in bytes
         self.long_output = inf  #: the lowest threshold for a client's pending output, in bytes
+        #: is called with the seconds of each command that takes at least ``LONG_SECONDS``
+        self.on_long_command: Callable[[Session, Command, float], None] = lambda *_: None
         self.tracks = True  #: durations are counted
         self.hot_keys = HotKeyTracker(world, self.configure)
         self._large_request = self._large_reply = inf
@@ -115,7 +120,7 @@ class Instruments:
         slower, threshold = config.slowlog_log_slower_than, config.latency_monitor_threshold
         self._slow_us = slower if slower >= 0 else inf
         self._latency_ms = threshold or inf
-        self.slow = min(self._slow_us / 1e6, self._latency_ms / 1e3)
+        self.slow = min(self._slow_us / 1e6, self._latency_ms / 1e3, LONG_SECONDS)
         request, reply = config.commandlog_request_larger_than, config.commandlog_reply_larger_than
         self._large_request = request if request >= 0 else inf
         self.large_reply = self._large_reply = reply if reply >= 0 else inf
@@ -143,6 +148,8 @@ class Instruments:
         """A command took at least ``slow``."""
         self.note_slow(session, command, words, seconds)
         self.held_up("fast-command" if command.flags & Flags.FAST else "command", seconds)
+        if seconds >= LONG_SECONDS and not self._call.inside:
+            self.on_long_command(session, command, seconds)
 
     def waited(self, session: Session, blocked: Blocked) -> None:
         """Count a blocked command when it is served or times out."""

@@ -59,7 +59,7 @@ def _durability(ctx: Context, machine: ClusterMachine) -> Fields:
         yield "durability_in_sync", int(machine.is_in_sync)
         yield "durability_standby", int(machine.is_standby)
         return
-    yield "durability_state", "refusing" if order.refusal else "waiting" if order.copies is None else "agreed"
+    yield "durability_state", "refusing" if order.refuses_all else "waiting" if order.copies is None else "agreed"
     yield "durability_copies_in_sync", machine.copies_in_sync
     yield "durability_answered_offset", answers.released
     for number, copy in enumerate(order.copies or ()):

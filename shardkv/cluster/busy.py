@@ -1,0 +1,69 @@
+"""Busy hints, by which a node that is computing keeps its peers from taking it for dead.
+
+While a node's main thread is inside one slow request, a second thread sends a hint to the bus port of each peer,
+several times per node timeout. The peer counts the node's silence from the last hint, until the node has sent nothing
+else for ``cluster-busy-timeout``. A hint never extends a lease, so no guarantee depends on it.
+
+That thread cannot use the links of the bus, and cannot sign anything. So the node prepares a chain of values, each of
+which is the hash of the next. It announces the first in its headers, which the bus authenticates, and each hint reveals
+one more. Nobody else can compute the next value, and a value that is sent again does not count.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import TYPE_CHECKING, Final
+
+from .events import Hinted
+
+if TYPE_CHECKING:
+    from .core import Core
+    from .peers import Peer
+
+MAGIC: Final = b"B"
+"""The first byte of a hint. The node's ID and a value of its chain follow."""
+VALUE_SIZE: Final = 16
+HINT_SIZE: Final = len(MAGIC) + 40 + VALUE_SIZE
+HINT_INTERVAL: Final = 0.125
+"""The time between two hints, as a fraction of the node timeout."""
+_MOST_MISSED: Final = 32
+"""A hint still counts if this many before it were lost."""
+
+
+def make_chain(secret: bytes, length: int) -> list[bytes]:
+    """Return the value to announce, followed by those to send as hints."""
+    chain = [_hash(secret)]
+    for _ in range(length):
+        chain.append(_hash(chain[-1]))
+    return chain[::-1]
+
+
+def _hash(value: bytes) -> bytes:
+    return sha256(value).digest()[:VALUE_SIZE]
+
+
+def read_hint(data: bytes) -> Hinted:
+    """Return the event for the ``HINT_SIZE`` bytes of a hint."""
+    return Hinted(data[len(MAGIC) : -VALUE_SIZE].decode("latin-1"), data[-VALUE_SIZE:])
+
+
+def learn_chain(peer: Peer, announced: bytes | None) -> None:
+    """Record the value in a peer's header, if it is a new one."""
+    if announced != peer.hints.announced:
+        peer.hints.announced, peer.hints.last = announced, announced or b""
+
+
+def receive_hint(core: Core, event: Hinted) -> None:
+    """Count a hint if it continues its sender's chain, and the sender has not been busy for too long."""
+    peer = core.peers.get(event.node)
+    if peer is None or core.now >= peer.data_received + core.settings.busy_timeout:
+        return
+    if peer.hints.last in make_chain(event.hint, _MOST_MISSED):
+        peer.hints.last, peer.hints.received = event.hint, core.now
+        core.replies.record_delay(core.now)
+
+
+def is_busy(core: Core, node: str) -> bool:
+    """Whether a peer is inside a slow request, or has finished one so recently that its answers may still be due."""
+    peer = core.peers.get(node)
+    return peer is not None and core.now < peer.hints.received + core.settings.node_timeout / 2

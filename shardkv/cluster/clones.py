@@ -1,0 +1,77 @@
+"""Ignores a second process that uses the ID of a running node, as happens when a copy of that node's disk is started.
+
+The *original* is the process that answers at the node's known address. A node that has restarted or moved is a new
+process too, but then the original no longer answers. So a new process is ignored only as long as the original answers,
+or may yet do so.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from .bus.messages import Duplicate
+from .events import Received
+from .gossip import ping_without_gossip
+from .nodes import FAILING, NOADDR
+from .peers import Peer
+
+if TYPE_CHECKING:
+    from .core import Core
+
+_TIME_TO_ANSWER = 1.0
+"""The most seconds for which a new process waits until the original has answered a dial or a ping."""
+_LOG_EVERY = 10.0
+
+
+def admit_process(core: Core, event: Received) -> bool:
+    """Whether a message may be processed, as far as its sender's process is concerned."""
+    header = event.message.header
+    peer = core.peers.get(header.sender)
+    if peer is None or header.process == peer.process:
+        return True
+    if event.link > 0:
+        if event.link == peer.link:
+            peer.process = header.process
+        return True
+    node = core.view.nodes[peer.id]
+    has_moved = (header.ip or event.peer_ip, header.bus_port) != (node.ip, node.bus_port)
+    is_linked = peer.link_up and peer.answered_on == peer.link
+    if node.flags & (FAILING | NOADDR) or not (is_linked or has_moved) or not _may_answer(core, peer):
+        return True
+    if peer.link_up and not peer.ping_sent:
+        ping_without_gossip(core, peer)
+    _report(core, peer, event)
+    return False
+
+
+def _may_answer(core: Core, peer: Peer) -> bool:
+    """Whether nothing shows yet that the original is gone."""
+    asked = peer.ping_sent or (core.now if peer.link_up else peer.link_since or core.started)
+    patience = min(_TIME_TO_ANSWER, core.settings.node_timeout / 2)
+    return not peer.redials and core.now < max(asked, peer.hints.received) + patience
+
+
+def _report(core: Core, peer: Peer, event: Received) -> None:
+    """Warn both sides, once the original has answered a ping that was sent after the new process first spoke."""
+    header, node = event.message.header, core.view.nodes[peer.id]
+    if peer.clone[0] != header.process:
+        peer.clone = (header.process, core.now)
+    elif peer.acked >= peer.clone[1]:
+        original, clone = f"{node.ip}:{node.port or node.tls_port}", f"{event.peer_ip}:{header.port or header.tls_port}"
+        core.send(event.link, Duplicate(core.header, original))
+        _warn(core, f"Two processes have the node ID {peer.id}. Ignoring the one at {clone} while {original} answers.")
+
+
+def receive_duplicate(core: Core, message: Duplicate) -> None:
+    """Tell the operator that this process is the second one."""
+    _warn(
+        core,
+        f"The cluster ignores this process, because another one with the same node ID runs at {message.address!r:.80}. "
+        "Stop this one. To use a copy of a node's directory, delete its nodes.conf first.",
+    )
+
+
+def _warn(core: Core, text: str) -> None:
+    if core.now >= core.clone_logged_at + _LOG_EVERY:
+        core.clone_logged_at = core.now
+        core.log("warning", text)
