@@ -157,6 +157,14 @@ spec: setup ## command behaviour tests, in process
 sim: setup ## simulated clusters; NODES=1000 SEED=7 choose one
 	$(if $(SEED),SEED=$(SEED) )$(if $(NODES),NODES=$(NODES) )$(PYTEST) tests/sim $(ARGS)
 
+.PHONY: model
+model: setup ## check the rules of quorum durability exhaustively with spin (minutes)
+	$(PYTEST) -s -m long tests/model $(ARGS)
+
+.PHONY: outages
+outages: setup ## every fault of one host at every event of a simulated cluster (minutes)
+	$(BIN)/python -m tests.sim.outages $(ARGS)
+
 .PHONY: compat
 compat: servers ## compare with recorded replies and the real redis-server
 	$(PYTEST) -m "not long" tests/compat $(ARGS)

@@ -1,0 +1,54 @@
+"""Checks ``quorum.pml`` exhaustively with spin. ``make model`` runs these tests, and prints the numbers of states."""
+
+from __future__ import annotations
+
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.support.debian_packages import Apt, has_apt, run
+
+MODEL = Path(__file__).with_name("quorum.pml")
+pytestmark = pytest.mark.long
+
+
+@pytest.fixture(scope="module")
+def spin(tmp_path_factory):
+    """The program on the PATH, or else Debian's, unpacked into the virtual environment."""
+    home = Path(sys.prefix) / "spin"
+    program = Path(shutil.which("spin") or home / "usr/bin/spin")
+    if not program.exists():
+        assert has_apt(), "install spin with the system's package manager"
+        for package in Apt(tmp_path_factory.mktemp("spin") / "apt", beside=True).download("spin"):
+            run("dpkg-deb", "--extract", str(package), str(home))
+    return program
+
+
+def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0):
+    """Return the report of the verifier. ``changes`` counts those of the set after a leader's first, and ``new_copies``
+    the restarts and full syncs."""
+    bounds = {"TERMS": terms, "WRITES": writes, "CHANGES": changes, "NEW_COPIES": new_copies, "WITHOUT": without}
+    for words in (
+        [spin, *(f"-D{name}={value}" for name, value in bounds.items()), "-a", MODEL],
+        ["cc", "-O2", "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=8000", "-o", "pan", "pan.c"],
+        ["./pan", "-n", "-w25"],
+    ):
+        report = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=True).stdout
+    return report
+
+
+@pytest.mark.parametrize("bounds", [{"changes": 2}, {"changes": 1, "new_copies": 1}, {"terms": 3}], ids=str)
+def test_the_rules_keep_their_guarantees(spin, tmp_path, bounds):
+    report = check(spin, tmp_path, **bounds)
+    assert "errors: 0" in report, report
+    assert not re.search("not completed|too small", report), report
+    print(bounds, *re.findall(r"\S+ states, stored", report))
+
+
+@pytest.mark.parametrize("rule", [1, 2, 3, 4, 5])
+def test_each_rule_is_needed(spin, tmp_path, rule):
+    assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=int(rule == 4), without=rule)

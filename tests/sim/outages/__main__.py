@@ -1,0 +1,85 @@
+"""Run the whole search, or a part of it, and print each case that breaks the promise."""
+
+from __future__ import annotations
+
+import gc
+import multiprocessing
+import re
+import sys
+from functools import partial
+from random import Random
+
+import click
+
+from tests.sim.outages import search
+
+
+class Forks:
+    """Runs each case in a fork of one healthy world, because building that takes longer than the case."""
+
+    world = None
+
+    def __init__(self, world, processes):
+        Forks.world, self.processes = world, processes
+        gc.freeze()
+
+    def map(self, function, cases):
+        with multiprocessing.get_context("fork").Pool(self.processes, maxtasksperchild=1) as pool:
+            yield from zip(cases, pool.imap(partial(self._call, function), cases), strict=True)
+
+    @staticmethod
+    def _call(function, case):
+        try:
+            return function(case, Forks.world)
+        except AssertionError as error:
+            return f"an invariant is broken: {error!r}"
+
+
+def list_cases(forks, stories, with_pairs):
+    for story, events in list(forks.map(search.count_events, stories)):
+        yield from search.single_faults(story, events)
+        for first, changes in forks.map(search.count_changes, search.first_of_pairs(story, events) * with_pairs):
+            yield from search.pairs(first, changes)
+
+
+def print_logs(case):
+    world = search.healthy_world(case)
+    began, names = world.now, {world.id(name): name for name in world.hosts}
+
+    def hear(host, line):
+        text = re.sub(r"[0-9a-f]{40}( \(\))?", lambda found: names.get(found[0][:40], "a new node"), line.text)
+        print(f"{world.now - began:7.3f} {host.name} {text}")
+
+    world.heard = hear
+    violation = search.find_violation(case, world)
+    print(f"{world.now - began:7.3f} {violation or 'The promise holds.'}")
+
+
+@click.command(help=__doc__)
+@click.option("--seed", default=1)
+@click.option("--durability", type=click.Choice(["quorum", "local"]), multiple=True, default=["quorum", "local"])
+@click.option("--pairs/--no-pairs", "with_pairs", default=True)
+@click.option("--only", default="", help="Run the cases that match this regular expression.")
+@click.option("--sample", type=int, help="Run this many random cases for each durability.")
+@click.option("--processes", type=int)
+@click.option("--replay", help="Print the logs of one case.")
+def main(seed, durability, with_pairs, only, sample, processes, replay):
+    if replay:
+        print_logs(search.Case(*(int(word) if word.isdigit() else word for word in replay.split())))
+        return
+    violations = 0
+    for each in durability:
+        stories = search.stories(seed, each)
+        forks = Forks(search.healthy_world(stories[0]), processes)
+        cases = [case for case in list_cases(forks, stories, with_pairs) if re.search(only, str(case))]
+        print(f"durability {each}: {len(cases)} cases, {sum(bool(case.second) for case in cases)} of them pairs")
+        Random(seed).shuffle(cases)
+        for case, violation in forks.map(search.find_violation, cases[:sample]):
+            if violation:
+                violations += 1
+                print(f"{case}: {violation}", flush=True)
+    print(f"{violations} cases break the promise")
+    sys.exit(bool(violations))
+
+
+main()

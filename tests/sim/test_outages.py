@@ -1,0 +1,71 @@
+"""A sample of the search in ``tests/sim/outages``, and the proof that the search needs each of the rules for staying
+up."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from shardkv.cluster import links, machine, serving
+from shardkv.cluster.failover import election, manual_failover
+from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
+from shardkv.cluster.quorum import leading
+from shardkv.cluster.view import ClusterView
+from shardkv.replication.stuck_link import SilenceWatch
+from tests.sim.outages import faults, search
+from tests.sim.outages.search import Case
+from tests.sim.test_voter_rules import disable
+
+
+def run(function, case):
+    return function(case, search.healthy_world(case))
+
+
+@pytest.mark.parametrize("durability", ["quorum", "local"])
+@pytest.mark.parametrize("count", [1, pytest.param(6, marks=pytest.mark.extended)])
+def test_two_hosts_serve_whatever_happens_to_the_third(seed, durability, count):
+    dice = Random(f"{seed}/{count}")
+    for story in search.stories(seed, durability):
+        events = run(search.count_events, story)
+        first = dice.choice(search.first_of_pairs(story, events))
+        pairs = search.pairs(first, run(search.count_changes, first))
+        for case in dice.sample(search.single_faults(story, events), count) + dice.choices(pairs, k=count):
+            assert not run(search.find_violation, case), f"python -m tests.sim.outages --replay '{case}'"
+
+
+def shrink_the_set_freely(patch):
+    patch.setattr(leading, "_keep_enough", lambda core, noted, replicas: replicas)
+
+
+def delay_all_messages_for_a_set(patch):
+    patch.setattr(ClusterView, "_leaders", lambda view: view.in_sync)
+
+
+def judge_a_link_by_any_message(patch):
+    patch.setattr(links, "_unanswered_since", lambda peer: max(peer.ping_sent, peer.data_received))
+
+
+RULES = [
+    (shrink_the_set_freely, "quorum steady n0", faults.lose_data_port),
+    (disable(serving, "resign_if_unfollowed", None), "quorum steady n0", faults.lose_data_port),
+    (delay_all_messages_for_a_set, "quorum change n0", faults.slow_down_disk),
+    (disable(election, "awaits_tail", False), "quorum standby n0", faults.crash_while_sending),
+    (judge_a_link_by_any_message, "quorum steady n0", faults.forget_dialled_links),
+    (disable(SilenceWatch, "finds_dead", False), "quorum steady n0", faults.forget_streams),
+    (disable(manual_failover, "_has_lost_successor", False), "quorum failover n1", faults.crash),
+    (disable(serving, "allow_time_to_ask", None), "quorum steady n0", faults.stall_all),
+    (disable(machine, "receive_hint", None), "quorum steady n0", faults.run_slow_request),
+    (disable(ReplicaStaleness, "discount", None), "local restart n0", faults.lose_incoming_packets),
+]
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize(("mutation", "where", "fault"), RULES)
+def test_the_search_finds_an_outage_without_a_rule(seed, monkeypatch, mutation, where, fault):
+    cases = (Case(seed + more, *where.split(), fault.__name__, event) for more in range(5) for event in range(12))
+    with monkeypatch.context() as patch:
+        mutation(patch)
+        found = next((case for case in cases if run(search.find_violation, case)), None)
+    assert found is not None
+    assert not run(search.find_violation, found), str(found)

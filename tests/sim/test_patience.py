@@ -1,0 +1,130 @@
+"""Whom a node waits for, for how long, and what ends each wait."""
+
+from __future__ import annotations
+
+from math import inf
+
+from shardkv.cluster import busy
+from shardkv.cluster.bus.messages import Ping
+from shardkv.cluster.events import Hinted
+from shardkv.cluster.orders import Failover, SendPublish
+from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.outages.world import HOSTS, OutageWorld
+from tests.sim.test_serving import nothing_is_lost, three_hosts, write
+from tests.sim.test_standby import members
+
+
+def elections(world):
+    return sum("election won" in line for host in world.hosts.values() for line in host.logs)
+
+
+def test_a_primary_does_not_blame_its_replicas_for_its_own_stall(seed):
+    world = three_hosts(seed)
+    world.cut(["n1", "n2"], ["n0"])
+    write(world)
+    world.freeze("n0", 0.6 * NODE_TIMEOUT)
+    world.wait(0.6 * NODE_TIMEOUT + 0.05)
+    assert members(world) == set(HOSTS)
+
+
+def test_a_node_that_has_stood_still_reads_the_answers_before_it_suspects(seed):
+    world = three_hosts(seed)
+    world.freeze("n0", 2 * NODE_TIMEOUT + 0.05)
+    world.wait(0.25 * NODE_TIMEOUT)
+    for name in ("n1", "n2"):
+        world.freeze(name, 1.75 * NODE_TIMEOUT)
+    world.wait(3 * NODE_TIMEOUT)
+    assert not any("possibly failing" in line for host in world.hosts.values() for line in host.logs)
+
+
+def test_a_primary_that_stalls_and_is_then_cut_off_gives_up_its_clients(seed):
+    world = OutageWorld(seed, quorum=True)
+    world.partition(*([name] for name in HOSTS))
+    world.freeze("n0", NODE_TIMEOUT)
+    world.wait(1.1 * NODE_TIMEOUT)
+    assert not world.cut_off
+    world.wait(0.7 * NODE_TIMEOUT)
+    assert world.cut_off
+    assert not world.serving(0)
+
+
+def test_clients_wait_for_two_busy_replicas(seed):
+    world = OutageWorld(seed, quorum=True)
+    for name in ("n1", "n2"):
+        world.compute(name, 3 * NODE_TIMEOUT)
+    world.wait(3.5 * NODE_TIMEOUT)
+    assert world.has_written_since(world.now - 0.2)
+    assert (world.refusals, world.cut_off, elections(world)) == (0, 0, 0)
+
+
+def test_a_hint_that_is_sent_again_does_not_count(seed):
+    world, chain = three_hosts(seed), busy.make_chain(b"secret", 5)
+    world.reconfigure("n0", last_hint=chain[0])
+    world.wait(1)
+    world.freeze("n0", inf)
+    for _ in range(15):
+        for name in ("n1", "n2"):
+            world._handle(world.hosts[name], Hinted(world.id("n0"), chain[3]))
+        world.wait(0.1 * NODE_TIMEOUT)
+    assert world.failed("n0", "n1")
+
+
+def test_the_last_data_host_serves_reads_and_keeps_its_predecessor_in_the_set(seed):
+    world = three_hosts(seed, replicas=1, min_replicas=1)
+    write(world)
+    world.crash("n0")
+    world.wait(1.5 * NODE_TIMEOUT)
+    write(world, name="n1")
+    world.ask("n1", 0)
+    world.wait(0.1)
+    written, read = world.operations
+    assert (read.value, read.ended < inf) == (written.value, True)
+    assert members(world, "n1") == {"n0", "n1"}
+    nothing_is_lost(world)
+
+
+def test_a_shard_in_which_nobody_can_replicate_fails_over_less_and_less_often(seed):
+    world = OutageWorld(seed, quorum=True)
+    world.full_sync_seconds = 0.0
+    world.without_data_port.update(HOSTS)
+    world.wait(15 * NODE_TIMEOUT)
+    assert 0 < elections(world) <= 10
+    world.without_data_port.clear()
+    world.until(lambda: world.has_written_since(world.now - 0.2), 3 * NODE_TIMEOUT, "writes succeed")
+
+
+def test_a_candidate_keeps_its_own_promise_to_the_former_leader(seed):
+    """Only n1 renews the leader's lease, so n2 would accept another leader at once."""
+    world = three_hosts(seed)
+    world.drops = lambda sender, receiver, message: (sender, receiver) == ("n0", "n2")
+    world.wait(1.5 * NODE_TIMEOUT)
+    world.partition(["n0"], ["n1", "n2"])
+    world.order("n1", Failover(force=True))
+    world.until(lambda: world.machine("n1").copies_in_sync, 2 * NODE_TIMEOUT, "n1 leads", 0.01)
+    assert world.now + world.hosts["n0"].skew >= world.stores["n0"].quorum_acks.order.until
+
+
+def test_late_answers_cause_no_further_lease_requests(seed):
+    world = three_hosts(seed)
+    world.delay, before = 0.1 * NODE_TIMEOUT, world.machine("n0").messages_sent()["lease-req"]
+    world.wait(5 * NODE_TIMEOUT)
+    assert world.machine("n0").messages_sent()["lease-req"] - before <= 2 * 21
+    assert world.serving(0) == ["n0"]
+
+
+def test_a_link_whose_pings_wait_behind_published_messages_stays(cluster):
+    link = cluster.machine("n0")._core.peers[cluster.id("n1")].link
+    cluster.drops = lambda sender, receiver, message: (sender, receiver) == ("n0", "n1") and isinstance(message, Ping)
+    for _ in range(50):
+        cluster.order("n0", SendPublish(b"channel", b"message", sharded=False))
+        cluster.wait(0.1 * NODE_TIMEOUT)
+    assert link in cluster.hosts["n0"].links
+    cluster.until(lambda: link not in cluster.hosts["n0"].links, 5 * NODE_TIMEOUT, "the silent link is replaced")
+
+
+def test_a_former_primary_follows_its_dead_successor(pairs):
+    pairs.crash("n0")
+    pairs.until(lambda: pairs.view("n1").owners[0] == pairs.id("n3"), 3 * NODE_TIMEOUT, "n3 takes over")
+    pairs.crash("n3")
+    pairs.restart("n0")
+    pairs.until(lambda: pairs.view("n0").me.primary == pairs.id("n3"), 3 * NODE_TIMEOUT, "n0 follows")
