@@ -20,7 +20,9 @@ from shardkv.config import Config
 from shardkv.engine.engine import Engine
 from shardkv.engine.fast_path import make_fast_path
 from shardkv.errors import ReplyError
+from shardkv.keyspace.content_digests import key_digest
 from shardkv.keyspace.database import Database
+from shardkv.keyspace.slots import key_slot
 from shardkv.resp.parser import RequestParser
 from shardkv.resp.request_bytes import pack_request
 from shardkv.scripting.debugger import Conversation
@@ -294,6 +296,15 @@ class EngineClient:
     def db(self) -> Database:
         """The database that this client has selected."""
         return self.session.db
+
+    def contents(self, slots: int = -1) -> dict[tuple[int, bytes], int | None]:
+        """By database and key, the digest of its value and expiry time. ``slots`` is a bitmap."""
+        return {
+            (database.index, key): key_digest(key, value, database.expiry(key), 0)
+            for database in self.engine.keys.databases.opened
+            for key, value in list(database.items())
+            if slots >> key_slot(key) & 1
+        }
 
     def propagated(self) -> list[list[bytes]]:
         """From now on everything that replicas would get is appended to the list returned."""

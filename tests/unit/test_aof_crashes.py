@@ -107,9 +107,9 @@ class Logged:
         self.log.writer.confirm_if_clean()
         return bool(self.kv("WAITAOF", 0, 0, 0)[0])
 
-    def digest(self) -> bytes:
+    def digest(self) -> object:
         """The digest of all data."""
-        return self.kv.raw("DEBUG", "DIGEST")
+        return self.kv.contents()
 
 
 def _recovered(folder: Path, preamble: bool) -> Logged:
@@ -120,12 +120,10 @@ class Story:
     """Writes, rewrites and switches, and what of it must be there after a crash."""
 
     def __init__(self, folder: Path, disk: FaultyDisk, policy: str, preamble: bool) -> None:
-        self.history: list[bytes] = []  #: digests, one after each write; the first is that of no data
+        self.history: list[object] = [{}]  #: digests, one after each write; the first is that of no data
         self.promised = 0  #: the index of the oldest state allowed after a crash
         self._number = 0
         self._power = policy != "always" and disk.power
-        kv = EngineClient()
-        self.history.append(kv.raw("DEBUG", "DIGEST"))
         self._place = (folder, disk, policy, preamble)
 
     def play(self) -> None:
