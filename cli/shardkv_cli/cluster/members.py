@@ -27,6 +27,7 @@ from .change_options import (
     print_lines,
 )
 from .configuration import configurations
+from .forecast import forecast_memory, require_room
 from .forming import POLL_SECONDS, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
@@ -306,10 +307,13 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
             raise Failure(f"{error} (nothing was changed)") from None
         if moves and leaving.failure is not None:
             raise Failure(f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed)")
+        forecasts = run(lambda: forecast_memory(moves, access))
+        require_room(forecasts)
         if not as_json or not (yes or dry_run):
-            print_lines(as_json, *consequences(seen, leaving), *lines_of(moves))
+            print_lines(as_json, *consequences(seen, leaving), *lines_of(moves, forecasts))
         pairs = reassign_replicas(seen, leaving)
         facts = {"slots": len(moves), "replicas": {str(one.address): str(head.address) for one, head in pairs}}
+        facts["memory"] = [forecast.document() for forecast in forecasts]
         if dry_run:
             finish("remove-node", "planned", as_json, "Nothing was changed (--dry-run).", **facts)
             return

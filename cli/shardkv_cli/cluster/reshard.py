@@ -14,6 +14,7 @@ from ..exits import Failure, run
 from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
+from .forecast import Forecast, forecast_memory, require_room
 from .moves import Move, MoveError, rebalance, reshard, slots_of, summary
 from .moving import Mover
 from .survey import NodeReport, Survey
@@ -28,12 +29,12 @@ def planned(make: Callable[[], tuple[Move, ...]]) -> tuple[Move, ...]:
         raise Failure(f"{error} (nothing was changed)") from None
 
 
-def lines_of(moves: Sequence[Move]) -> list[str]:
+def lines_of(moves: Sequence[Move], forecasts: Sequence[Forecast] = ()) -> list[str]:
     """A plan as lines of text."""
     return [
         f"  {source} -> {target}: {len(slots)} slot(s) {show_ranges(to_ranges(slots))}"
         for (source, target), slots in summary(moves).items()
-    ]
+    ] + [f"  {forecast}" for forecast in forecasts]
 
 
 def document(verb: str, result: str, moves: Sequence[Move], **more: Any) -> dict[str, Any]:
@@ -59,11 +60,14 @@ def carry_out(
         else:
             print_lines(as_json, "Nothing to do.")
         return
+    forecasts = run(lambda: forecast_memory(moves, access))
+    require_room(forecasts)
+    memory = [forecast.document() for forecast in forecasts]
     if not as_json or not (yes or dry_run):
-        print_lines(as_json, f"{len(moves)} slot(s) to move:", *lines_of(moves))
+        print_lines(as_json, f"{len(moves)} slot(s) to move:", *lines_of(moves, forecasts))
     if dry_run:
         if as_json:
-            emit(document(verb, "planned", moves))
+            emit(document(verb, "planned", moves, memory=memory))
         else:
             print_lines(as_json, "Nothing was changed (--dry-run).")
         return
@@ -77,7 +81,7 @@ def carry_out(
 
     mover = run(go)
     if as_json:
-        emit(document(verb, "done", moves, keys=mover.keys))
+        emit(document(verb, "done", moves, keys=mover.keys, memory=memory))
     else:
         print_lines(as_json, f"{mover.moved} slot(s) with {mover.keys} key(s) moved.")
 

@@ -45,10 +45,15 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
             await remove_from_cluster(seen, nodes[member.id], access)
         case HandOver(replica):
             await promote_replica(nodes[replica.id], access)
-        case MoveSlots(slots, source, target):
-            moves = [Move(slot, nodes[source.id], nodes[target.id]) for slot in slots]
+        case MoveSlots():
             async with Mover(seen.nodes, access) as mover:
-                await mover.carry_out(moves, Progress(quiet=True))
+                await mover.carry_out(moves_of(step, seen), Progress(quiet=True))
+
+
+def moves_of(step: MoveSlots, seen: Survey) -> list[Move]:
+    """A step's slots, as ``shardkv-admin reshard`` plans them."""
+    nodes = {node.line.id: node for node in seen.nodes}
+    return [Move(slot, nodes[step.source.id], nodes[step.target.id]) for slot in step.slots]
 
 
 async def admit(place: Address, seen: Survey, access: Access) -> None:

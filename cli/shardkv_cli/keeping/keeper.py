@@ -13,13 +13,14 @@ from ..access import Access
 from ..address import Address
 from ..client import connect, each
 from ..cluster.atomic_moves import GROUP
+from ..cluster.forecast import forecast_memory
 from ..cluster.survey import Survey, survey
 from ..cluster.view import SLOTS
 from ..exits import Failure
 from .assessment import Silence, is_inside, model_of
 from .costs import Meter, costs_now
 from .election import KeeperElection
-from .execution import admit, carry_out
+from .execution import admit, carry_out, moves_of
 from .keeper_log import KeeperLog
 from .model import ClusterModel, Join, MoveSlots, Release, Step
 from .planner import Goal, Idle, next_step, plan, tightened
@@ -138,9 +139,14 @@ class Keeper:
         return step
 
     async def _do(self, step: Step, seen: Survey, log: KeeperLog) -> None:
-        log.step("planned", step, seen.asked)
         if isinstance(step, MoveSlots):
+            forecasts = await forecast_memory(moves_of(step, seen), self._access)
+            if not all(forecast.fits for forecast in forecasts):
+                log.idle(f"the slots that should move do not fit into the maxmemory of {step.target.address}")
+                return
+            step = replace(step, why="; ".join([step.why, *map(str, forecasts)]))
             self._moved.append((trio.current_time(), len(step.slots)))
+        log.step("planned", step, seen.asked)
         try:
             await carry_out(step, seen, self._access)
         except Failure as failure:
