@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections import Counter
+from dataclasses import replace
 from random import Random
 
 import pytest
@@ -12,6 +13,8 @@ from shardkv_cli.cluster.fix import repairs
 from shardkv_cli.cluster.moves import Move, MoveError, drain, rebalance, reshard, shares_of, slots_of
 from shardkv_cli.cluster.survey import NodeReport, Survey
 from shardkv_cli.cluster.view import NodeLine, to_ranges
+
+from shardkv.cluster.front import FRONT_SLOT
 
 ONES = dict.fromkeys(range(16384), 1.0)
 
@@ -144,3 +147,11 @@ def test_a_slot_is_not_closed_at_its_source_while_the_target_may_have_its_keys()
     nodes = (primary(1, (0, 8191), migrating=((5, "3" * 40), (8191, "2" * 40))), primary(2, (8191, 16383)))
     found = repairs(Survey(nodes[0].address, nodes))
     assert [(repair.how, repair.slot) for repair in found] == [("finish", 8191), ("wait", 5)]
+
+
+def test_the_slot_of_the_front_moves_only_when_its_owner_gives_all() -> None:
+    old, new = replace(primary(1, (0, 16383)), endpoint_port=6379), primary(2)
+    for kept in (1, 0):
+        balanced = rebalance([old, new], {old.line.id: kept, new.line.id: 16384 - kept}, ONES, 0)
+        for moves in (balanced, reshard([old], new, 16384 - kept)):
+            assert ONES.keys() - {move.slot for move in moves} == set([FRONT_SLOT] * kept)

@@ -8,6 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
+
+from shardkv.cluster.front import FRONT_SLOT
 
 from .survey import NodeReport
 from .view import to_ranges
@@ -31,10 +34,15 @@ def slots_of(node: NodeReport) -> list[int]:
     return [slot for first, last in node.line.slots for slot in range(first, last + 1)]
 
 
+def _moves_the_front(node: NodeReport, slot: int) -> bool:
+    """Whether moving a slot away would disconnect the clients of the endpoint ports."""
+    return slot == FRONT_SLOT and bool(node.endpoint_port)
+
+
 def reshard(sources: Sequence[NodeReport], target: NodeReport, count: int) -> tuple[Move, ...]:
     """``count`` slots from these primaries to ``target``, each giving in proportion to what it has. Raises
     MoveError."""
-    held = {source.line.id: slots_of(source) for source in sources}
+    held = {source.line.id: sorted(slots_of(source), key=partial(_moves_the_front, source)) for source in sources}
     total = sum(map(len, held.values()))
     if target.line.id in held:
         raise MoveError("a node cannot give slots to itself")
@@ -107,7 +115,8 @@ def rebalance(
     while givers:
         giver, taker = max(givers, key=lambda node: (load[node] - goal[node], node)), neediest()
         gap = min(load[giver] - goal[giver], goal[taker] - load[taker])
-        ends = [_fitting(slots, costs, gap) for slots in (held[giver], held[giver][::-1])]
+        movable = [slot for slot in held[giver] if not _moves_the_front(by_id[giver], slot)]
+        ends = [_fitting(slots, costs, gap) for slots in (movable, movable[::-1])]
         if any(ends):
             give(giver, taker, min(filter(None, ends), key=len))
         else:
