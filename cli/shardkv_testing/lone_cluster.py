@@ -113,10 +113,6 @@ class LoneCluster:
     def import_of(self, session: Session) -> Any:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
-    @property
-    def propagates_imports(self) -> bool:
-        return False
-
     def prevent_migration_pause(self, on: bool) -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 

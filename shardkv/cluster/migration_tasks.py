@@ -3,10 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import Final
 
 from ..errors import ReplyError
+from .machine import ClusterMachine
 from .nodes import NodeId, slots_of
+from .phases import Phase
 from .view import ClusterView
+
+#: Why a target gives up an import. It does not try again.
+NO_ROOM: Final = "The keys of these slots do not fit into the target's maxmemory"
 
 
 @dataclass(slots=True, eq=False)
@@ -43,3 +49,8 @@ def source_of(view: ClusterView, slots: int) -> NodeId:
     if view.myself in owners:
         raise ReplyError("ERR this node is already the owner of the slot range")
     return owners.pop()
+
+
+def is_serving(machine: ClusterMachine) -> bool:
+    """Whether a node answers for its slots. One that has just got its first slots may still wait for a lease."""
+    return machine.standing.phase is Phase.SERVING and machine.view.state == "ok"

@@ -6,9 +6,10 @@ constantly, take well under a microsecond for any number of slots.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sized
 from dataclasses import dataclass
 from functools import lru_cache
+from itertools import chain
 from typing import Final, TypeAlias
 
 NodeId: TypeAlias = str
@@ -17,6 +18,8 @@ NodeId: TypeAlias = str
 SLOTS: Final = 16384
 ALL_SLOTS: Final = (1 << SLOTS) - 1
 BITMAP_BYTES: Final = SLOTS // 8
+#: With more slots, it is faster to write a bitmap as binary digits than bit by bit.
+_MANY_SLOTS: Final = 1000
 
 # Plain ints, with Redis's values, since the bus carries them and tests them in its inner loops (``enum.Flag`` is 20
 # times slower).
@@ -105,6 +108,11 @@ class Node:
 
 def bitmap_of(slots: Iterable[int]) -> int:
     """The set of these slots."""
+    if isinstance(slots, Sized) and len(slots) > _MANY_SLOTS:
+        digits, one = bytearray(b"0" * SLOTS), ord("1")
+        for slot in slots:
+            digits[slot] = one
+        return int(digits[::-1], 2)
     bits = bytearray(BITMAP_BYTES)
     for slot in slots:
         bits[slot >> 3] |= 1 << (slot & 7)
@@ -130,7 +138,7 @@ def ranges_of(bitmap: int) -> Iterator[tuple[int, int]]:
 
 def slots_of(bitmap: int) -> tuple[int, ...]:
     """The members of a set of slots, ascending."""
-    return tuple(slot for start, end in ranges_of(bitmap) for slot in range(start, end + 1))
+    return tuple(chain.from_iterable(range(start, end + 1) for start, end in ranges_of(bitmap)))
 
 
 def pack_bitmap(bitmap: int) -> bytes:

@@ -5,7 +5,6 @@ A string is ``bytes``, ``int`` or ``bytearray``. Any other value is an object of
 
 from __future__ import annotations
 
-from collections import deque
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import SharedField
@@ -43,6 +42,7 @@ class Database(SlotTables):
         "feed",
         "freeing",
         "hash_times",
+        "in_transit",
         "index",
         "now",
         "observed",
@@ -65,6 +65,7 @@ class Database(SlotTables):
         self.extended = Deadlines()  #: see ``extended_values``; each key with the time of its next visit
         self.freeing = Freeing(self.accounting)
         self.feed = ChangeFeed()  #: an engine replaces it with the one that all its databases share
+        self.in_transit: set[int] = set()  #: likewise; see ``Databases.in_transit``
         self.observed = False  #: a client watches, waits for, caches or subscribes to keys
 
     # ---- memory
@@ -112,6 +113,10 @@ class Database(SlotTables):
         at = self.values[slot].expiry(key)
         return at is not None and at < self.now
 
+    def is_in_transit(self, key: bytes) -> bool:
+        """Whether a key's slot is among those ``in_transit``."""
+        return key_slot(key) in self.in_transit
+
     def put(self, key: bytes, value: Value) -> bool:
         """Store a value and keep the expiry. True if the key is new."""
         slot = key_slot(key)
@@ -125,20 +130,6 @@ class Database(SlotTables):
         if self.usage is not None:
             self.usage.new(slot, key)
         return old is None
-
-    def add_strings(self, slot: int, strings: dict[bytes, bytes]) -> bool:
-        """Store new keys of one slot in bulk. False, and nothing is stored, if each key needs individual attention."""
-        table = self.values[slot]
-        if self.observed or self.usage is not None or any(map(table.__contains__, strings)):
-            return False
-        before = len(table)
-        if strings:
-            deque(map(table.put, strings, strings.values()), maxlen=0)
-            self.grown(slot, before + 1)
-            self.size += len(strings) - 1
-            self.filled = max(self.filled, len(table))
-            self.access[slot] = self.clock
-        return True
 
     def remove(self, key: bytes) -> Value | None:
         """Remove a key. Returns the ``outline`` of its value, or None."""

@@ -43,6 +43,8 @@ class ExpireCycle:
                 slot, keys, walked, has_more, sample = find_due(
                     database.values, database.volatile, slot, end, now, KEYS_PER_CHECK
                 )
+                if database.in_transit and any(map(database.is_in_transit, keys)):
+                    keys, has_more = postpone(database, keys, database.is_in_transit), False
                 if keys:
                     expire(database, keys)
                 self.walked += walked
@@ -54,6 +56,14 @@ class ExpireCycle:
                     return False
                 slot -= has_more
         return True
+
+
+def postpone(database: Database, due: list[bytes], must_stay: Callable[[bytes], bool]) -> list[bytes]:
+    """Leave some of the due keys to a later cycle, and return the others. A table reports a key only once, unless its
+    expiry time is set again."""
+    for key in filter(must_stay, due):
+        database.expire_at(key, database.expiry(key))
+    return [key for key in due if not must_stay(key)]
 
 
 def find_due(

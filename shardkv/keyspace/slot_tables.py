@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from array import array
 from collections.abc import Callable, Iterable, Iterator
-from itertools import islice, repeat
+from itertools import filterfalse, islice, repeat
 from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
@@ -164,7 +164,11 @@ class SlotTables:
     @property
     def shown(self) -> int:
         """The number of keys outside of hidden slots."""
-        return self.size - sum(len(self.values[slot]) for slot in self.hidden) if self.hidden else self.size
+        if not self.hidden:
+            return self.size
+        if len(self.live) < 2 * len(self.hidden):  # visit the fewer tables, since each is a cache miss
+            return sum(map(len, map(self.values.__getitem__, filterfalse(self.hidden.__contains__, self.live))))
+        return self.size - sum(map(len, map(self.values.__getitem__, self.hidden)))
 
     def keys_in_slot(self, slot: int, count: int) -> list[bytes]:
         """Up to ``count`` keys of a slot."""

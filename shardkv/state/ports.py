@@ -55,7 +55,7 @@ class SlotJobPort(Protocol):
     state: str
     message: str
     session: Session | None  #: on the target, the source's connection
-    unanswered_bytes: int  #: on the source
+    is_watched: bool  #: it fails if the other side stays silent
     largest_request: int  #: on the target, in bytes
 
     @property
@@ -64,7 +64,14 @@ class SlotJobPort(Protocol):
 
     @property
     def remaining(self) -> int:
-        """The number of keys that have changed since they were sent."""
+        """On the source, about the bytes of the changes that are still to be sent."""
+
+    @property
+    def unanswered_bytes(self) -> int:
+        """On the source, the bytes that are queued or on their way."""
+
+    def fail(self, message: str) -> None:
+        """End it for this reason, unless it has ended or the target is taking the slots."""
 
 
 class ClusterPort(Protocol):
@@ -130,10 +137,6 @@ class ClusterPort(Protocol):
 
     def import_of(self, session: Session) -> SlotJobPort:
         """The import that a session has begun. Raises ReplyError for none, or one that has failed."""
-
-    @property
-    def propagates_imports(self) -> bool:
-        """Whether imported keys have to be passed on to an AOF or to replicas."""
 
     def prevent_migration_pause(self, on: bool) -> None:
         """Hold this node's atomic migrations after their snapshot, or let them finish."""
@@ -305,3 +308,11 @@ class NestedCalls(CompiledCalls, Protocol):
     ) -> list[bytes]:
         """Run a transaction, calling ``plain`` for commands without a handler, with their compiled function if they
         have one. Returns the encoded replies."""
+
+    def apply(
+        self,
+        session: Session,
+        queue: list[tuple[Command, list[bytes]]],
+        plain: Callable[[Session, Command, list[bytes], Body | None], bytes],
+    ) -> list[bytes]:
+        """``execute`` as on a replica: all slots count as served, and nothing is refused."""

@@ -45,6 +45,7 @@ TABLES: Final = {
     "snapshots": "saving, loading, and client latency during BGSAVE",
     "large-data": "BGSAVE, full syncs and a restart with a gigabyte, under writes, beside Redis 8.8",
     "restarts": "a rolling restart and check --data in the production configuration with a gigabyte, under writes",
+    "migration": "moving a third of a gigabyte to another shard, under writes, beside Redis 8.8",
     "scripts": "EVALSHA of a GET, of ten INCRs and of a loop",
     "bulk": "very many commands in one script and in one transaction",
     "memory": "growth of resident memory for the same data",

@@ -112,9 +112,11 @@ def test_resharding_as_redis_cli_8_10_does_moves_every_kind_of_value() -> None:
         source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
         task = target.must("CLUSTER", "MIGRATION", "IMPORT", 0, 99, 100, 16383)
         wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 15495), 30)
+        target.must("CLIENT", "PAUSE", 60_000, "WRITE")
         source.pipeline([("DEL", "{b}0"), ("APPEND", "{b}2", "x"), ("PERSIST", "one{a}"), ("SET", "new", 1)])
+        wait_for(lambda: int(replication(source, "memory")["mem_cluster_slot_migration_output_buffer"]) > 0)
+        target.must("CLIENT", "UNPAUSE")
         before = contents(source)
-        assert int(replication(source, "memory")["mem_cluster_slot_migration_output_buffer"]) > 0
         assert int(replication(target, "memory")["mem_cluster_slot_migration_input_buffer_peak"]) > 0
         source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
         wait_for(lambda: all(status(side, task)["state"] == b"completed" for side in (target, source)), 30)

@@ -126,15 +126,17 @@ def test_writes_that_may_reach_a_slot_wait_for_its_handover(cluster):
     with Client(source.host, source.port) as writer:
         [replica] = cluster.replicas_of(target)
         wait_for_data(lambda: ask(replica, f"CLUSTER COUNTKEYSINSLOT {key_slot(b'held')}") == 1)
+        ask(source, "CLIENT PAUSE 60000 WRITE; DEBUG SLOTMIGRATION PREVENT-PAUSE 0")  # the handover waits for its end
+        wait_for(lambda: "offered" in (source.folder / "nodes.conf").read_text())
         ask(replica, "CLIENT PAUSE 60000 WRITE")  # it does not confirm the last change
-        ask(source, "SAMPLE.PUSH {held}pile y; DEBUG SLOTMIGRATION PREVENT-PAUSE 0")
+        assert writer.pipeline([["CLIENT", "UNPAUSE"], ["SAMPLE.PUSH", "{held}pile", "y"]]) == ["OK", 2]
         wait_for(lambda: state(source) == "failover-paused")
         assert writer("SET", elsewhere, 1) == "OK"
         writer.send("SAMPLE.PUSH", f"{{{elsewhere}}}pile", "x")  # a module may write any key
         assert ask(source, f"PING; EXISTS {{{elsewhere}}}pile") == 0
         ask(replica, "CLIENT UNPAUSE")
         assert writer.reply() == 1
-        assert state(source) == "success"
+        wait_for(lambda: state(source) == "success")
 
 
 @pytest.mark.parametrize("loss", ["failover", "takeover", pytest.param("crash", marks=pytest.mark.long)])

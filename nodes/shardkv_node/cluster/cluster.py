@@ -351,8 +351,7 @@ class ClusterNode:
         if view.me.is_replica:
             self._dropping.cancel_all()  # it is up to the primary now
         elif self._dropping.slots:
-            back = view.me.slots
-            self._dropping.finish([s for s in self._dropping.slots if back >> s & 1 or s in view.importing])
+            self._dropping.finish([*slots_of(view.me.slots), *view.importing])
         self.endpoint.view_changed(view)
         self._engine.sharding.migrating_keys.route(served_bitmap(view))
         self._engine.sharding.serve_all(_serves_all(view))
@@ -566,11 +565,6 @@ class ClusterNode:
         if not self.driver.persisted:
             raise ReplyError("ERR The cluster config file can't be updated. Check the server logs.")
 
-    def set_migrating(self, on: bool) -> None:
-        """Whether slots are being migrated."""
-        self._reactor.keep_yielding("slots", on)
-        self._engine.sharding.move_slots(on)
-
     def endpoint_statistics(self) -> list[tuple[str, int]]:
         """See ``ClusterPort``."""
         return self.endpoint.statistics()
@@ -605,10 +599,6 @@ class ClusterNode:
 
     def import_of(self, session: Session) -> SlotJob:
         return self._jobs.import_of(session)
-
-    @property
-    def propagates_imports(self) -> bool:
-        return self._jobs.propagates
 
     def prevent_migration_pause(self, on: bool) -> None:
         self._jobs.prevent_pause(on)

@@ -6,17 +6,17 @@ Such keys are not served, but scans and key counts would include them. So the sl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from itertools import islice
 
 import trio
 
 from shardkv.engine.cluster.slot_deletion import drop_slots
 from shardkv.engine.engine import Engine
 
-#: Keys deleted before yielding to other tasks.
-PORTION = 200
-#: Slots emptied before ``changed`` is called, whose cost grows with the number of slots that are left.
-SLOTS_TOGETHER = 256
+#: Keys deleted before yielding to other tasks, and the most slots that they come from.
+PORTION = 1000
+SLOTS_TOGETHER = 64
+#: Seconds between two calls of ``changed``, whose cost grows with the number of slots that are left.
+REPORT_SECONDS = 0.5
 #: The polling interval while the node may not write: during a pause, or until its promotion is on disk.
 PAUSED_SECONDS = 0.01
 
@@ -33,7 +33,9 @@ class SlotDeleter:
 
     def begin(self, slots: Iterable[int]) -> None:
         """Empty these slots soon."""
-        filled = [slot for slot in slots if self._engine.keys.databases.holds(slot)]
+        filled = sorted(
+            set[int]().union(*(each.live for each in self._engine.keys.databases.opened)).intersection(slots)
+        )
         if filled:
             self.slots.update(dict.fromkeys(filled))
             self._changed()
@@ -41,7 +43,7 @@ class SlotDeleter:
 
     def finish(self, slots: Iterable[int]) -> None:
         """Finish emptying these slots now, because they are about to be reused."""
-        left = [slot for slot in slots if slot in self.slots]
+        left = sorted(self.slots.keys() & slots)
         if left:
             drop_slots(self._engine.context, left)
             self._forget(left)
@@ -62,15 +64,18 @@ class SlotDeleter:
             await self._wake.wait()
             self._wake = trio.Event()
             while self.slots:
-                await self._empty(list(islice(self.slots, SLOTS_TOGETHER)))
+                await self._empty_some()
 
-    async def _empty(self, slots: list[int]) -> None:
+    async def _empty_some(self) -> None:
         databases, readiness = self._engine.keys.databases, self._engine.readiness
-        for slot in slots:
-            while slot in self.slots and databases.holds(slot):
-                if readiness.pausing.until is not None or readiness.is_replica:
-                    await trio.sleep(PAUSED_SECONDS)
-                    continue
-                drop_slots(self._engine.context, (slot,), PORTION)
-                await trio.lowlevel.checkpoint()
-        self._forget([slot for slot in slots if not databases.holds(slot)])  # one may have been filled and lost again
+        slots, done, until = list(self.slots), 0, trio.current_time() + REPORT_SECONDS
+        while done < len(slots) and trio.current_time() < until:
+            if readiness.pausing.until is not None or readiness.is_replica:
+                await trio.sleep(PAUSED_SECONDS)
+                continue
+            some = [slot for slot in slots[done : done + SLOTS_TOGETHER] if slot in self.slots]
+            if drop_slots(self._engine.context, some, PORTION) < PORTION:
+                done += SLOTS_TOGETHER
+            await trio.lowlevel.checkpoint()
+        if done:  # a slot may have been filled and lost again
+            self._forget([slot for slot in slots[:done] if not databases.holds(slot)])

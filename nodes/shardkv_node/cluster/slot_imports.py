@@ -11,12 +11,14 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster.migration_tasks import MigrationTask, source_of
+from shardkv.cluster.migration_tasks import NO_ROOM, MigrationTask, source_of
 from shardkv.cluster.nodes import ranges_of
 from shardkv.errors import ReplyError
 
 from ..process import clock
-from .slot_migration import ANSWER_SECONDS, JobFault, SlotJob, SlotJobs, ranges_word
+from .migration_job import JobFault, SlotJob, ranges_word, silence_limit
+from .migration_link import connect
+from .slot_migration import SlotJobs
 
 if TYPE_CHECKING:
     from shardkv.config import Config
@@ -132,7 +134,7 @@ class SlotImports:
             "connecting",
         )  # it may have failed over
         former = self._jobs.named(task.id)
-        with trio.fail_after(ANSWER_SECONDS):
+        with trio.fail_after(silence_limit(self._config)):
             await self._ask_source(task)
             while (job := self._jobs.named(task.id)) is None or job is former:  # noqa: ASYNC110  # jobs have no events
                 await trio.sleep(_POLL_SECONDS)
@@ -140,6 +142,8 @@ class SlotImports:
             await trio.lowlevel.checkpoint_if_cancelled()
             task.state = _STATES[job.state]
             await trio.sleep(_POLL_SECONDS)
+        if job.message == NO_ROOM:
+            self._end(task, "failed", NO_ROOM)
         if job.state != "success":
             raise JobFault(job.message)
         await self._complete(task)
@@ -147,7 +151,7 @@ class SlotImports:
 
     async def _ask_source(self, task: MigrationTask) -> None:
         me = task.dest.encode()
-        async with self._jobs.connected(task.source, task.id, "source") as source:
+        async with connect(self._node, task.source, task.id, "source", self._jobs.log) as source:
             try:
                 await source.ask([b"CLUSTER", b"SYNCSLOTS", b"EXPORT", task.id.encode(), me, ranges_word(task.slots)])
             except JobFault as fault:

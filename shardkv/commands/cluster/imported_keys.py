@@ -2,61 +2,58 @@
 
 from __future__ import annotations
 
-from itertools import chain
-from typing import Any
-
+from ...cluster.nodes import bitmap_of
 from ...errors import ReplyError
 from ...keyspace.extended_values import is_extended
 from ...keyspace.slots import key_slot
 from ...persist.rdb.codecs import ENCODERS
 from ...persist.rdb.faults import RdbFault
-from ...persist.rdb.key_batches import KeyBatch, load_keys
+from ...persist.rdb.key_batches import KeyBatch, load_keys, store_small_keys
 from ...persist.rdb.payload import dump
 from ...state.context import Context
 from ...state.upgrades import RELEASED_MODULE, require_current_replicas
 
 
-def store_batches(ctx: Context, payloads: list[bytes], slots: int, *, propagates: bool) -> None:
-    """Store all keys or, with ReplyError, none. ``propagates``: whether there is an AOF or a replication backlog."""
+def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:
+    """Store all keys or, with ReplyError, none."""
+    propagates = bool(ctx.replication.propagation.sinks)
     try:
-        batches = [load_keys(payload, ctx.config) for payload in payloads]
+        batches = [load_keys(payload, ctx.config, with_commands=propagates) for payload in payloads]
     except RdbFault as fault:
         raise ReplyError(f"ERR Bad data format: {fault}") from None
-    checked = [(_checked_slot(ctx, batch, slots), batch) for batch in batches if batch.strings or batch.others]
+    for batch in batches:
+        _check(ctx, batch, slots)
     ctx.effects = ctx.effects or []  # never this request itself
-    for slot, batch in checked:
-        if ctx.db.add_strings(slot, batch.strings):
-            ctx.dirty += len(batch.strings)
-        else:
-            _store_each(ctx, batch.strings)
-        _store_each(ctx, batch.others)
-        for name, expires_at in batch.expiries.items():
-            ctx.db.expire_at(name, expires_at)
-        if propagates:
-            _propagate(ctx, batch)
+    for batch in batches:
+        if batch.small_keys:
+            _store_small_keys(ctx, batch)
+        for name, (value, expires_at) in batch.others.items():
+            ctx.store(name, value)
+            ctx.expire_at(name, expires_at)
+            ctx.touch(name, "restore")
+            if propagates:
+                payload = dump(value, ctx.config, name, whole=True)
+                words = [b"RESTORE", name, b"%d" % (expires_at or 0), payload, b"REPLACE", b"ABSTTL"]
+                ctx.replication.propagation.add(ctx.db, words)
+        ctx.replication.propagation.flush(together=False)
 
 
-def _checked_slot(ctx: Context, batch: KeyBatch, slots: int) -> int:
-    """The slot of all keys of a batch. Raises ReplyError if the batch must not be stored."""
-    slot, *further = set(map(key_slot, chain(batch.strings, batch.others)))
-    if further or not slots >> slot & 1:
+def _check(ctx: Context, batch: KeyBatch, slots: int) -> None:
+    """Raise ReplyError if the batch must not be stored."""
+    if bitmap_of((*batch.slots, *map(key_slot, batch.others))) & ~slots:
         raise ReplyError("ERR a key of a slot that is not being imported")
-    for value in batch.others.values():
+    for value, _ in batch.others.values():
         if is_extended(value) or (type(value) not in ENCODERS and value.type_name != RELEASED_MODULE):
             require_current_replicas(ctx, f"this kind of {value.type_name} value")
-    return slot
 
 
-def _store_each(ctx: Context, values: dict[bytes, Any]) -> None:
-    for name, value in values.items():
-        ctx.store(name, value)
-        ctx.touch(name, "restore")
-
-
-def _propagate(ctx: Context, batch: KeyBatch) -> None:
-    if batch.strings:
-        ctx.replicate(b"MSET", *chain.from_iterable(batch.strings.items()))
-    for name, value in batch.others.items():
-        ctx.replicate(b"RESTORE", name, b"0", dump(value, ctx.config, name, whole=True), b"REPLACE")
-    for name, expires_at in batch.expiries.items():
-        ctx.replicate(b"PEXPIREAT", name, b"%d" % expires_at)
+def _store_small_keys(ctx: Context, batch: KeyBatch) -> None:
+    database = ctx.db
+    replaced = store_small_keys(batch, database, ctx.config)
+    ctx.replication.propagation.send_deletions(database, replaced, lazily=False)
+    ctx.dirty += len(batch.small_keys)
+    if database.observed:
+        for name in batch.small_keys:
+            ctx.observers.signal_modified(database, name, "restore")
+    if batch.commands:
+        ctx.replication.propagation.send_encoded(database, bytes(batch.commands))

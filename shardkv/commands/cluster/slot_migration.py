@@ -5,7 +5,9 @@ This module parses the commands; ``shardkv_node.cluster.slot_migration`` does th
 - ``BEGIN name source slots...`` empties the slots and starts accepting their keys.
 - ``LOAD db batch ...`` transfers the existing keys, many in each payload. Earlier releases lack it.
 - ``RESTORE db key ttl payload ...`` and ``DEL db key ...`` transfer single keys.
+- ``APPLY db writes`` passes on writes to transferred keys, packed with msgpack. Versions before 0.7.0 lack it.
 - ``TAKE`` makes this node the owner, with a new epoch.
+- ``SERVING`` returns 1 if this node answers its clients. Versions before 0.7.0 lack it.
 - ``EXPORT name target slots`` is sent to the source to start a migration (CLUSTER MIGRATION IMPORT).
 """
 
@@ -14,6 +16,7 @@ from __future__ import annotations
 from typing import Final
 
 from ...cluster import orders
+from ...cluster.migration_tasks import NO_ROOM, is_serving
 from ...cluster.nodes import ranges_of
 from ...declaration.flags import Flags
 from ...declaration.grammar import block, flag, integer, maybe, value
@@ -23,8 +26,11 @@ from ...keyspace.slots import key_slot
 from ...resp.numbers import integer_of, parse_int
 from ...resp.replies import OK, Reply
 from ...state.context import Context
+from ...state.ports import SlotJobPort
+from ...state.upgrades import require_current_replicas
 from .cluster import after_persisting, cluster_port
 from .imported_keys import store_batches
+from .imported_writes import apply_writes
 
 _ADMIN: Final = Flags.ADMIN | Flags.STALE | Flags.NO_ASYNC_LOADING
 
@@ -156,30 +162,64 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     if word == b"EXPORT" and len(rest) == 3:
         port.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))
         return OK
+    if word == b"SERVING" and not rest:
+        return int(is_serving(port.machine))
     job = port.import_of(ctx.session)
-    job.largest_request = max(job.largest_request, sum(map(len, rest)))
-    if word == b"LOAD" and rest:
-        selected, ctx.db = ctx.db, ctx.database(parse_int(rest[0]))
-        try:
-            store_batches(ctx, rest[1:], job.slots, propagates=port.propagates_imports)
-        finally:
-            ctx.db = selected
+    if word == b"TAKE" and not rest:
+        port.take_slots(ctx.session)
+        return after_persisting(ctx, OK, taken=job.slots)
+    size, adds_data = sum(map(len, rest)), word != b"DEL" and len(rest) > 1
+    job.largest_request = max(job.largest_request, size)
+    if adds_data:
+        _require_room(ctx, job, size)
+    job.is_watched |= word == b"APPLY"  # a source that knows APPLY is never silent for long
+    receive(ctx, job.slots, word, rest)
+    if adds_data:
+        _require_room(ctx, job, 0)
+    return OK
+
+
+def _require_room(ctx: Context, job: SlotJobPort, size: int) -> None:
+    """Give up the import unless so many more bytes fit. Raises ReplyError."""
+    ctx.keys.databases.settle()
+    if not ctx.keys.memory.has_room(size):
+        job.fail(NO_ROOM)
+        raise ReplyError(f"OOM {NO_ROOM}")
+
+
+def receive(ctx: Context, slots: int, word: bytes, rest: list[bytes]) -> None:
+    """Store what the source has sent with a subcommand. Raises ReplyError."""
+    horizon, selected = ctx.time.horizon, ctx.db
+    ctx.time.set_horizon(1)  # the source decides which keys have expired
+    try:
+        _store(ctx, slots, word, rest)
+    finally:
+        ctx.db = ctx.session.db = selected
+        ctx.time.set_horizon(horizon)
+    ctx.replication.propagation.flush(together=False)  # no client sees these keys yet, so they need no transaction
+
+
+def _store(ctx: Context, slots: int, word: bytes, rest: list[bytes]) -> None:
+    if word == b"APPLY" and rest:
+        require_current_replicas(ctx, "the latest commands")
+        ctx.db = ctx.session.db = ctx.database(parse_int(rest[0]))
+        for packed in rest[1:]:
+            apply_writes(ctx, packed, slots)
+    elif word == b"LOAD" and rest:
+        ctx.db = ctx.database(parse_int(rest[0]))
+        store_batches(ctx, rest[1:], slots)
     elif word == b"RESTORE" and len(rest) % 4 == 0:
         for at in range(0, len(rest), 4):
             number, name, ttl, payload = rest[at : at + 4]
-            if not job.slots >> key_slot(name) & 1:
+            if not slots >> key_slot(name) & 1:
                 raise ReplyError("ERR the key's slot is not being imported")
             _inside(ctx, number, [b"RESTORE", name, ttl, payload, b"REPLACE", b"ABSTTL"])
     elif word == b"DEL" and len(rest) % 2 == 0:
         for at in range(0, len(rest), 2):
-            if job.slots >> key_slot(rest[at + 1]) & 1:
+            if slots >> key_slot(rest[at + 1]) & 1:
                 _inside(ctx, rest[at], [b"DEL", rest[at + 1]])
-    elif word == b"TAKE" and not rest:
-        port.take_slots(ctx.session)
-        return after_persisting(ctx, OK, taken=job.slots)
     else:
         raise SyntaxFault
-    return OK
 
 
 def _bitmap(word: bytes) -> int:

@@ -291,7 +291,7 @@ class Cluster(Table, title="cluster"):
         Memory(-1, LONG_MAX),
         0,
         "Maximum bytes still in flight when writes to migrating slots are paused.",
-        no_effect="writes are paused when few changes are left",
+        no_effect="cluster-slot-migration-handoff-max-lag-bytes decides that",
     )
     cluster_announce_client_ipv4 = Option(
         Text(), "", "The address announced to IPv4 clients.", check=_default_only, no_effect=_SAME_ADDRESS
@@ -320,8 +320,8 @@ class Cluster(Table, title="cluster"):
     cluster_slot_migration_handoff_max_lag_bytes = Option(
         Memory(0, LONG_MAX),
         2**20,
-        "How far the target of a migration may lag when writes are paused.",
-        no_effect="the lag is counted in changed keys: writes pause when at most 200 are left",
+        "How many bytes of writes the target of a migration may lack when writes are paused. The source waits longer "
+        "while the lag keeps shrinking. A value below 16 KB counts as that.",
     )
     cluster_slot_stats_enabled = Option(
         Switches("yes", "cpu", "net", "mem"),

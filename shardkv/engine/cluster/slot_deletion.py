@@ -2,23 +2,40 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from itertools import islice
+from sys import maxsize
 
+from ...keyspace.bulk_delete import delete_keys
 from ...state.context import Context
 
 _KEYS_PER_DEL = 200
 
 
-def drop_slots(ctx: Context, slots: Iterable[int], most: int | None = None) -> None:
-    """Delete the keys of these slots, at most ``most`` per slot and database, and propagate the deletions."""
+def drop_slots(ctx: Context, slots: Sequence[int], most: int = maxsize) -> int:
+    """Delete up to ``most`` keys of these slots, propagate the deletions, and return their number."""
+    left, propagation = most, ctx.replication.propagation
 
     def drop() -> None:
+        nonlocal left
+        ctx.effects = []
         for slot in slots:
-            keys = list(islice(ctx.db.values[slot], most))
-            for start in range(0, len(keys), _KEYS_PER_DEL):
-                if deleted := list(filter(ctx.delete, keys[start : start + _KEYS_PER_DEL])):
-                    ctx.replicate(b"DEL", *deleted)
+            if left and ctx.db.occupied[slot]:
+                keys = list(islice(ctx.db.values[slot], left))
+                left -= len(keys)
+                _delete(ctx, keys)
+                for start in range(0, len(keys), _KEYS_PER_DEL):
+                    propagation.add(ctx.db, [b"DEL", *keys[start : start + _KEYS_PER_DEL]])
+        propagation.flush(together=False)
 
     for database in ctx.keys.databases.opened:
         ctx.commands.apart(database, [b"DEL"], drop)
+    return most - left
+
+
+def _delete(ctx: Context, keys: list[bytes]) -> None:
+    deleted = delete_keys(ctx.db, keys)
+    ctx.dirty += len(deleted)
+    if ctx.db.observed:
+        for key in deleted:
+            ctx.observers.signal_modified(ctx.db, key, "del")

@@ -240,6 +240,15 @@ cdef class FastPathNestedCalls:
             self.fast_path.stale = True
         return replies
 
+    def apply(self, session, list queue, plain):
+        """``execute`` as on a replica: all slots count as served, and nothing is refused."""
+        cdef bint before = self.fast_path.applying_stream
+        self.fast_path.applying_stream = True
+        try:
+            return self.execute(session, queue, plain)
+        finally:
+            self.fast_path.applying_stream = before
+
     cdef object launcher_of(self, command):
         """The compiled function of a script command, if the fast path would use it outside a transaction; else None."""
         cdef CommandEntry known = self.fast_path.entry_of_command(command)

@@ -2,21 +2,19 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from ...extensions import is_compiled
+from ...keyspace.slots import key_slot
 from . import opcodes
 from .faults import RdbFault
-from .packing import Packing
-from .payload import sealed, unsealed
+from .payload import unsealed
 from .reader import RdbReader
-from .writer import write_keys
 
 if is_compiled(".key_loader", __package__):
-    from .key_loader import take_strings
+    from . import key_loader
 else:
-    take_strings = None  # type: ignore[assignment]  # then the reader reads every key
+    key_loader = None  # type: ignore[assignment]  # then the reader reads every key
 
 if TYPE_CHECKING:
     from ...config import Config
@@ -24,34 +22,56 @@ if TYPE_CHECKING:
 
 _HEADER: Final = opcodes.MAGIC + b"%04d" % opcodes.VERSION_READ
 _END: Final = bytes((opcodes.EOF,)) + bytes(8)
+_NEVER_EXPIRED: Final = -(1 << 63)
 
 
 class KeyBatch(NamedTuple):
-    """Values and expiry times (Unix milliseconds) by key."""
+    """The keys of a valid payload. Strings and small collections stay encoded, since they need no Python objects."""
 
-    strings: dict[bytes, bytes]
-    others: dict[bytes, Any]
-    expiries: dict[bytes, int]
-
-
-def dump_keys(database: Database, slot: int, keys: list[bytes], config: Config) -> bytes:
-    """Those of a slot's ``keys`` that exist, with their expiry times. Raises SaveError."""
-    return sealed(write_keys(database.values[slot], Packing.of(config, compress=False), keys))
+    small_keys: list[bytes]
+    slots: set[int]  #: of the small keys
+    records: list[bytes]  #: likewise
+    commands: bytearray  #: the requests that create the small keys where there are none, for the AOF and the replicas
+    others: dict[bytes, tuple[Any, int | None]]  #: each value with its expiry time, in Unix milliseconds
 
 
-def load_keys(payload: bytes, config: Config) -> KeyBatch:
-    """The keys in a payload of ``dump_keys``. Raises RdbFault."""
+def load_keys(payload: bytes, config: Config, *, with_commands: bool = False) -> KeyBatch:
+    """The keys in a payload. Raises RdbFault."""
     opened = unsealed(payload)
     if opened is None:
         raise RdbFault(0, "the version or the checksum is wrong")
     data = _HEADER + opened[0] + _END
-    batch = KeyBatch({}, {}, {})
-    take = None if take_strings is None else partial(take_strings, batch.strings, batch.expiries)
-    reader = RdbReader(config, len(data), take=take)
-    for event in (*reader.feed(data), *reader.finish()):
-        if isinstance(event, tuple):
-            key, value, expires_at, _, _ = event
-            (batch.strings if type(value) is bytes else batch.others)[key] = value
-            if expires_at is not None:
-                batch.expiries[key] = expires_at
+    batch = KeyBatch([], set(), [], bytearray(), {})
+
+    def take(data: bytes, start: int) -> int:
+        end = key_loader.list_keys(data, start, config, batch.small_keys, batch.commands if with_commands else None)
+        batch.records.append(data[start:end])
+        return end
+
+    start = len(_HEADER) if key_loader is None else take(data, len(_HEADER))
+    if start != len(data) - len(_END):
+        data = _HEADER + data[start:]
+        reader = RdbReader(config, len(data), take=None if key_loader is None else take)
+        for event in (*reader.feed(data), *reader.finish()):
+            if isinstance(event, tuple):
+                batch.others[event[0]] = event[1], event[2]
+    if len(set(batch.small_keys)) < len(batch.small_keys):
+        raise RdbFault(0, "a key is repeated")
+    batch.slots.update(map(key_slot, batch.small_keys))
     return batch
+
+
+def store_small_keys(batch: KeyBatch, database: Database, config: Config) -> list[bytes]:
+    """Store the small keys of a batch. Returns those that have replaced an existing key."""
+    tables, replaced = database.values, []
+    if filled := {slot for slot in batch.slots if database.occupied[slot]}:
+        replaced = [key for key in batch.small_keys if (slot := key_slot(key)) in filled and key in tables[slot]]
+    for key in replaced:
+        database.discard(key)
+    key_loader.load_keys(b"".join(batch.records), 0, database, config, _NEVER_EXPIRED, None, False)
+    for slot in batch.slots:
+        database.access[slot] = database.clock
+    if database.usage is not None:
+        for key in batch.small_keys:
+            database.usage.new(key_slot(key), key)
+    return replaced

@@ -6,6 +6,7 @@ a pure Python build, handles that one and makes all decisions about errors. No l
 
 import sys
 
+from cpython.bytearray cimport PyByteArray_AS_STRING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.object cimport PyObject, PyTypeObject
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
@@ -22,6 +23,8 @@ from ...values.quicklist import node_limits
 from ...values.stream_nodes import Node
 from ...values.streams import StreamValue
 from ...values.fields cimport field_offset, field_set
+from .opcodes import VERSION_WRITTEN
+from .primitives import crc64
 
 if sys.byteorder != "little":
     raise ModuleNotFoundError("this module requires a little-endian machine", name=__name__)
@@ -30,6 +33,7 @@ cdef extern from "Python.h":
     ctypedef struct PyBytesObject:
         Py_hash_t ob_shash
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
+    int PyByteArray_Resize(object, Py_ssize_t) except -1
 
 cdef PyTypeObject *STREAM = <PyTypeObject *>StreamValue
 cdef PyTypeObject *NODE = <PyTypeObject *>Node
@@ -420,28 +424,120 @@ def check_keys(bytes data not None, Py_ssize_t start, config, bint kept):
     return done - text
 
 
-def take_strings(dict strings not None, dict expiries not None, bytes data not None, Py_ssize_t start):
-    """Add the string keys that come next in ``data`` to the two dicts. Returns the position after them."""
+# ---- batches of a slot migration
+
+cdef bytes PAYLOAD_VERSION = VERSION_WRITTEN.to_bytes(2, "little")
+cdef Py_ssize_t FEW_ROWS = 32
+
+
+cdef int append(bytearray out, const void *text, Py_ssize_t size) except -1:
+    cdef Py_ssize_t before = len(out)
+    PyByteArray_Resize(out, before + size)
+    memcpy(PyByteArray_AS_STRING(out) + before, text, size)
+    return 0
+
+
+cdef inline int append_bytes(bytearray out, bytes text) except -1:
+    return append(out, <char *>text, len(text))
+
+
+cdef int begin_word(bytearray out, Py_ssize_t size) except -1:
+    """End the previous word of a request, and add the header of one with this size."""
+    cdef char[DIGITS_MAX] buffer
+    cdef char[DIGITS_MAX + 5] header
+    cdef const char *digits = spell_integer(size, buffer, &size)
+    memcpy(header, b"\r\n$", 3)
+    memcpy(header + 3, digits, size)
+    memcpy(header + 3 + size, b"\r\n", 2)
+    return append(out, header, size + 5)
+
+
+cdef int append_word(bytearray out, bytes word) except -1:
+    begin_word(out, len(word))
+    return append_bytes(out, word)
+
+
+cdef int append_restore(bytearray out, bytes key, uint8_t kind, const uint8_t *value, Py_ssize_t size) except -1:
+    cdef bytes body = PyBytes_FromStringAndSize(NULL, size + 3)
+    PyBytes_AS_STRING(body)[0] = kind
+    memcpy(PyBytes_AS_STRING(body) + 1, value, size)
+    memcpy(PyBytes_AS_STRING(body) + 1 + size, <char *>PAYLOAD_VERSION, 2)
+    cdef uint64_t checksum = crc64(body)
+    append_bytes(out, b"*5\r\n$7\r\nRESTORE")
+    append_word(out, key)
+    append_word(out, b"0")
+    begin_word(out, len(body) + 8)
+    append_bytes(out, body)
+    append(out, &checksum, 8)
+    return append_word(out, b"REPLACE")
+
+
+cdef bint append_elements(bytearray out, bytes key, Form *form) except -1:
+    """Add the request that fills a short collection, which a replica runs much faster than RESTORE."""
+    cdef char[DIGITS_MAX] buffer
+    cdef const char *text
+    cdef uint8_t *at
+    cdef Py_ssize_t size = 0
+    cdef int kind = form.kind
+    if kind == AS_INTSET or kind == AS_ZSET or small_rows(kind, form.start) > FEW_ROWS:
+        return False
+    append_bytes(out, b"*%d" % (2 + small_rows(kind, form.start) * (1 if kind == AS_LIST or kind == AS_SET else 2)))
+    append_word(out, b"RPUSH" if kind == AS_LIST else b"SADD" if kind == AS_SET else b"HSET")
+    append_word(out, key)
+    at = pack_first(form.start)
+    while at[0] != PACK_END:
+        text = element_text(at, buffer, &size)
+        begin_word(out, size)
+        append(out, text, size)
+        at = next_element(at)
+    return True
+
+
+def list_keys(bytes data not None, Py_ssize_t start, config, list keys not None, bytearray commands):
+    """Pass over the strings and small collections that ``load_keys`` would load, and return the position after them.
+    Their names are added to ``keys``, and the requests that create them to ``commands``, unless that is None."""
     assert 0 <= start <= len(data)
     cdef const uint8_t *text = <const uint8_t *>PyBytes_AS_STRING(data)
     cdef Source source = Source(text + start, text + len(data))
     cdef const uint8_t *done = source.at
+    cdef const uint8_t *value
+    cdef bytes buffer = PyBytes_FromStringAndSize(NULL, DRAFT_MAX)
+    cdef uint8_t *draft = <uint8_t *>PyBytes_AS_STRING(buffer)
+    cdef Limits limits
     cdef Text name, word
+    cdef Form form
     cdef int64_t time = 0
     cdef bint timed
+    cdef uint8_t kind
+    set_limits(&limits, config)
     while source.end - source.at > 9:
         timed = source.at[0] == EXPIRE_MS
         if timed:
             memcpy(&time, source.at + 1, 8)
             source.at += 9
+        kind = source.at[0]
         source.at += 1
-        if (source.at - 1)[0] != TYPE_STRING or not read_text(&source, &name) or not read_text(&source, &word):
+        if kind > TYPE_QUICKLIST_2 or not read_text(&source, &name) or (key := bytes_of(&name)) is None:
             break
-        key, value = bytes_of(&name), bytes_of(&word)
-        if key is None or value is None:
+        value = source.at
+        if kind == TYPE_STRING:
+            if not read_text(&source, &word) or not is_sound(&word, draft):
+                break
+        elif not read_small(kind, &source, &limits, &form, draft):
             break
-        strings[key] = value
-        if timed:
-            expiries[key] = time
+        keys.append(key)
         done = source.at
+        if commands is None:
+            continue
+        if kind == TYPE_STRING:
+            append_bytes(commands, b"*3\r\n$3\r\nSET")
+            append_word(commands, key)
+            append_word(commands, bytes_of(&word))
+        elif not append_elements(commands, key, &form):
+            append_restore(commands, key, kind, value, done - value)
+        if timed:
+            append_bytes(commands, b"\r\n*3\r\n$9\r\nPEXPIREAT")
+            append_word(commands, key)
+            append_word(commands, b"%d" % time)
+        append_bytes(commands, b"\r\n")
     return done - text

@@ -27,7 +27,7 @@ class Databases(list[Database | None]):
     The first is dense unless ``sparse``. The others begin sparse, and ``adapt_layouts`` follows their use.
     """
 
-    __slots__ = ("_sharding", "_sparse", "_time", "accounting", "feed", "observed", "on_open", "opened")
+    __slots__ = ("_sharding", "_sparse", "_time", "accounting", "feed", "in_transit", "observed", "on_open", "opened")
 
     def __init__(self, time: BatchTime, sharding: Sharding, count: int, *, sparse: bool) -> None:
         super().__init__([None] * count)
@@ -37,6 +37,9 @@ class Databases(list[Database | None]):
         self.opened = time.databases  #: those that have been used
         self.on_open: list[Callable[[Database], None]] = []
         self.feed = ChangeFeed()  #: changed keys, for the services of modules
+        #: Slots that eviction and active expiry leave alone. A migration's target must keep a key for the writes that
+        #: still follow, and its source must come to an end while writes are paused.
+        self.in_transit: set[int] = set()
         self.accounting = Accounting()
         self._sparse = sparse
 
@@ -49,7 +52,7 @@ class Databases(list[Database | None]):
             sparse = self._sparse or index > 0
             database = self[index] = Database(index, self._sharding.served, self._sharding.hidden, sparse=sparse)
             database.observed = self.observed
-            database.feed = self.feed
+            database.feed, database.in_transit = self.feed, self.in_transit
             database.tally.join(self.accounting)
             database.freeing.accounting = self.accounting
             self.opened.append(database)
@@ -108,7 +111,7 @@ class Databases(list[Database | None]):
 
     def holds(self, slot: int) -> bool:
         """Whether there are keys of a slot in any database."""
-        return any(database.values[slot] for database in self.opened)
+        return any(database.occupied[slot] for database in self.opened)
 
     @property
     def changes(self) -> int:

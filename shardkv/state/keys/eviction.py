@@ -89,6 +89,8 @@ class Evicting:
         ):
             if self._locks.holds:
                 chosen = [key for key in chosen if not self._locks.covers(key)]
+            if database.in_transit:
+                chosen = [key for key in chosen if not database.is_in_transit(key)]
             gone = self._evict_keys(database, chosen)
             if gone:
                 self._report(database, gone)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from ...config import Config
 from ...keyspace.bulk_delete import delete_keys
-from ...keyspace.expiry import ExpireCycle
+from ...keyspace.expiry import ExpireCycle, postpone
 from ...values.hashes import HashValue
 from ..batch_time import BatchTime
 from ..call import Call
@@ -118,7 +118,7 @@ class Expiring:
     def _expire_many(self, database: Database, keys: list[bytes]) -> None:
         """``expire`` outside a request."""
         if self._locks.holds:
-            keys = [key for key in keys if not self._locks.covers(key)]
+            keys = postpone(database, keys, self._locks.covers)
         gone = delete_keys(database, keys)
         self._statistics.stats.expired += len(gone)
         self._observers.removed(database, gone, "expired", watched=self._observers.watches.expired)
@@ -158,7 +158,7 @@ class Expiring:
             held = db.get(names[0])
             if type(held) is not HashValue:
                 continue
-            if self._locks.covers(names[0]):
+            if self._locks.covers(names[0]) or db.is_in_transit(names[0]):
                 db.note_fields(names[0], now)
                 continue
             gone = held.expire_fields(now, min(HDEL_FIELDS, left + 1))

@@ -39,6 +39,8 @@ class Keys:
         self.sizes = sizes
         self.compaction = compaction
         self.collation: Callable[[bytes], Any] | None = None  #: the sort key for SORT ALPHA; None compares bytes
+        #: called with a description when all keys of a database change at once
+        self.on_replaced: Callable[[str], None] = lambda what: None
         databases.on_open += [memory.adopt, expiring.opened]
 
     def swap(self, first: int, second: int) -> None:
@@ -46,6 +48,7 @@ class Keys:
         one, two = self.databases.open(first), self.databases.open(second)
         if one is two:
             return
+        self.on_replaced("Databases were swapped")
         self._observers.watches.exchanged(one, two)
         one.index, two.index = second, first
         self.databases[first], self.databases[second] = two, one
@@ -61,6 +64,7 @@ class Keys:
 
     def flushed(self, database: Database | None) -> None:
         """Notify watches, blocked clients, caches and services before a database (None: all) is emptied."""
+        self.on_replaced("Data was flushed")
         self._observers.messages.flushed()
         for held in self.databases.opened if database is None else [database]:
             self._observers.watches.flushed(held)

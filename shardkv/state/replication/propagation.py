@@ -31,6 +31,8 @@ Sink: TypeAlias = Callable[[Database | None, list[bytes]], None]
 
 #: Propagation targets, as the bits of redis.set_repl.
 AOF, REPLICAS, EVERYBODY = 1, 2, 3
+#: Slot migrations get every write, since a key must arrive as it is.
+_MIGRATIONS: Final = 4
 
 _MULTI: Final = [b"MULTI"]
 _EXEC: Final = [b"EXEC"]
@@ -46,6 +48,7 @@ class Propagation:
         "diverges",
         "encoded",
         "listeners",
+        "migration_sink",
         "pending",
         "recorder",
         "sinks",
@@ -59,6 +62,7 @@ class Propagation:
         self.sinks: list[Sink] = []
         self.listeners: SharedField[list[Sink]] = []  #: the sinks that also get PUBLISH
         self.stream_sink: SharedField[Sink | None] = None  #: the one that feeds the replication stream
+        self.migration_sink: Sink | None = None  #: the one that follows the writes to migrating slots
         self.recorder: SharedField[Recorder | None] = None  #: the AOF's, if its ``take`` is among the sinks
         self.synced: SharedField[SyncedWrites] = SyncedWrites(lambda: history.offset)
         #: optional functions of sinks, for many encoded commands in one database
@@ -68,6 +72,18 @@ class Propagation:
         self.diverges: SharedField[bool] = False
         #: database number, command and targets
         self.pending: SharedField[list[tuple[int, list[bytes], int]]] = []
+
+    def set_migration_sink(self, sink: Sink | None) -> None:
+        """Add or, with None, remove the sink of slot migrations."""
+        if self.migration_sink is not None:
+            self.sinks.remove(self.migration_sink)
+        self.migration_sink = sink
+        if sink is not None:
+            self.sinks.append(sink)
+
+    def set_audience(self, targets: int) -> None:
+        """``redis.set_repl``."""
+        self.audience = targets if targets & AOF or self.migration_sink is None else targets | _MIGRATIONS
 
     def send_deletions(self, database: Database, keys: Sequence[bytes], *, lazily: bool) -> None:
         """Propagate the deletion of expired or evicted keys at once."""
@@ -145,7 +161,8 @@ class Propagation:
     def _sinks_of(self, audience: int) -> list[Sink]:
         if audience == AOF:
             return [sink for sink in self.sinks if sink not in self.listeners]
-        return self.listeners
+        sinks = self.listeners if audience & REPLICAS else []
+        return [*sinks, self.migration_sink] if audience & _MIGRATIONS and self.migration_sink is not None else sinks
 
 
 def deletion(*, lazily: bool) -> bytes:

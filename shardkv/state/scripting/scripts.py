@@ -141,7 +141,7 @@ class Scripts:
 
     def set_audience(self, flags: int) -> None:
         """redis.set_repl."""
-        self._propagation.audience = flags
+        self._propagation.set_audience(flags)
         self._propagation.diverges |= flags != EVERYBODY
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:

@@ -99,9 +99,9 @@ class MigratingKeys:
     def open(self, slots: Sequence[int]) -> None:
         """Resume writes to these slots."""
         for slot in slots:
-            self._shut[slot] -= 1
-            if not self._shut[slot]:
-                del self._shut[slot]
+            if reasons := self._shut.pop(slot) - 1:
+                self._shut[slot] = reasons
+            else:
                 self._served[slot] = 0 if slot in self._slots else self._routed[slot]
         self._changed()
         self._release()

@@ -1,0 +1,109 @@
+"""The connection between the two sides of an atomic slot migration. Its users limit how long they wait."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import TYPE_CHECKING, Any, Final
+
+import trio
+from hiredis import Reader
+from hiredis import ReplyError as PeerError
+
+from shardkv.resp.request_bytes import pack_request
+
+from .migration_job import JobFault
+
+if TYPE_CHECKING:
+    from ..clients.tls import Stream
+    from .migration_host import MigrationHost
+
+#: Requests that may be unanswered while the next is made.
+AHEAD: Final = 16
+#: A large request is sent in pieces of this size, each of which counts as progress.
+_PIECE_BYTES: Final = 1024 * 1024
+
+
+@asynccontextmanager
+async def connect(
+    host: MigrationHost, node_id: str, name: str, role: str, log: Callable[[str, str], None]
+) -> AsyncIterator[MigrationLink]:
+    """An authenticated connection to the other side of a migration, whose ``role`` is source or target. Raises
+    JobFault, OSError and trio's errors."""
+    node, dialler = host.machine.view.nodes.get(node_id), host.dialler
+    if node is None:
+        raise JobFault(f"The {role} has left the cluster")
+    stream = await dialler.stream(node)
+    where = f"{'to' if role == 'target' else 'from'} {node.ip}:{dialler.port(node)}"
+    log("notice", f"Slot migration {name} {where}{' by TLS' * dialler.is_secure(node)} begins")
+    try:
+        link = MigrationLink(stream, role)
+        for words in dialler.login(node):
+            await link.ask(list(words))
+        yield link
+    finally:
+        await trio.aclose_forcefully(stream)  # the goodbye of TLS could wait for a dead connection
+
+
+class MigrationLink:
+    """Sends requests in order. Its methods raise JobFault for an error reply, perhaps to an earlier request, and
+    OSError or trio's errors for a broken connection."""
+
+    def __init__(self, stream: Stream, role: str) -> None:
+        self._role = role
+        self._stream = stream
+        self._reader = Reader(replyError=PeerError)
+        self.unanswered: deque[int] = deque()  #: the size of each request
+        self.last_reply: Any = None
+        self.progress = 0  #: grows with every piece that is sent, and with every reply
+
+    async def require_modules(self, names: list[str]) -> None:
+        """Raise JobFault unless the target has loaded these modules. HELLO lists them and needs no permission."""
+        await self.ask([b"HELLO"])
+        hello = self.last_reply
+        loaded = {module[1] for module in hello[hello.index(b"modules") + 1]}
+        if missing := [name for name in names if name.encode() not in loaded]:
+            raise JobFault(f"The target has not loaded the module(s) {', '.join(missing)} (see --loadmodule)")
+
+    async def accepts(self, words: list[bytes]) -> bool:
+        """Whether a request gets a reply other than an error."""
+        await self.settle()
+        try:
+            await self.ask(words)
+        except JobFault:
+            return False
+        return True
+
+    async def ask(self, words: list[bytes]) -> None:
+        """Send a request and wait until all are answered."""
+        await self.send(words)
+        await self.settle()
+
+    async def send(self, *requests: list[bytes]) -> None:
+        """Send requests, and wait until few are unanswered: the target works while this node reads on."""
+        packed = [pack_request(tuple(words)) for words in requests]
+        self.unanswered.extend(map(len, packed))
+        data = memoryview(b"".join(packed))
+        for start in range(0, len(data), _PIECE_BYTES):
+            await self._stream.send_all(data[start : start + _PIECE_BYTES])
+            self.progress += 1
+        while len(self.unanswered) > AHEAD:
+            await self._read_answer()
+
+    async def settle(self) -> None:
+        """Wait until all is answered."""
+        while self.unanswered:
+            await self._read_answer()
+
+    async def _read_answer(self) -> None:
+        while (reply := self._reader.gets()) is False:
+            data = await self._stream.receive_some(65536)
+            if not data:
+                raise OSError(f"closed by the {self._role}")
+            self._reader.feed(bytes(data))
+        self.unanswered.popleft()
+        self.progress += 1
+        self.last_reply = reply
+        if isinstance(reply, PeerError):
+            raise JobFault(f"The {self._role} answered: {reply}")

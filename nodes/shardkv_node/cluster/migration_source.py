@@ -1,0 +1,273 @@
+"""The source's side of an atomic slot migration.
+
+The source keeps serving its slots while it sends each of their keys once, and then the writes to it
+(``shardkv/engine/cluster/outgoing_slots.py``). When the target has caught up, writes to the slots are paused, the last
+ones are sent, the target takes all slots under one new epoch, and the source releases them. The source is the sole
+owner until then, so an earlier failure loses only the work done. Before the target takes the slots, its replicas have
+all their keys: the source deletes its own, so a failover of the target must not lose them.
+
+The pause also holds writes that could reach the slots without naming a key: those without keys, and those of added
+modules. Reads wait only for its last step, and for up to a node timeout more if the target does not answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+import trio
+
+from shardkv.cluster.nodes import slots_of
+from shardkv.cluster.orders import DoubtSlots, GiveSlots, OfferSlots
+from shardkv.engine.cluster.outgoing_slots import SYNCSLOTS, OutgoingSlots
+from shardkv.engine.engine import Engine
+from shardkv.persist.rdb.faults import SaveError
+from shardkv.state.sharding.locks import Claim
+
+from ..process import clock
+from .migration_job import JobFault, SlotJob, ranges_word, silence_limit
+from .migration_link import AHEAD, MigrationLink, connect
+
+if TYPE_CHECKING:
+    from .migration_host import MigrationHost
+
+#: With no more bytes of writes left, another round would not make the pause shorter.
+_LITTLE_LAG: Final = 16 * 1024
+#: Keys that are outdated again in each of so many rounds are sent during the pause, if they are few.
+_RESENDS: Final = 3
+_FEW_KEYS: Final = 200
+#: Rounds after which the migration fails: the slots change faster than they can be sent.
+_ROUNDS_MAX: Final = 100
+#: Timeouts in seconds for locks, the target's replicas and its readiness, and for its reply to TAKE.
+_WAIT_SECONDS: Final = 30.0
+_TAKE_SECONDS: Final = 5.0
+#: The target gets a second more to answer for so many bytes, since it loads a large key in one step.
+_SLOW_BYTES_A_SECOND: Final = 5_000_000
+#: Milliseconds of one WAIT for the target's replicas, after which those that have failed no longer count.
+_WAIT_MS: Final = 200
+_POLL_SECONDS: Final = 0.01
+_ACK_POLL_SECONDS: Final = 0.001
+#: A request that does nothing, unless the import has failed.
+_PROBE: Final = [*SYNCSLOTS, b"DEL"]
+TOO_FAST: Final = "The slots change faster than they can be sent"
+
+
+class Export:
+    """Runs one outgoing migration. While ``is_held`` returns True, it does not pause the writes."""
+
+    _target: MigrationLink
+    _outgoing: OutgoingSlots
+
+    def __init__(self, node: MigrationHost, engine: Engine, job: SlotJob, is_held: Callable[[], bool]) -> None:
+        self._node = node
+        self._engine = engine
+        self._is_held = is_held
+        self._is_connected = False
+        self.job = job
+
+    async def run(self) -> None:
+        """Return when the job is over."""
+        job, reason = self.job, ""
+        with job.scope:
+            try:
+                async with connect(self._node, job.target, job.name, "target", job.log) as self._target:
+                    self._is_connected = True
+                    await self._transfer()
+                    job.outgoing = None
+                    await self._await_serving()
+                    self._succeed()
+            except JobFault as fault:
+                reason = str(fault)
+            except SaveError as error:
+                reason = error.reason
+            except (OSError, ValueError, trio.BrokenResourceError, trio.TooSlowError) as error:
+                reason = f"Connection to the target: {str(error) or type(error).__name__}"
+            finally:
+                job.outgoing = None
+            if job.is_granted:
+                await self._learn_outcome()
+            job.end_in_failure(reason)
+
+    def check_link(self) -> None:
+        """Fail if the target's answers are overdue. Called periodically."""
+        job, progress = self.job, None
+        if self._is_connected:
+            job.sent_bytes, progress = sum(self._target.unanswered), self._target.progress
+        job.is_watched = not self._is_connected or bool(job.sent_bytes)
+        job.check_silence(progress, silence_limit(self._engine.config) + job.sent_bytes / _SLOW_BYTES_A_SECOND)
+
+    async def _transfer(self) -> None:
+        job, target = self.job, self._target
+        if needed := self._engine.modules.added:
+            await target.require_modules(needed)
+        await target.ask([*SYNCSLOTS, b"BEGIN", job.name.encode(), job.source.encode(), ranges_word(job.slots)])
+        applies = await target.accepts([*SYNCSLOTS, b"APPLY", b"0"])
+        loads = applies or await target.accepts([*SYNCSLOTS, b"LOAD", b"0"])
+        job.advance("snapshotting")
+        job.outgoing = self._outgoing = OutgoingSlots(self._engine.context, job.slots, loads=loads, applies=applies)
+        while self._outgoing.copy_some():
+            await self._send_queued()
+        await self._send_queued()
+        job.advance("streaming")
+        while self._is_held():
+            await self._idle()
+        await self._catch_up()
+        await target.ask(_PROBE)  # writes are not paused for a target that has failed
+        try:
+            await self._offer()
+            await self._hand_over()
+        finally:
+            if not job.is_granted:
+                self._node.order(OfferSlots(job.slots, job.target, withdrawn=True))
+
+    # ---- sending
+
+    async def _send_queued(self) -> None:
+        """Send several requests at a time, since a busy node gives this task few turns."""
+        for left in range(self._outgoing.queued, 0, -AHEAD):
+            self._require_ownership()
+            await self._target.send(*(self._outgoing.take_request() for _ in range(min(left, AHEAD))))
+            self.job.acknowledged = clock.unix_ms() // 1000
+
+    async def _send_changes(self) -> None:
+        """Send what has changed so far, and wait until the target and its replicas have it."""
+        left = self._outgoing.outdated
+        while left > 0:
+            left -= self._outgoing.resend_some()
+            await self._send_queued()
+        await self._send_queued()
+        await self._target.settle()
+        await self._await_replicas()
+
+    async def _idle(self) -> None:
+        """Let a moment pass, in which the target gets the writes and sees that this node is alive."""
+        await self._send_queued()
+        await self._target.ask(_PROBE)
+        await trio.sleep(_POLL_SECONDS)
+
+    async def _catch_up(self) -> None:
+        """Send changes until the rest is small, and another round would not make it much smaller."""
+        outgoing, before = self._outgoing, inf
+        for rounds in range(1, _ROUNDS_MAX + 1):
+            await self._send_changes()
+            lag, most = outgoing.write_bytes, self._engine.config.cluster_slot_migration_handoff_max_lag_bytes
+            few_keys = outgoing.outdated <= (_FEW_KEYS if rounds >= _RESENDS else 0)
+            if few_keys and (lag <= _LITTLE_LAG or before * 0.75 <= lag <= most):
+                return
+            before = lag
+        raise JobFault(TOO_FAST)
+
+    async def _await_replicas(self) -> None:
+        """Wait until the target's working replicas have all that was sent, if ``masteruser`` may ask for that."""
+        target = self._target
+        with trio.move_on_after(_WAIT_SECONDS):
+            while working := sum(not node.failing for node in self._node.machine.view.replicas_of(self.job.target)):
+                if not await target.accepts([b"ROLE"]) or target.last_reply[0] != b"master":
+                    return
+                wanted = min(working, len(target.last_reply[2]))
+                if not await target.accepts([b"WAIT", b"%d" % wanted, b"%d" % _WAIT_MS]) or target.last_reply >= wanted:
+                    return
+            return
+        raise JobFault("The target's replicas do not acknowledge the keys")
+
+    def _require_ownership(self) -> None:
+        view = self._node.machine.view
+        if view.me.is_replica or self.job.slots & ~view.me.slots:
+            raise JobFault("The slots are no longer this node's")
+
+    # ---- the handover
+
+    async def _offer(self) -> None:
+        """Persist that the target has the keys if it ever claims the slots. This node may crash before it sees the
+        claim."""
+        self._require_ownership()
+        self._node.order(OfferSlots(self.job.slots, self.job.target))
+        if not self._node.persisted:
+            persisted = trio.Event()
+            self._node.when_persisted(persisted.set)
+            await persisted.wait()
+
+    async def _await_quiet(self) -> None:
+        """Wait until the slots have no locks, while new ones wait, and until no replica may be taking them over."""
+        readiness, locks, claim = self._engine.readiness, self._engine.sharding.locks, Claim({}, self.job.slots)
+        until = trio.current_time() + _WAIT_SECONDS
+        locks.enqueue(claim)
+        try:
+            while (locked := locks.obstacles(claim)) or readiness.pausing.until is not None:
+                if locked and trio.current_time() > until:
+                    raise JobFault("A transaction across shards keeps keys of these slots locked")
+                await self._idle()
+        finally:
+            locks.withdraw(claim)
+
+    async def _await_own_replicas(self) -> None:
+        """Under ``durability quorum``, wait until a failover here cannot undo the end of a transaction whose keys are
+        about to leave."""
+        replication = self._engine.replication
+        replication.flush()
+        written = replication.quorum_acks.written
+        while replication.quorum_acks.safe < written:  # noqa: ASYNC110  # no event reports an acknowledgement
+            await trio.sleep(_ACK_POLL_SECONDS)
+
+    async def _hand_over(self) -> None:
+        """Pause writes, send the last changes and transfer ownership."""
+        engine, job, slots = self._engine, self.job, slots_of(self.job.slots)
+        await self._await_quiet()
+        self._require_ownership()
+        began = trio.current_time()
+        job.advance("failover-paused")
+        engine.sharding.migrating_keys.shut(slots)
+        engine.keys.databases.in_transit.update(slots)
+        try:
+            with trio.move_on_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000) as pause:
+                await self._await_own_replicas()
+                # The target must confirm all data before it is asked to take the slots.
+                await self._send_changes()
+                while self._outgoing.memory:  # a read can still delete an expired key
+                    await self._send_changes()
+            if pause.cancel_called:
+                raise JobFault("The last changes were not confirmed within cluster-slot-migration-write-pause-timeout")
+            self._require_ownership()
+            job.advance("failover-granted")
+            with trio.CancelScope(shield=True):
+                await self._grant()
+        finally:
+            engine.keys.databases.in_transit.difference_update(slots)
+            engine.sharding.migrating_keys.open(slots)
+            self._node.flush_woken()
+            waited = 1000 * (trio.current_time() - began)
+            job.paused_ms = round(waited)
+            job.log("notice", f"Slot migration {job.name}: writes to its slots waited for {waited:.1f} ms")
+
+    async def _grant(self) -> None:
+        """From here on the target decides the outcome. Without its reply the slots stay in doubt."""
+        job = self.job
+        self._node.order(DoubtSlots(job.slots, job.target, _TAKE_SECONDS))
+        try:
+            with trio.fail_after(_TAKE_SECONDS):
+                await self._target.ask([*SYNCSLOTS, b"TAKE"])
+        finally:
+            self._node.order(DoubtSlots(job.slots, job.target))
+        self._node.order(GiveSlots(job.slots, job.target))
+
+    async def _await_serving(self) -> None:
+        """A target that has got its first slots may still need a lease. The slots are its own whatever it answers."""
+        with trio.move_on_after(_WAIT_SECONDS), suppress(OSError, trio.BrokenResourceError):
+            while await self._target.accepts([*SYNCSLOTS, b"SERVING"]):
+                if self._target.last_reply:
+                    return
+                await trio.sleep(_POLL_SECONDS)
+
+    async def _learn_outcome(self) -> None:
+        """Wait until the bus has told whether the target's shard has taken the slots (``migration/handover.py``)."""
+        machine = self._node.machine
+        while machine.view.doubted & self.job.slots:  # noqa: ASYNC110  # no event reports a new view
+            await trio.sleep(_POLL_SECONDS)
+        if not machine.view.my_shard_primary.slots & self.job.slots:
+            self._succeed()
+
+    def _succeed(self) -> None:
+        self.job.enter("success")
+        self.job.log("notice", f"Slot migration {self.job.name} to {self.job.target} succeeded")
