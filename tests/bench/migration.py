@@ -163,6 +163,8 @@ def _in_production(megabytes: int) -> Iterator[Figure]:
         cluster.admin("check", source.place, "--data")
         pauses = map(float, re.findall(r"its slots waited for (\S+) ms", source.log))
         failovers = sum(host.ask("ROLE")[0] != b"master" for host in (source, target))
+        for host in cluster.hosts:
+            host.kill()  # otherwise their data would be compared once more
         yield Figure("in production: reshard", "s", seconds)
         yield Figure("in production: acknowledged writes", "a second", len(writer.numbers) / seconds)
         yield Figure("in production: the longest pause of writes", "ms", max(pauses), most=PAUSE_MOST)

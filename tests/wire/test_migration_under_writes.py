@@ -7,6 +7,14 @@ from itertools import cycle
 
 import msgpack
 import pytest
+import trio
+from shardkv_cli.access import Access
+from shardkv_cli.address import Address
+from shardkv_cli.keeping.assessment import model_of
+from shardkv_cli.keeping.keeper import Keeper, Limits
+from shardkv_cli.keeping.keeper_log import KeeperLog
+from shardkv_cli.keeping.model import MoveSlots
+from shardkv_cli.keeping.planner import Goal
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
@@ -75,6 +83,16 @@ def test_a_migration_that_cannot_keep_up_fails_and_changes_nothing(cluster):
     ask(source, "DEL fast")
 
 
+async def _let_the_keeper_move(slot, source, target, tries):
+    """Returns the first line of its log. It reports a reason for doing nothing at the second try."""
+    keeper = Keeper([Address(source.host, source.port)], Access(), Limits(), lambda model: Goal(2, 0), list)
+    seen, said = await keeper.look(), []
+    owners, log = {owner.id: owner for owner in model_of(seen, set(), []).owners}, KeeperLog(said.append, False)
+    for _ in range(tries):
+        await keeper._do(MoveSlots((slot,), owners[source.id], owners[target.id], "memory"), seen, log)
+    return said[0]
+
+
 def test_keys_that_do_not_fit_are_refused_by_the_tools_and_by_the_target(cluster):
     (source, target), slot = sides(cluster, "big"), key_slot(b"big")
     giver, taker = (f"{node.host}:{node.port}" for node in (source, target))
@@ -87,13 +105,14 @@ def test_keys_that_do_not_fit_are_refused_by_the_tools_and_by_the_target(cluster
     for verb, *words in (("remove-node", giver), ("rebalance", "--weight", f"{giver}=0")):
         done = run_admin(verb, taker, *words, "--yes")
         assert (done.returncode, "the keys do not fit" in done.stderr) == (1, True)
+    assert "do not fit" in trio.run(_let_the_keeper_move, slot, source, target, 2)
     task = ask(target, f"CLUSTER MIGRATION IMPORT {slot} {slot}")
     wait_for(lambda: -1 not in ask(target, f"CLUSTER MIGRATION STATUS ID {task}")[0])  # it has an end time
     assert "failed" in ask(target, f"CLUSTER MIGRATION STATUS ID {task}")[0]
     wait_for(lambda: all("do not fit" in message(node) for node in (source, target)))
     wait_for_data(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
     ask(target, "CONFIG SET maxmemory 0")
-    cluster.reshard("big", target)
+    assert f"{taker} uses" in trio.run(_let_the_keeper_move, slot, source, target, 1)
     assert ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 200
 
 

@@ -355,7 +355,7 @@ class ClusterNode:
         self.endpoint.view_changed(view)
         self._engine.sharding.migrating_keys.route(served_bitmap(view))
         self._engine.sharding.serve_all(_serves_all(view))
-        self._engine.sharding.migrating_keys.seal(slots_of(view.doubted))
+        self._engine.sharding.migrating_keys.seal(view.doubted)
         self._engine.sharding.imported, self._engine.sharding.exported = imported_slots(view), exported_slots(view)
         self._engine.sharding.replica_reads.route(readable_bitmap(view))
         # A replica serves the shard channels of its primary's slots; subscriptions made after ASKING are for slots

@@ -6,6 +6,7 @@ Such keys are not served, but scans and key counts would include them. So the sl
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from itertools import chain
 
 import trio
 
@@ -33,9 +34,8 @@ class SlotDeleter:
 
     def begin(self, slots: Iterable[int]) -> None:
         """Empty these slots soon."""
-        filled = sorted(
-            set[int]().union(*(each.live for each in self._engine.keys.databases.opened)).intersection(slots)
-        )
+        live = chain.from_iterable(database.live for database in self._engine.keys.databases.opened)
+        filled = sorted(set(slots).intersection(live))
         if filled:
             self.slots.update(dict.fromkeys(filled))
             self._changed()

@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from ...cluster.nodes import bitmap_of, ranges_of
 from ...keyspace.slots import SLOT_COUNT, key_slot
 from ..session import Session
 from ..world import World
@@ -31,6 +32,7 @@ class MigratingKeys:
         "_held",
         "_migrate_waits",
         "_moving",
+        "_paused",
         "_routed",
         "_served",
         "_shut",
@@ -48,8 +50,9 @@ class MigratingKeys:
         self._moving: list[tuple[Database, frozenset[bytes]]] = []  #: the database and the keys of each MIGRATE
         self._guards = 0  #: how many of them are guarded
         self._slots: dict[int, int] = {}
-        self._shut: dict[int, int] = {}  #: for how many reasons each slot is
-        self.sealed: frozenset[int] = frozenset()
+        # Bitmaps of slots, since writes wait while thousands of slots are added to them or removed.
+        self._paused = self.sealed = 0
+        self._shut = 0  #: paused or sealed
         self._held: dict[Session, None] = {}
         self._routed = bytes(b"\x01" * SLOT_COUNT)
         self._migrate_waits = False
@@ -57,16 +60,21 @@ class MigratingKeys:
         self.transfers = 0  #: how often MIGRATE has sent keys
 
     def __len__(self) -> int:
-        return len(self._moving) + len(self._shut)
+        return len(self._moving) + bool(self._shut)
 
     def route(self, served: bytes) -> None:
         """Set the slots that this node serves (1 by slot). Passing the same object again does nothing."""
         if served is self._routed:
             return
         self._routed = served
-        self._served[:] = served
-        for slot in (*self._slots, *self._shut):
+        self._update_served()
+
+    def _update_served(self) -> None:
+        self._served[:] = self._routed
+        for slot in self._slots:
             self._served[slot] = 0
+        for first, last in ranges_of(self._shut):
+            self._served[first : last + 1] = bytes(last + 1 - first)
 
     def begin(self, database: Database, keys: Sequence[bytes], *, guarded: bool = False) -> None:
         """Postpone writes to these keys."""
@@ -85,33 +93,30 @@ class MigratingKeys:
             self._slots[slot] -= 1
             if not self._slots[slot]:
                 del self._slots[slot]
-                self._served[slot] = 0 if slot in self._shut else self._routed[slot]
+                self._served[slot] = 0 if self._shut >> slot & 1 else self._routed[slot]
         self._changed()
         self._release()
 
     def shut(self, slots: Sequence[int]) -> None:
         """Postpone writes to these slots, for the handover of an atomic migration."""
-        for slot in slots:
-            self._shut[slot] = self._shut.get(slot, 0) + 1
-            self._served[slot] = 0
-        self._changed()
+        self._restrict(self._paused | bitmap_of(slots), self.sealed)
 
     def open(self, slots: Sequence[int]) -> None:
         """Resume writes to these slots."""
-        for slot in slots:
-            if reasons := self._shut.pop(slot) - 1:
-                self._shut[slot] = reasons
-            else:
-                self._served[slot] = 0 if slot in self._slots else self._routed[slot]
-        self._changed()
-        self._release()
+        self._restrict(self._paused & ~bitmap_of(slots), self.sealed)
 
-    def seal(self, slots: Sequence[int]) -> None:
-        """Postpone all requests for these slots, instead of those that were sealed before."""
-        if slots or self.sealed:
-            before, self.sealed = self.sealed, frozenset(slots)
-            self.shut([*self.sealed - before])
-            self.open([*before - self.sealed])
+    def seal(self, slots: int) -> None:
+        """Postpone all requests for this bitmap of slots, instead of those that were sealed before."""
+        if slots != self.sealed:
+            self._restrict(self._paused, slots)
+
+    def _restrict(self, paused: int, sealed: int) -> None:
+        is_relaxed = self._paused & ~paused or self.sealed & ~sealed
+        self._paused, self.sealed, self._shut = paused, sealed, paused | sealed
+        self._update_served()
+        self._changed()
+        if is_relaxed:
+            self._release()
 
     @property
     def guarded(self) -> bool:
@@ -120,7 +125,7 @@ class MigratingKeys:
 
     def in_slot(self, slot: int) -> bool:
         """Whether keys of this slot are leaving."""
-        return slot in self._slots or slot in self._shut
+        return slot in self._slots or bool(self._shut >> slot & 1)
 
     @property
     def in_transit(self) -> bool:
@@ -156,7 +161,7 @@ class MigratingKeys:
         """Whether one of these keys is migrating, or its slot is being handed over."""
         if any((in_any_database or db is session.db) and not moving.isdisjoint(keys) for db, moving in self._moving):
             return True
-        return bool(self._shut) and any(key_slot(key) in self._shut for key in keys)
+        return bool(self._shut) and any(self._shut >> key_slot(key) & 1 for key in keys)
 
     def hold(self, session: Session, words: list[bytes], *, migrate: bool = False) -> None:
         """Postpone a request. It is the client's first to run afterwards."""

@@ -109,7 +109,7 @@ class Routes:
         if command.name == "exec":
             return any(self.writes_migrating(session, *queued) for queued in session.queue or ())
         migrating, keys = self._sharding.migrating_keys, _keys_of(session, command, words)
-        if migrating.sealed and not migrating.sealed.isdisjoint(map(key_slot, keys)):
+        if migrating.sealed and any(migrating.sealed >> key_slot(key) & 1 for key in keys):
             return True
         if not keys or not self._store.may_write(session, command, words):
             return False
