@@ -24,6 +24,15 @@ LFU_START: Final = 5
 LFU_MOST: Final = 255
 _MINUTE: Final = 60_000
 
+#: Its byte is 1 while ``pause_read_stamps`` is in force. The fast path reads it.
+READ_STAMPS_PAUSED: Final = bytearray(1)
+
+
+def pause_read_stamps(paused: bool) -> None:
+    """While this process has a forked child, reads leave the stamps alone, as in Redis, so that they copy no page."""
+    Usage.counts_reads = not paused
+    READ_STAMPS_PAUSED[0] = paused
+
 
 class Clock(Protocol):
     """The source of the time."""

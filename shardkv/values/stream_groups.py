@@ -69,10 +69,30 @@ class Delivery:
         return not least_idle or now - self.time >= least_idle or self.owner is NO_CONSUMER
 
 
+class GroupsTotal:
+    """The bytes of all groups of one stream. They share this object, and each adds its own changes."""
+
+    __slots__ = ("bytes",)
+
+    def __init__(self, size: int) -> None:
+        self.bytes: SharedField[int] = size
+
+
 class Group:
     """A consumer group. ``entries_read`` is UNKNOWN or a count."""
 
-    __slots__ = ("by_time", "consumers", "entries_read", "ids", "last_id", "name_bytes", "pending", "released")
+    __slots__ = (
+        "by_time",
+        "consumers",
+        "counted",
+        "entries_read",
+        "ids",
+        "last_id",
+        "name_bytes",
+        "pending",
+        "released",
+        "total",
+    )
 
     def __init__(self, last_id: int, entries_read: int = UNKNOWN) -> None:
         self.last_id: SharedField[int] = last_id  #: delivered last
@@ -86,6 +106,14 @@ class Group:
         self.by_time: SharedField[list[int] | None] = None
         #: pending entries without an owner, in order of release
         self.released: SharedField[OrderedDict[int, None]] = OrderedDict()
+        self.counted: SharedField[int] = GROUP_OVERHEAD  #: this group's part of ``total``
+        self.total: SharedField[GroupsTotal] = GroupsTotal(self.counted)
+
+    def _recount(self) -> None:
+        """Call this after a change of anything that ``memory`` counts."""
+        size = self.memory()
+        self.total.bytes += size - self.counted
+        self.counted = size
 
     # ---- consumers
 
@@ -94,6 +122,7 @@ class Group:
         assert name not in self.consumers
         consumer = self.consumers[name] = Consumer(name, now)
         self.name_bytes += len(name)
+        self._recount()
         return consumer
 
     def remove_consumer(self, name: bytes) -> int | None:
@@ -105,6 +134,7 @@ class Group:
         for id in consumer.ids:
             del self.pending[id]
             self.ids.remove(id)
+        self._recount()
         return len(consumer.ids)
 
     def sorted_consumers(self) -> list[Consumer]:
@@ -121,6 +151,7 @@ class Group:
             self._index(id, time)
             self.ids.add(id)
             consumer.ids.add(id)
+            self._recount()
             return delivery
         self.move(id, delivery, consumer)
         self.redeliver(id, delivery, time)
@@ -133,6 +164,7 @@ class Group:
         self.by_time = None
         self.ids.update(entries)
         consumer.ids.update(entries)
+        self._recount()
 
     def redeliver(self, id: int, delivery: Delivery, time: int) -> None:
         """Set a pending entry's last delivery time."""
@@ -149,6 +181,7 @@ class Group:
             self._disown(id, delivery)
         self.pending[id] = Delivery(NO_CONSUMER, 0, count)
         self.released[id] = None
+        self._recount()
 
     def _disown(self, id: int, delivery: Delivery) -> None:
         if delivery.owner is NO_CONSUMER:
@@ -172,6 +205,7 @@ class Group:
             return False
         self.ids.remove(id)
         self._disown(id, delivery)
+        self._recount()
         return True
 
     def pending_ids(self, start: int = 0, end: int = MAX_ID, consumer: Consumer | None = None) -> Iterator[int]:
@@ -186,10 +220,12 @@ class Group:
         if self.by_time is not None:
             heappush(self.by_time, time << _ID_BITS | id)
             self._drop_outdated_index()
+            self._recount()
 
     def _drop_outdated_index(self) -> None:
         if self.by_time is not None and len(self.by_time) > 2 * len(self.pending) + _OUTDATED_KEPT:
             self.by_time = None
+            self._recount()
 
     def take_idle(self, before: int) -> Iterator[int]:
         """The ids of the owned entries that were delivered at this time or earlier, the longest idle first. They leave
@@ -208,9 +244,11 @@ class Group:
                 continue
             if delivery.time == item >> _ID_BITS:
                 taken.add(id)
+                self._recount()
                 yield id
             else:
                 heappush(heap, delivery.time << _ID_BITS | id)
+        self._recount()
 
     def put_back(self, ids: Iterable[int]) -> None:
         """Index entries again after ``take_idle``."""
@@ -242,6 +280,7 @@ class Group:
             made.pending[id] = Delivery(owner, delivery.time, delivery.count)
         made.released = self.released.copy()
         made.ids = SortedList(self.ids)
+        made._recount()
         return made
 
     def take_apart(self) -> Iterator[object]:
@@ -267,6 +306,7 @@ class Group:
 
     def check(self) -> None:
         """Assert the invariants."""
+        assert self.counted == self.memory()
         assert list(self.ids) == sorted(self.pending)
         owned = {id: consumer for consumer in self.consumers.values() for id in consumer.ids}
         assert len(owned) == sum(len(consumer.ids) for consumer in self.consumers.values())

@@ -34,6 +34,8 @@ _INT64_END: Final = 2**63
 _LARGE: Final = 1 << 16
 #: The bytes that a node takes beside its entries and fields.
 NODE_OVERHEAD: Final = 330
+#: The bytes that the name of a field takes beside its text.
+NAME_OVERHEAD: Final = 48
 
 #: What holds the entries of a node that can grow.
 Buffer: TypeAlias = bytearray
@@ -67,6 +69,11 @@ def text_size(text: bytes) -> int:
     if size <= 127:
         return size + 1
     return size + (2 if size < 16383 else 3 if size < 2097151 else 4 if size < 268435455 else 5)
+
+
+def names_size(fields: tuple[bytes, ...]) -> int:
+    """The bytes that a node's field names take in memory."""
+    return NAME_OVERHEAD * len(fields) + sum(map(len, fields))
 
 
 def _walk(data: bytes | bytearray) -> msgpack.Unpacker:

@@ -12,10 +12,10 @@ from typing import Final
 
 from ..extensions import SharedField
 from .listpack import Listpack
-from .stream_groups import Group
+from .stream_groups import Group, GroupsTotal
 from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, format_id, make_id, radix_nodes
 from .stream_listpacks import unfold
-from .stream_nodes import ENTRY_BYTES_MAX, NODE_OVERHEAD, Node
+from .stream_nodes import ENTRY_BYTES_MAX, NODE_OVERHEAD, Node, names_size
 from .stream_producers import Producers
 from .stream_progress import Progress
 
@@ -40,9 +40,9 @@ class StreamValue(Progress):
     def __init__(self) -> None:
         super().__init__()
         self.nodes: SharedField[list[Node]] = []
-        self.groups: SharedField[dict[bytes, Group]] = {}
+        self.groups: SharedField[dict[bytes, Group]] = {}  #: changed by ``add_group`` and ``remove_group``
         self.producers: SharedField[Producers | None] = None  #: None until IDMP or XCFGSET is used
-        self._held: SharedField[int] = 0  #: bytes of packed entries
+        self._held: SharedField[int] = 0  #: bytes of packed entries and of field names
         self._top: SharedField[int | None] = 0  #: the id of the last entry, None: to be looked up
         self._radix: SharedField[int | None] = None
 
@@ -91,8 +91,24 @@ class StreamValue(Progress):
     def _begin(self, id: int, fields: tuple[bytes, ...]) -> Node:
         node = Node(id, fields)
         self.nodes.append(node)
+        self._held += self._size_of(len(self.nodes) - 1, len(self.nodes))
         self._radix = None
         return node
+
+    def _size_of(self, start: int, end: int) -> int:
+        """The bytes of the nodes at these places. Field names count for the first of the nodes that share them."""
+        size, shared = 0, self.nodes[start - 1].fields if start else ()
+        for node in self.nodes[start:end]:
+            size += len(node.data) + (0 if node.fields is shared else names_size(node.fields))
+            shared = node.fields
+        return size
+
+    def replace_nodes(self, start: int, end: int, kept: Sequence[Node] = ()) -> None:
+        """Remove the nodes at these places, except for ``kept``. The caller updates ``length``."""
+        self._held -= self._size_of(start, end + 1)
+        self.nodes[start:end] = kept
+        self._held += self._size_of(start, start + len(kept) + 1)
+        self._radix = None
 
     def attach(self, node: Node) -> None:
         """Append a whole node during loading. The loader sets the counters and finally calls ``settle_loaded``."""
@@ -103,7 +119,7 @@ class StreamValue(Progress):
                 before.last = node.first - 1  # at most
         self.nodes.append(node)
         self.length += node.count
-        self._held += len(node.data)
+        self._held += self._size_of(len(self.nodes) - 1, len(self.nodes))
         self._radix = None
 
     def settle_loaded(self, first_id: int | None = None) -> None:
@@ -119,7 +135,7 @@ class StreamValue(Progress):
     def _open(self, node: Node) -> None:
         """Decode a kept node before its entries are accessed. Raises DamagedValue."""
         if type(node.data) is Listpack:
-            self._held += unfold(node)
+            self._held += unfold(node) + names_size(node.fields)
 
     def unfold(self) -> None:
         """Decode all kept nodes now. Raises DamagedValue."""
@@ -140,8 +156,7 @@ class StreamValue(Progress):
                 found += removed
                 self._held += len(node.data) - before
                 if not node.count:
-                    del self.nodes[place]
-                    self._radix = None
+                    self.replace_nodes(place, place + 1)
         if found:
             self.length -= len(found)
             if not trimming:
@@ -153,10 +168,8 @@ class StreamValue(Progress):
         """Delete all entries of the nodes at these places, which are in ascending order, as a trim does."""
         if places:
             going, nodes = set(places), self.nodes
-            self._held -= sum(len(nodes[place].data) for place in places)
             self.length -= sum(nodes[place].count for place in places)
-            nodes[: places[-1] + 1] = [nodes[place] for place in range(places[-1]) if place not in going]
-            self._radix = None
+            self.replace_nodes(0, places[-1] + 1, [nodes[place] for place in range(places[-1]) if place not in going])
             self._settle()
 
     def ids_in(self, node: Node) -> list[int]:
@@ -207,9 +220,7 @@ class StreamValue(Progress):
 
     def _trimmed(self, whole: int, taken: int) -> int:
         if whole:
-            self._held -= sum(len(node.data) for node in self.nodes[:whole])
-            del self.nodes[:whole]
-            self._radix = None
+            self.replace_nodes(0, whole)
         if taken:
             self.length -= taken
             self._settle()
@@ -289,6 +300,24 @@ class StreamValue(Progress):
 
     # ---- groups
 
+    def add_group(self, name: bytes, group: Group) -> Group:
+        """Add a group that belongs to no stream yet, under a new name."""
+        assert name not in self.groups
+        if self.groups:
+            group.total = next(iter(self.groups.values())).total
+            group.total.bytes += group.counted
+        group.total.bytes += len(name)
+        self.groups[name] = group
+        return group
+
+    def remove_group(self, name: bytes) -> Group | None:
+        """Remove a group and return it, if there is one of this name."""
+        group = self.groups.pop(name, None)
+        if group is not None:
+            group.total.bytes -= len(name) + group.counted
+            group.total = GroupsTotal(group.counted)
+        return group
+
     def sorted_groups(self) -> list[tuple[bytes, Group]]:
         """All groups by name, as Redis lists them."""
         return sorted(self.groups.items())
@@ -304,7 +333,8 @@ class StreamValue(Progress):
         made.first_id = self.first_id
         made.max_deleted_id = self.max_deleted_id
         made.entries_added = self.entries_added
-        made.groups = {name: group.copy() for name, group in self.groups.items()}
+        for name, group in self.groups.items():
+            made.add_group(name, group.copy())
         made.producers = self.producers and self.producers.copy()
         made._held = self._held
         made._top = self._top
@@ -332,7 +362,7 @@ class StreamValue(Progress):
 
     def memory(self, samples: int | None = None) -> int:
         """The approximate size in bytes, from a running total instead of a scan."""
-        groups = sum(len(name) + group.memory() for name, group in self.groups.items())
+        groups = next(iter(self.groups.values())).total.bytes if self.groups else 0
         producers = 0 if self.producers is None else self.producers.memory()
         entries = self._held + self._held // 16  # blocks are rounded up to a size class
         return OVERHEAD + NODE_OVERHEAD * len(self.nodes) + entries + groups + producers
@@ -356,7 +386,9 @@ class StreamValue(Progress):
         assert len(ids) == self.length
         assert self.first_id == (ids[0] if ids else 0)
         assert self.top_id == (ids[-1] if ids else 0)
-        assert self._held == sum(len(node.data) for node in self.nodes)
+        assert self._held == self._size_of(0, len(self.nodes))
         assert not any(type(node.data) is bytearray for node in self.nodes[:-1])
+        size = sum(len(name) + group.memory() for name, group in self.groups.items())
         for group in self.groups.values():
+            assert group.total.bytes == size
             group.check()

@@ -87,7 +87,7 @@ def streams(draw: st.DrawFn) -> StreamValue:
     if ids:
         value.delete(draw(st.lists(st.sampled_from(ids), max_size=6)))
     for name in draw(st.lists(WORD, max_size=2, unique=True)):
-        group = value.groups[name] = Group(id, draw(st.sampled_from([UNKNOWN, 0, 3])))
+        group = value.add_group(name, Group(id, draw(st.sampled_from([UNKNOWN, 0, 3]))))
         for reader in draw(st.lists(WORD, max_size=2, unique=True)):
             consumer = group.add_consumer(reader, NOW)
             consumer.active = NOW
@@ -223,7 +223,7 @@ def a_stream() -> StreamValue:
     for number in range(1, 8):
         value.append(number << 64, [b"f", b"v", *([b"g", b"1"] if number == 3 else [])], max_entries=4, max_bytes=0)
     value.delete([2 << 64])
-    group = value.groups[b"g"] = Group(5 << 64, 3)
+    group = value.add_group(b"g", Group(5 << 64, 3))
     group.deliver(3 << 64, group.add_consumer(b"c", NOW), NOW)
     return value
 

@@ -40,6 +40,7 @@ from shardkv.values.stream_groups import Group
 from shardkv.values.stream_listpacks import read_node
 from shardkv.values.streams import StreamValue
 from shardkv.values.zsets import ZSetValue
+from tests.support.engine_client import EngineClient
 
 from .test_rdb_round_trip import CONFIG, DIFFERENT, NOW, SCORE, VALUE, WORD, WORDS, streams
 
@@ -168,6 +169,25 @@ def test_a_slot_is_written_the_same(values: dict[bytes, Any], embedded: bool, co
         assert b"".join(Snapshot([database], config, NOW)) == written
 
 
+@given(
+    st.sampled_from(["lru", "lrm", "lfu"]), st.integers(0, 3), st.lists(st.integers(0, 10**7), min_size=1, max_size=9)
+)
+def test_each_key_is_written_with_its_own_idle_time_or_frequency(policy: str, decay: int, waits: list[int]) -> None:
+    kv = EngineClient()
+    kv("CONFIG", "SET", "maxmemory", "1gb", "maxmemory-policy", f"allkeys-{policy}", "lfu-decay-time", decay)
+    keys = [b"{a}%d" % number for number in range(len(waits))]
+    for key, wait in zip(keys, waits, strict=True):
+        kv.pipeline(*[("INCR", key)] * (1 + wait % 5))
+        kv.advance(wait)
+    numbers = [kv("OBJECT", "FREQ" if policy == "lfu" else "IDLETIME", key) for key in keys]
+    written = b"".join(Snapshot([kv.db], kv.engine.config, kv.engine.time.now))
+    for key, number in zip(keys, numbers, strict=True):
+        mark = bytes((opcodes.FREQ, number)) if policy == "lfu" else bytes((opcodes.IDLE,)) + length_bytes(number)
+        assert mark + bytes((opcodes.STRING,)) + short_string(key) in written
+    with patch.object(writing, "write_slot", write_slot):
+        assert b"".join(Snapshot([kv.db], kv.engine.config, kv.engine.time.now)) == written
+
+
 @given(VALUE)
 def test_a_value_is_dumped_the_same(value: Any) -> None:
     dumped = payload.dump(value, ROOMY)
@@ -181,7 +201,7 @@ def a_long_stream(words: list[bytes], *, grouped: bool) -> StreamValue:
     for number, word in enumerate([*words, b"x" * 20_000, b"last"], 1):
         value.append(number << 64, [b"field", word], max_entries=100, max_bytes=4096)
     if grouped:
-        group = value.groups[b"group"] = Group(1 << 64, 1)
+        group = value.add_group(b"group", Group(1 << 64, 1))
         group.deliver(1 << 64, group.add_consumer(b"reader", NOW), NOW, 1)
     return value
 

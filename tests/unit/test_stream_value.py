@@ -138,7 +138,7 @@ def test_packed_entries_cost_little_more_than_their_bytes() -> None:
 def test_a_copy_has_groups_of_its_own() -> None:
     stream = StreamValue()
     stream.append(1, [b"f", b"v"], 100, 4096)
-    group = stream.groups[b"g"] = Group(0)
+    group = stream.add_group(b"g", Group(0))
     group.deliver(1, group.add_consumer(b"c", 5), 7)
     twin = stream.copy()
     group.remove_consumer(b"c")
@@ -151,3 +151,13 @@ def test_a_copy_has_groups_of_its_own() -> None:
 def test_ids_are_written_as_two_numbers() -> None:
     assert format_id(MAX_ID) == b"18446744073709551615-18446744073709551615"
     assert format_id(make_id(5, 6)) == b"5-6"
+
+
+def test_field_names_count_once_for_the_nodes_that_share_them() -> None:
+    stream, name = StreamValue(), b"n" * 10_000
+    for id in range(1, 5):
+        stream.append(id, [name + b"%d" % (id // 4), b"v"], 1, 0)
+    for length, names in ((4, 2), (2, 2), (1, 1), (0, 0)):
+        stream.trim_length(length)
+        stream.check()
+        assert stream.memory() // len(name) == names

@@ -375,3 +375,20 @@ def nodes_of(client: Client) -> bytes:
     text = reply.text if isinstance(reply, Verbatim) else reply
     assert isinstance(text, bytes)
     return text
+
+
+def test_reads_leave_the_stamps_alone_only_while_a_child_saves() -> None:
+    options = {"maxmemory_policy": "allkeys-lfu", "lfu_log_factor": 0, "lfu_decay_time": 0}
+    with Node(save="", rdb_key_save_delay=100_000_000, **options) as node, node.client() as client:
+
+        def counted_reads() -> int:
+            requests = [("OBJECT", "FREQ", "k"), ("GET", "k"), ("LCS", "k", "none"), ("OBJECT", "FREQ", "k")]
+            before, *_, after = client.pipeline(requests)
+            return after - before
+
+        client.must("SET", "k", "v")
+        assert counted_reads() == 2
+        client.must("BGSAVE")
+        assert counted_reads() == 0
+        client.must("BGSAVE", "CANCEL")
+        wait_for(lambda: counted_reads() == 2)

@@ -19,6 +19,7 @@ from typing import Final
 
 import trio
 
+from shardkv.keyspace.key_usage import pause_read_stamps
 from shardkv.state.world import ChildFacts
 
 from ..platforms import private_dirty_bytes
@@ -174,6 +175,7 @@ class Children:
         if self.forked is not None:
             self.forked(self.last_fork_seconds)
         self.running = Child(kind, pid, now, total, done, read_end)
+        pause_read_stamps(True)
         self._started.set()
         return self.running
 
@@ -250,6 +252,7 @@ class Children:
         trio.lowlevel.notify_closing(child.pipe)
         close(child.pipe)
         self.running = None
+        pause_read_stamps(False)
         if code is None:
             code = 0 if child.finished else -ABORT_SIGNAL if child.killed else 1
         aborted = code == -ABORT_SIGNAL

@@ -97,12 +97,12 @@ def xgroup_create(ctx: Context, words: list[bytes]) -> Simple:
     if held is None:
         held = StreamValue()
         ctx.create(name, held)
-        held.groups[group_name] = Group(id, min(entries_read, 0))
+        held.add_group(group_name, Group(id, min(entries_read, 0)))
         ctx.touch(name, "xgroup-create")
         return OK
     if group_name in held.groups:
         raise ReplyError("BUSYGROUP Consumer Group name already exists")
-    held.groups[group_name] = Group(id, min(entries_read, held.entries_added))
+    held.add_group(group_name, Group(id, min(entries_read, held.entries_added)))
     notice(ctx, name, "xgroup-create")
     return OK
 
@@ -144,7 +144,7 @@ def xgroup_setid(ctx: Context, words: list[bytes]) -> Simple:
 def xgroup_destroy(ctx: Context, name: bytes, group_name: bytes) -> int:
     """Deletes a consumer group and its pending entries. Clients blocked on it get an error."""
     held = _stream(ctx, name)
-    group = held.groups.pop(group_name, None)
+    group = held.remove_group(group_name)
     if group is None:
         return 0
     if len(group.pending) > SMALL:

@@ -18,7 +18,7 @@ from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp, memcpy
 
 from ...keyspace.database import Database
-from ...keyspace.key_usage import Modification
+from ...keyspace.key_usage import READ_STAMPS_PAUSED, Modification
 from ...keyspace.slots import SLOT_COUNT
 from .borrowed cimport (
     PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError,
@@ -105,10 +105,12 @@ cdef inline bint has_much_output(FastPath fast_path, Turn *turn) noexcept:
 
 
 cdef inline int run_handler(FastPath fast_path, CommandEntry known, Request *request) except -1:
-    """Call a command's handler. Under the LRM policies a read must not count as a use of its keys."""
+    """Call a command's handler. Under the LRM policies, and while a child saves, a read must not stamp its keys."""
     cdef PyObject *usage = fast_path.usage
     cdef size_t before = fast_path.size
-    cdef bint hidden = usage != NULL and not known.writes and not known.keyless and type(<object>usage) is MODIFICATION
+    cdef bint hidden = (
+        usage != NULL and not known.writes and not known.keyless and (STAMPS_PAUSED[0] or type(<object>usage) is MODIFICATION)
+    )
     fast_path.writing = known.writes
     if hidden:
         fast_path.usage = NULL
@@ -133,6 +135,7 @@ cdef inline bint creates_for_outdated_replica(FastPath fast_path, CommandEntry k
 
 
 cdef object MODIFICATION = Modification
+cdef const char *STAMPS_PAUSED = PyByteArray_AS_STRING(<PyObject *>READ_STAMPS_PAUSED)
 
 
 include "core_parts/known.pxi"

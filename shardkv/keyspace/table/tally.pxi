@@ -71,8 +71,19 @@ cdef Py_ssize_t NODES = field_offset(streams.StreamValue, b"nodes", b"list[Node]
 cdef Py_ssize_t HELD = field_offset(streams.StreamValue, b"_held", b"int")
 cdef Py_ssize_t GROUPS = field_offset(streams.StreamValue, b"groups", b"dict[bytes, Group]")
 cdef Py_ssize_t PRODUCERS = field_offset(streams.StreamValue, b"producers", b"Producers | None")
+cdef Py_ssize_t GROUPS_TOTAL = field_offset(streams.Group, b"total", b"GroupsTotal")
+cdef Py_ssize_t TOTAL_BYTES = field_offset(streams.GroupsTotal, b"bytes", b"int")
 cdef int64_t COLLECTION_BYTES = OBJECT_BYTES, TEXT_BYTES = TEXT, BUFFER_BYTES = object_weight(bytearray(), None)
 cdef int64_t HOLE_BYTES = HOLE_MAX, STREAM_BYTES = streams.OVERHEAD, NODE_BYTES = streams.NODE_OVERHEAD
+
+
+cdef int64_t stream_weight(PyObject *value) except -1:
+    """``StreamValue.memory`` of a stream without producers."""
+    cdef int64_t weight = STREAM_BYTES + NODE_BYTES * len(<object>field_get(value, NODES))
+    for group in (<dict>field_get(value, GROUPS)).values():
+        weight += <int64_t><object>field_get(field_get(<PyObject *>group, GROUPS_TOTAL), TOTAL_BYTES)
+        break  # all groups share the total
+    return weight + <int64_t><object>field_get(value, HELD) * 17 // 16
 
 
 cdef int64_t quick_weight(PyObject *value) except? -1:
@@ -84,9 +95,7 @@ cdef int64_t quick_weight(PyObject *value) except? -1:
     if kind == <PyObject *>bytearray:
         return buffer_room(value) + BUFFER_BYTES + min(len(<bytearray>value) // 8, HOLE_BYTES)
     if kind == STREAM:
-        if len(<object>field_get(value, GROUPS)) or field_get(value, PRODUCERS) != <PyObject *>None:
-            return -1
-        return STREAM_BYTES + NODE_BYTES * len(<object>field_get(value, NODES)) + <int64_t><object>field_get(value, HELD) * 17 // 16
+        return stream_weight(value) if field_get(value, PRODUCERS) == <PyObject *>None else -1
     if kind == <PyObject *>LIST:
         data = field_get(value, DATA)
         return COLLECTION_BYTES + <int64_t><object>field_get(data, LIST_SIZE) if type_of(data) == <PyObject *>QUICKLIST else -1

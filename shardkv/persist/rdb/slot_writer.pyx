@@ -15,6 +15,7 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy, memset
 
+from ...keyspace import key_usage
 from ...keyspace.table.compact cimport (
     AS_OBJECT, AS_TEXT, Entry, Key, KeyTable, entry_of, expiry_of, find_entry, key_of, key_size_of, object_of,
     prefetch_bucket, value_of, value_size_of, view_value,
@@ -76,6 +77,7 @@ cdef enum:
     TYPE_ZSET_LISTPACK = 17
     TYPE_QUICKLIST_2 = 18
     TYPE_STREAM_2 = 19
+    IDLE = 248
     EXPIRE_MS = 252
     NODE_PACKED = 2
     BY_PYTHON = -2  #: not a type: the Python codec must write this value
@@ -469,17 +471,41 @@ cdef bint put_node(Sheet *out, Sheet *pack, object node, bint compressed) except
 
 # ---- keys
 
+cdef int STAMP_SHIFT = key_usage.SHIFT
+
+cdef struct Marks:  #: the fields of ``UsageMarks``; the opcode is 0 if keys get no marks
+    int opcode
+    int64_t unstamped, fresh, decay
+
+
+cdef int put_mark(Sheet *out, Marks *marks, int64_t stamp) except -1:
+    """Write what ``UsageMarks.encode`` returns."""
+    cdef int64_t number, minutes
+    if not (stamp and marks.fresh):
+        number = marks.unstamped
+    elif marks.opcode == IDLE:
+        number = (max(0, marks.fresh - stamp) << STAMP_SHIFT) // 1000
+    else:
+        minutes = max(0, (marks.fresh >> 8) - (stamp >> 8))
+        number = max(0, (stamp & 255) - (minutes // marks.decay if marks.decay else 0))
+    put_byte(out, marks.opcode)
+    return put_length(out, number) if marks.opcode == IDLE else put_byte(out, <int>number)
+
+
 cdef class Writer:
     """Writes keys to a buffer. A large value is written in *steps*: an iterator, each of whose items is either bytes to
     append or None, after it has written some itself. No pointer is kept from one step to the next."""
 
     cdef Sheet out, pack
-    cdef object packing, mark
+    cdef object packing
+    cdef Marks marks
     cdef bint compressed
     cdef object steps  #: what is left of the last key, or None
 
-    def __cinit__(self, packing, mark):
-        self.packing, self.mark, self.compressed = packing, mark, packing.compressed
+    def __cinit__(self, packing, marks):
+        self.packing, self.compressed = packing, packing.compressed
+        if marks is not None:
+            self.marks = Marks(marks.opcode, marks.unstamped, marks.fresh, marks.decay)
 
     def __dealloc__(self):
         PyMem_Free(self.out.start)
@@ -586,8 +612,8 @@ cdef class Writer:
         if entry.expires:
             put_byte(&self.out, EXPIRE_MS)
             put(&self.out, expiry_of(entry), 8)
-        if self.mark is not None:
-            self.put_bytes(self.mark(key_of(entry)[: key_size_of(entry)]))
+        if self.marks.opcode:
+            put_mark(&self.out, &self.marks, entry.stamp)
         cdef Py_ssize_t place = self.out.size
         put_byte(&self.out, TYPE_STRING)
         put_text(&self.out, key_of(entry), key_size_of(entry), NULL, self.compressed)
@@ -597,9 +623,9 @@ cdef class Writer:
         return steps
 
 
-def write_slot(KeyTable table not None, packing, mark, Py_ssize_t chunk):
+def write_slot(KeyTable table not None, packing, marks, Py_ssize_t chunk):
     """See ``slot_writer_pure``."""
-    cdef Writer writer = Writer(packing, mark)
+    cdef Writer writer = Writer(packing, marks)
     cdef uint32_t index = 0, place
     while index < table.bucket_count:
         prefetch_bucket(&table.buckets[index], 0)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Final
 
@@ -10,6 +10,7 @@ from . import opcodes
 from .codecs import encode_value
 from .packing import Packing
 from .primitives import COMPRESS_MIN, SHORT_HEADS
+from .usage_marks import UsageMarks
 
 if TYPE_CHECKING:
     from ...keyspace.table import KeyTable
@@ -20,10 +21,10 @@ _STRING: Final = _TYPES[opcodes.STRING]
 _DIGITS_END: Final = ord("9")
 
 
-def write_slot(table: KeyTable, packing: Packing, mark: Callable[[bytes], bytes] | None, chunk: int) -> Iterator[bytes]:
-    """The keys of a table, each after its expiry time and ``mark(key)``, in pieces. The compiled version makes these
+def write_slot(table: KeyTable, packing: Packing, marks: UsageMarks | None, chunk: int) -> Iterator[bytes]:
+    """The keys of a table, each after its expiry time and its mark, in pieces. The compiled version makes these
     about ``chunk`` bytes long. The table must not change meanwhile."""
-    yield _write(table, table.items(), packing, mark)
+    yield _write(table, table.items(), packing, marks)
 
 
 def write_keys(table: KeyTable, packing: Packing, keys: list[bytes]) -> bytes:
@@ -31,9 +32,7 @@ def write_keys(table: KeyTable, packing: Packing, keys: list[bytes]) -> bytes:
     return _write(table, ((key, table.view(key)) for key in keys if key in table), packing, None)
 
 
-def _write(
-    table: KeyTable, items: Iterable[tuple[bytes, Any]], packing: Packing, mark: Callable[[bytes], bytes] | None
-) -> bytes:
+def _write(table: KeyTable, items: Iterable[tuple[bytes, Any]], packing: Packing, marks: UsageMarks | None) -> bytes:
     out: list[bytes] = []
     append = out.append
     text = packing.text
@@ -42,8 +41,8 @@ def _write(
     for key, value in items:
         if expiring and (at := table.expiry(key)) is not None:
             append(_EXPIRES(opcodes.EXPIRE_MS, at))
-        if mark is not None:
-            append(mark(key))
+        if marks is not None:
+            append(marks.encode(table.stamp(key)))
         # The most common case: a short string whose first byte sorts after the digits is neither an integer nor
         # compressed.
         length = len(key)

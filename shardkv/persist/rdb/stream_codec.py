@@ -189,7 +189,8 @@ def _decode(data: bytes, at: int, version: int, config: Config, *, keep: bool = 
         name, at = read_string(data, at)
         if name in value.groups:
             raise Malformed("duplicate consumer group")
-        value.groups[name], at = _decode_group(data, at, version, value, wrong)
+        group, at = _decode_group(data, at, version, value, wrong)
+        value.add_group(name, group)
     if version >= opcodes.STREAM_4:
         value.producers, at = _decode_producers(data, at, config)
     if wrong:

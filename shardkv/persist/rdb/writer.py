@@ -8,15 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from errno import EINVAL
-from functools import partial
 from struct import Struct
 from typing import TYPE_CHECKING, Final
 
 from ...extensions import is_compiled
+from ...keyspace.key_usage import LFU_START, Frequency, Recency
 from . import opcodes
 from .faults import SaveError
 from .packing import Packing
 from .primitives import crc64, length_bytes, plain_string
+from .usage_marks import UsageMarks
 from .versions import version_of
 
 if is_compiled(".slot_writer", __package__):
@@ -45,6 +46,7 @@ class RdbWriter:
         policy = str(config.maxmemory_policy)
         self._idle = policy.endswith(("lru", "lrm"))
         self._freq = policy.endswith("lfu")
+        self._decay = config.lfu_decay_time
         self._clock = now // 1000
 
     def slot_bytes(self, database: Database, slot: int) -> bytes:
@@ -52,14 +54,17 @@ class RdbWriter:
         return b"".join(self._slot_pieces(database, slot))
 
     def _slot_pieces(self, database: Database, slot: int) -> Iterator[bytes]:
-        mark = partial(self._mark, database) if self._idle or self._freq else None
-        return write_slot(database.values[slot], self._packing, mark, CHUNK)
+        return write_slot(database.values[slot], self._packing, self._marks(database, slot), CHUNK)
 
-    def _mark(self, database: Database, key: bytes) -> bytes:
-        """A key's idle time or access frequency."""
+    def _marks(self, database: Database, slot: int) -> UsageMarks | None:
+        if not (self._idle or self._freq):
+            return None
+        usage = database.usage
+        is_valid = isinstance(usage, Recency if self._idle else Frequency) and slot not in usage.stale
+        fresh = usage.fresh() if usage is not None and is_valid else 0
         if self._idle:
-            return bytes((opcodes.IDLE,)) + length_bytes(database.idle_seconds(key, self._clock))
-        return bytes((opcodes.FREQ, database.frequency(key)))
+            return UsageMarks(opcodes.IDLE, max(0, self._clock - database.access[slot]), fresh, 0)
+        return UsageMarks(opcodes.FREQ, LFU_START, fresh, self._decay)
 
     def database_chunks(self, database: Database) -> Iterator[tuple[int, bytes]]:
         """A database's header and keys as pairs (key count, chunk). An empty database yields nothing."""

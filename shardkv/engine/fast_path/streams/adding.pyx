@@ -8,7 +8,7 @@ from xxhash import xxh3_128_digest
 from ....commands.streams.trimming import limit_of
 from ....values.movable_bytes cimport MovableBytes
 from ....values.pack_format cimport Encoded, encode_element
-from ....values.stream_nodes import ENTRY_BYTES_MAX, Node
+from ....values.stream_nodes import ENTRY_BYTES_MAX, NAME_OVERHEAD, Node
 from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
 from ..borrowed cimport (
@@ -32,6 +32,7 @@ cdef enum:
 
 cdef tuple last_fields = ()  #: of the stream that began last; many small streams with the same fields share them
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
+cdef long NAME_BYTES = NAME_OVERHEAD
 cdef long BARE_NODE = Node(0, ()).size - 2  #: the size of a node without its fields and their number
 
 
@@ -85,8 +86,9 @@ cdef int begin_node(PyObject *held, object id, Word *words, long width) except -
     global last_fields
     made = PyType_GenericAlloc(<PyTypeObject *>Node, 0)
     cdef PyObject *node = <PyObject *>made
-    cdef long i, size = BARE_NODE + integer_size(width)
+    cdef long i, size = BARE_NODE + integer_size(width), names = 0
     for i in range(width):
+        names += NAME_BYTES + words[2 * i].size
         size += text_size(words[2 * i].text, words[2 * i].size)
     field_set(node, NODE.first, id)
     field_set(node, NODE.last, id)
@@ -99,6 +101,7 @@ cdef int begin_node(PyObject *held, object id, Word *words, long width) except -
     field_set(node, NODE.data, MovableBytes.__new__(MovableBytes))
     field_set(node, NODE.size, size)
     (<list>field_get(held, NODES)).append(made)
+    field_add(held, HELD, names)
     field_set(held, RADIX, None)
     return 0
 
@@ -135,11 +138,11 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
             or (most and entries + field_int(node, NODE.deleted) >= most)
         ):
             node = NULL
-    elif written <= PACKED_MOST:
+    elif written + count <= PACKED_MOST:
         begin_node(held, shown, words, width)
         node = PyList_GET_ITEM(nodes, 0)
         data, entries = field_get(node, NODE.data), 0
-    if node == NULL or written > PACKED_MOST:
+    if node == NULL or written + count > PACKED_MOST:
         (<object>held).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
         return 0
     fields = field_get(node, NODE.fields)
@@ -153,7 +156,9 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
         ) == 0
     read_id(field_get(node, NODE.first), &first)
     size = 2 + integer_size(<long long>(id.ms - first.ms)) + integer_size(<long long>(id.seq - first.seq))
-    start = (<MovableBytes>data).reserve(written + 5 * count + 32)
+    for i in range(width if same else 0):
+        written -= words[2 * i].size  # the node has the names, and room that stays unused would not be counted
+    start = (<MovableBytes>data).reserve(written + 3 * (width if same else count) + 24)
     at = write_array(start, 2 + width + (not same))
     at = write_number(at, id.ms - first.ms)
     at = write_number(at, id.seq)

@@ -253,8 +253,12 @@ cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
     cdef Id other
     cut_entries(held, node, found.begin, found.end, 1)
     if not field_int(node, NODE.count):
-        del (<list>nodes)[found.node]
-        field_set(held, RADIX, None)
+        if PyList_GET_SIZE(nodes) > 1:
+            (<object>held).replace_nodes(found.node, found.node + 1)
+        else:  # a queue that is kept empty comes here for every entry
+            del (<list>nodes)[0]
+            field_set(held, HELD, 0)
+            field_set(held, RADIX, None)
     read_id(field_get(held, MAX_DELETED), &other)
     if below(other, id):
         field_set(held, MAX_DELETED, make_id(id))

@@ -6,7 +6,7 @@ from libc.limits cimport INT_MAX
 from sortedcontainers import SortedList
 
 from ....keyspace.table.compact cimport KeyTable, weigh_later
-from ....values.stream_groups import MAX_DELIVERIES, NO_CONSUMER, UNKNOWN, Consumer, Delivery, Group
+from ....values.stream_groups import MAX_DELIVERIES, NO_CONSUMER, PENDING_OVERHEAD, UNKNOWN, Consumer, Delivery, Group, GroupsTotal
 from ..borrowed cimport (
     Py_None, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_SetItem,
     PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_get, field_int, field_offset, field_set, type_of,
@@ -27,7 +27,7 @@ cdef enum:
     MAX_IDS = 64  #: in one request
 
 cdef struct GroupSlots:
-    Py_ssize_t by_time, consumers, entries_read, ids, last_id, pending, released
+    Py_ssize_t by_time, consumers, counted, entries_read, ids, last_id, pending, released, total
 cdef GroupSlots GROUP
 GROUP.by_time = field_offset(Group, b"by_time", b"list[int] | None")
 GROUP.consumers = field_offset(Group, b"consumers", b"dict[bytes, Consumer]")
@@ -36,6 +36,9 @@ GROUP.ids = field_offset(Group, b"ids", b"SortedList[int]")
 GROUP.last_id = field_offset(Group, b"last_id", b"int")
 GROUP.pending = field_offset(Group, b"pending", b"dict[int, Delivery]")
 GROUP.released = field_offset(Group, b"released", b"OrderedDict[int, None]")
+GROUP.counted = field_offset(Group, b"counted", b"int")
+GROUP.total = field_offset(Group, b"total", b"GroupsTotal")
+cdef Py_ssize_t TOTAL_BYTES = field_offset(GroupsTotal, b"bytes", b"int")
 
 cdef struct ConsumerSlots:
     Py_ssize_t active, ids, name, seen
@@ -50,7 +53,7 @@ cdef Py_ssize_t OWNER = field_offset(Delivery, b"owner", b"Consumer")
 cdef Py_ssize_t TIME = field_offset(Delivery, b"time", b"int")
 cdef Py_ssize_t COUNT = field_offset(Delivery, b"count", b"int")
 
-cdef long NOT_KNOWN = UNKNOWN
+cdef long NOT_KNOWN = UNKNOWN, PENDING_BYTES = PENDING_OVERHEAD
 cdef object ONE = 1
 cdef object UNOWNED = NO_CONSUMER
 #: The maximum size of a SortedList sublist, and the size below which it is merged.

@@ -94,6 +94,12 @@ cdef PyObject *walk_on(Walk *walk, Id *place) except? NULL:
     return id
 
 
+cdef inline int count_pending(PyObject *group, long change) except -1:
+    """Update the running totals of memory after the number of pending entries has changed."""
+    field_add(group, GROUP.counted, change * PENDING_BYTES)
+    return field_add(field_get(group, GROUP.total), TOTAL_BYTES, change * PENDING_BYTES)
+
+
 cdef PyObject *make_pending(PyObject *group, PyObject *consumer, object id, Id place, object time) except NULL:
     """``Group.deliver``."""
     cdef PyObject *pending = field_get(group, GROUP.pending)
@@ -105,6 +111,7 @@ cdef PyObject *make_pending(PyObject *group, PyObject *consumer, object id, Id p
     field_set(<PyObject *>delivery, TIME, time)
     field_set(<PyObject *>delivery, COUNT, ONE)
     PyDict_SetItem(pending, <PyObject *>id, <PyObject *>delivery)
+    count_pending(group, 1)
     add_last(<object>field_get(group, GROUP.ids), id, place)
     add_last(<object>field_get(consumer, CONSUMER.ids), id, place)
     return <PyObject *>delivery
@@ -124,6 +131,7 @@ cdef bint forget(PyObject *group, Id place) except -1:
     delivery = (<dict>field_get(group, GROUP.pending)).pop(id, None)
     if delivery is None:
         return False
+    count_pending(group, -1)
     take_out(<object>field_get(group, GROUP.ids), id, place)
     disown(group, <PyObject *>delivery, id, place)
     return True
