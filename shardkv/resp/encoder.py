@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import chain, groupby, islice
 from typing import Any, Final
 
 from ..errors import ReplyError
@@ -49,6 +50,8 @@ FALSE3: Final = b"#f\r\n"
 _BETWEEN: Final[list[bytes]] = [b"\r\n" + header for header in BULK_HEADER]
 #: Only arrays of at least this length are checked for the all-bulk-strings fast path.
 _MANY: Final = 16
+#: The pieces of a longer aggregate are joined after so many elements. Each would take several times its size.
+_BLOCK: Final = 1024
 _ONLY_BYTES: Final = {bytes}
 
 _LINE_ENDS: Final = bytes.maketrans(b"\r\n", b"  ")
@@ -200,8 +203,30 @@ def _elements(parts: list[bytes], items: Iterable[Any], resp3: bool) -> None:
             worker(parts, item, resp3)
 
 
+def _aggregate(parts: list[bytes], sign: bytes, size: int, items: Iterable[Any], resp3: bool) -> None:
+    """Append an aggregate's header and its elements. Many elements are joined into blocks as they are read."""
+    parts.append(b"%b%d\r\n" % (sign, size))
+    if size <= _BLOCK:
+        _elements(parts, items, resp3)
+        return
+    rest = iter(items)
+    while block := list(islice(rest, _BLOCK)):
+        pieces: list[bytes] = []
+        _array(pieces, block, resp3)
+        pieces[0] = pieces[0].partition(CRLF)[2]  # without the block's own header
+        if max(map(len, pieces)) <= LARGE:
+            parts.append(b"".join(pieces))
+        else:
+            for is_large, run in groupby(pieces, lambda piece: len(piece) > LARGE):
+                alike = list(run)
+                parts += alike if is_large else [b"".join(alike)]
+
+
 def _array(parts: list[bytes], reply: Sequence[Any], resp3: bool) -> None:
     size = len(reply)
+    if size > _BLOCK:
+        _aggregate(parts, b"*", size, reply, resp3)
+        return
     if size >= _MANY and set(map(type, reply)) == _ONLY_BYTES:
         sizes = set(map(len, reply))
         if max(sizes) <= LARGE:
@@ -212,31 +237,26 @@ def _array(parts: list[bytes], reply: Sequence[Any], resp3: bool) -> None:
 
 
 def _map(parts: list[bytes], reply: Mapping[Any, Any], resp3: bool) -> None:
-    parts.append(b"%%%d\r\n" % len(reply) if resp3 else b"*%d\r\n" % (2 * len(reply)))
-    for pair in reply.items():
-        _elements(parts, pair, resp3)
+    sign, size = (b"%", len(reply)) if resp3 else (b"*", 2 * len(reply))
+    _aggregate(parts, sign, size, chain.from_iterable(reply.items()), resp3)
 
 
 def _set(parts: list[bytes], reply: SetReply, resp3: bool) -> None:
-    parts.append(b"%b%d\r\n" % (b"~" if resp3 else b"*", len(reply.members)))
-    _elements(parts, reply.members, resp3)
+    _aggregate(parts, b"~" if resp3 else b"*", len(reply.members), reply.members, resp3)
 
 
 def _pairs(parts: list[bytes], reply: Pairs, resp3: bool) -> None:
-    size = len(reply.items)
-    parts.append(b"*%d\r\n" % (size if resp3 else 2 * size))
-    for pair in reply.items:
-        if resp3:
-            parts.append(ARRAY_HEADER[2])
-        _elements(parts, pair, resp3)
+    if resp3:
+        _aggregate(parts, b"*", len(reply.items), reply.items, resp3)
+    else:
+        _aggregate(parts, b"*", 2 * len(reply.items), chain.from_iterable(reply.items), resp3)
 
 
 def _named(parts: list[bytes], reply: Named, resp3: bool) -> None:
-    parts.append(b"%b%d\r\n" % (b"%" if resp3 else b"*", len(reply.items)))
-    for pair in reply.items:
-        if not resp3:
-            parts.append(ARRAY_HEADER[2])
-        _elements(parts, pair, resp3)
+    if resp3:
+        _aggregate(parts, b"%", len(reply.items), chain.from_iterable(reply.items), resp3)
+    else:
+        _aggregate(parts, b"*", len(reply.items), reply.items, resp3)
 
 
 def _verbatim(parts: list[bytes], reply: Verbatim, resp3: bool) -> None:

@@ -313,6 +313,9 @@ cdef class CompactBuckets:
             self.low = self.low << 1 | 1
 
     def __init__(self, items):
+        if type(items) is CompactBuckets:
+            store_all(self, <CompactBuckets>items)
+            return
         for key, value in items.items():
             self.put(key, value)
 
@@ -537,6 +540,18 @@ cdef class CompactBuckets:
             size += room_of(bucket.cells) if bucket.capacity else 0
             count += bucket.count
         assert count == self.count and size == self.size.bytes
+
+
+cdef int store_all(CompactBuckets held, CompactBuckets source) except -1:
+    """Copy the elements of another collection, without making objects of them."""
+    cdef uint32_t index, place
+    cdef Element *element
+    for index in range(source.bucket_count):
+        prefetch_elements(&source.buckets[index])
+        for place in range(source.buckets[index].count):
+            element = element_at(&source.buckets[index], place)
+            held.store(key_of(element), element.flags & ~SHARED, value_of(element))
+    return 0
 
 
 cdef list listed(CompactBuckets held, uint32_t index, bint keys):

@@ -5,9 +5,14 @@ member only on a tie. A Fenwick tree counts the entries before each block, so a 
 list. A member is the element that holds its score in the sorted set's ``CompactBuckets``.
 """
 
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from libc.stdlib cimport qsort
 from libc.string cimport memcmp, memcpy, memmove
 
-from .compact_buckets cimport AS_TRUE, SHARED, Text, bytes_of, key_of, new_element, release, text_of
+from .compact_buckets cimport (
+    AS_FLOAT, AS_TRUE, SHARED, Search, Text, bytes_of, element_at, float_of, key_of, new_element, prefetch_elements,
+    prefetch_searches, release, text_of,
+)
 from .pages cimport allocate_block, free_block, move_block, must_move, resize_block
 
 cdef extern from *:
@@ -33,8 +38,77 @@ cdef inline bint before(Element *member, const char *text, Py_ssize_t length) no
 cdef void release_block(Order order, Block *block) noexcept:
     cdef int place
     for place in range(block.count):
+        prefetch_line(block.member[place])
+    for place in range(block.count):
         release(block.member[place])
     free_block(&order.held, block)
+
+
+cdef struct Ranked:
+    double score
+    Element *member
+
+ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
+
+
+cdef int compare_ranked(const Ranked *one, const Ranked *other) noexcept:
+    if one.score != other.score:
+        return -1 if one.score < other.score else 1
+    return compare(one.member, key_of(other.member).start, key_of(other.member).size)
+
+
+cdef int fill(Order order, Ranked *entries, Py_ssize_t count) except -1:
+    """Give an empty order these sorted entries, and share their elements."""
+    cdef Block *block = order.blocks[0]
+    cdef Py_ssize_t at
+    for at in range(count):
+        if block.count == ROOM - 1:  # as ``insert`` leaves it
+            block = <Block *>allocate_block(&order.held, sizeof(Block))
+            if block == NULL:
+                raise MemoryError
+            block.count = 0
+            order.add_block(order.many, block)
+        prefetch_line(entries[min(at + 8, count - 1)].member)
+        entries[at].member.flags |= SHARED
+        block.score[block.count] = order.last[order.many - 1] = entries[at].score
+        block.member[block.count] = entries[at].member
+        block.count += 1
+        order.size += 1
+    order.recount()
+    return 0
+
+
+cdef void discard_members(CompactBuckets scores, Block *block) noexcept:
+    """Remove the members of a block from their buckets. The block keeps them alive."""
+    cdef Search[ROOM] searches
+    cdef int place
+    for place in range(block.count):
+        prefetch_line(block.member[place])
+    for place in range(block.count):
+        searches[place].buckets, searches[place].key = <void *>scores, key_of(block.member[place])
+    prefetch_searches(searches, block.count)
+    for place in range(block.count):
+        scores.discard(searches[place].key)
+
+
+cdef Py_ssize_t discard_blocks(Order order, CompactBuckets scores, int first, Py_ssize_t most) noexcept:
+    """Remove whole blocks from ``first`` on, which is not 0, with up to ``most`` entries. Returns how many they had."""
+    cdef int end = first
+    cdef Py_ssize_t gone = 0
+    while end < order.many and gone + order.blocks[end].count <= most:
+        gone += order.blocks[end].count
+        discard_members(scores, order.blocks[end])
+        release_block(order, order.blocks[end])
+        end += 1
+    if gone:
+        memmove(order.blocks + first, order.blocks + end, (order.many - end) * sizeof(Block *))
+        memmove(order.last + first, order.last + end, (order.many - end) * sizeof(double))
+        order.many -= end - first
+        order.size -= gone
+        while order.room > FEW and order.many <= order.room // 4:
+            order.make_room(order.room // 2)
+        order.recount()
+    return gone
 
 
 cdef class Order:
@@ -59,6 +133,31 @@ cdef class Order:
         cdef Order made = Order()
         made.scores = scores
         made.__init__(entries)
+        return made
+
+    @staticmethod
+    def of(CompactBuckets scores not None):
+        """The order of all members of ``scores``, with which it shares them."""
+        cdef Order made = Order()
+        cdef Ranked *entries = <Ranked *>PyMem_Malloc(scores.count * sizeof(Ranked))
+        cdef Py_ssize_t index, place, count = 0
+        cdef Element *element
+        if entries == NULL:
+            raise MemoryError
+        try:
+            for index in range(scores.bucket_count):
+                prefetch_elements(&scores.buckets[index])
+                for place in range(scores.buckets[index].count):
+                    element = element_at(&scores.buckets[index], place)
+                    if element.flags != AS_FLOAT:
+                        raise ValueError("a member has no score, or is in an order already")
+                    entries[count] = Ranked(float_of(element), element)
+                    count += 1
+            qsort(entries, count, sizeof(Ranked), <Comparison><void *>compare_ranked)
+            made.scores = scores
+            fill(made, entries, count)
+        finally:
+            PyMem_Free(entries)
         return made
 
     def __dealloc__(self):
@@ -99,7 +198,10 @@ cdef class Order:
         self.blocks[at] = block
         self.last[at] = block.score[block.count - 1] if block.count else 0.0
         self.many += 1
-        self.recount()
+        if at == self.many - 1:  # only the new block's sum is missing, so sorted input takes no quadratic time
+            self.sums[self.many] = block.count + self.rank(at, 0) - self.rank(self.many & at, 0)
+        else:
+            self.recount()
         return 0
 
     cdef int drop_block(self, int at) except -1:
@@ -195,6 +297,7 @@ cdef class Order:
             memcpy(after.score, &block.score[half], after.count * sizeof(double))
             memcpy(after.member, &block.member[half], after.count * sizeof(Element *))
             block.count = half
+            self.count(at, -after.count)
             self.last[at] = block.score[half - 1]
             self.add_block(at + 1, after)
             if place > half:
@@ -297,6 +400,18 @@ cdef class Order:
         cdef int at, place
         for _ in range(end - start if self.has_ranks(start, end) else 0):
             place = self.place_of(start, &at)
+            self.delete(at, place)
+
+    def discard_ranks(self, CompactBuckets scores not None, Py_ssize_t start, Py_ssize_t end):
+        """Like ``splice``, and remove the members from ``scores`` too."""
+        cdef int at, place
+        if not self.has_ranks(start, end):
+            return
+        place = self.place_of(start, &at)
+        end -= discard_blocks(self, scores, at + 1, end - start - (self.blocks[at].count - place))
+        for _ in range(end - start):
+            place = self.place_of(start, &at)
+            scores.discard(key_of(self.blocks[at].member[place]))
             self.delete(at, place)
 
     cdef bint has_ranks(self, Py_ssize_t start, Py_ssize_t end) except -1:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Self
 
 from sortedcontainers import SortedList
+
+from .buckets import Elements
 
 
 class PlainOrder(SortedList):  # type: ignore[misc]  # sortedcontainers has no types
@@ -17,9 +19,9 @@ class PlainOrder(SortedList):  # type: ignore[misc]  # sortedcontainers has no t
     DEFAULT_LOAD_FACTOR = 256
 
     @classmethod
-    def over(cls, _scores: object, entries: Iterable[tuple[float, bytes]]) -> Self:
-        """An order of members that are also the keys of a mapping, with which it shares them."""
-        return cls(entries)
+    def of(cls, scores: Elements[float]) -> Self:
+        """The order of all members of ``scores``, with which it shares them."""
+        return cls((score, member) for member, score in scores.items())
 
     def entries(self, start: int, end: int) -> list[tuple[float, bytes]]:
         """The entries at ranks [``start``, ``end``)."""
@@ -28,6 +30,12 @@ class PlainOrder(SortedList):  # type: ignore[misc]  # sortedcontainers has no t
     def splice(self, start: int, end: int) -> None:
         """Remove the entries at ranks [``start``, ``end``)."""
         del self[start if end - start == 1 else slice(start, end)]  # an index is far cheaper at both ends
+
+    def discard_ranks(self, scores: Elements[float], start: int, end: int) -> None:
+        """Like ``splice``, and remove the members from ``scores`` too."""
+        for _, member in self.islice(start, end):
+            scores.pop(member)
+        self.splice(start, end)
 
     def memory(self) -> int:
         """The approximate size in bytes, without the members and scores."""

@@ -66,11 +66,11 @@ class ZSetValue(Collection):
     @classmethod
     def of(cls, scores: dict[bytes, float], config: Config) -> Self:
         """A sorted set of these members."""
-        order = sorted(zip(scores.values(), scores, strict=True))
-        if _fits(len(scores), max(map(len, scores), default=0), config):
+        if _fits(len(scores), 0, config) and _fits(0, max(map(len, scores), default=0), config):
+            order = sorted(zip(scores.values(), scores, strict=True))
             return cls(Pack(ZSET, [word for score, member in order for word in (member, score_text(score))]))
         made = cls()
-        made._fill(Elements(scores), order)
+        made._fill(Elements(scores))
         return made
 
     @classmethod
@@ -85,12 +85,12 @@ class ZSetValue(Collection):
         """Whether ``of`` gives the normal encoding to so many members of these sizes."""
         return not _fits(count, longest, config)
 
-    def _fill(self, scores: Elements[float], order: list[Entry]) -> None:
-        self._data, self._order = scores, Order.over(scores, order)
+    def _fill(self, scores: Elements[float]) -> None:
+        self._data, self._order = scores, Order.of(scores)
 
     def enlarge(self) -> None:
         """Change from the listpack encoding to the large one."""
-        self._fill(Elements(dict(self.items())), self.entries(0, len(self)))
+        self._fill(Elements(dict(self.items())))
 
     @property
     def encoding(self) -> str:
@@ -221,11 +221,15 @@ class ZSetValue(Collection):
     def cut(self, start: int, end: int) -> list[Entry]:
         """Remove and return the entries at ranks [``start``, ``end``)."""
         gone = self._order.entries(start, end)
-        self._order.splice(start, end)
-        if isinstance(self._data, Elements):
-            for _, member in gone:
-                self._data.pop(member)
+        self.discard_ranks(start, end)
         return gone
+
+    def discard_ranks(self, start: int, end: int) -> None:
+        """Remove the entries at ranks [``start``, ``end``)."""
+        if isinstance(self._order, Pack):
+            self._order.splice(start, end)
+        else:
+            self._order.discard_ranks(self._data, start, end)
 
     # ---- all members
 
@@ -257,7 +261,7 @@ class ZSetValue(Collection):
         if isinstance(data, Pack):
             return type(self)(data.copy())
         other = type(self)()
-        other._fill(Elements(data), list(self))
+        other._fill(Elements(data))
         return other
 
     def take_apart(self) -> Iterator[object]:

@@ -54,6 +54,7 @@ TABLES: Final = {
     "arguments": "time per argument in requests with 1,000 and 10,000",
     "sizing": "memory and disk of a full cache, as multiples of maxmemory",
     "cache-types": "resident memory of a full cache of each type, whose values change in size",
+    "copied-pages": "memory that a snapshot of each type copies although no client writes",
     "steady": "resident memory of the production configuration during half an hour; only on request",
     "stalls": "client latency during mass deletion and expiry",
     "rest": "CPU time of a node and of a cluster that no client uses",

@@ -28,6 +28,8 @@ LISTED: Final = 5.0
 MOST: Final = 10.0
 IDLE: Final = 1000
 ARGUMENTS: Final = 10_000
+#: As in production, the servers have a limit, under which a node weighs a value after each change.
+MAXMEMORY: Final = "4gb"
 #: Requests in one script, transaction or pipeline.
 _BATCH: Final = 50
 _MEGABYTE: Final = "m" * 1_000_000
@@ -158,10 +160,10 @@ def _words(line: str, number: int) -> Words:
 
 
 def _side(stack: ExitStack, kind: type[Server], setting: Setting) -> Side:
-    server = counted = stack.enter_context(kind(**SETTINGS, repl_diskless_sync_delay=0))
+    server = counted = stack.enter_context(kind(**SETTINGS, maxmemory=MAXMEMORY, repl_diskless_sync_delay=0))
     client = stack.enter_context(server.client())
     if setting.on_replica:
-        counted = stack.enter_context(kind(**SETTINGS))
+        counted = stack.enter_context(kind(**SETTINGS, maxmemory=MAXMEMORY))
         with counted.client() as follower:
             link_to(server, follower)
     sweep.prepare(client)

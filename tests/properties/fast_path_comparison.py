@@ -106,6 +106,8 @@ REQUEST = st.one_of(
     request(b"ZADD", ZSET, b"NX", FEW, FEW),
     request(b"ZPOPMIN", ZSET),
     request(b"ZPOPMIN", ZSET, FEW),
+    request(b"ZPOPMAX", ZSET),
+    request(b"ZPOPMAX", ZSET, FEW),
     request(
         st.sampled_from([b"PEXPIRE"]), st.sampled_from([b"l", b"h", b"s", b"z"]), st.sampled_from([b"1", b"5", b"3000"])
     ),

@@ -40,7 +40,7 @@ SINTERCARD 2 set other
 
 ZCARD zset | ZSCORE zset a | ZMSCORE zset a b | ZRANK zset a | ZREVRANK zset a | ZCOUNT zset 1 2 | ZRANGE zset 0 -1
 ZREVRANGE zset 0 -1 | ZRANGEBYSCORE zset 1 2 | ZREVRANGEBYSCORE zset 2 1 | ZADD zset 4 d | ZINCRBY zset 1 a
-ZREM zset a | ZPOPMIN zset | ZRANDMEMBER large-zset 2 | ZSCAN zset 0 | ZUNION 2 zset ranks
+ZREM zset a | ZPOPMIN zset | ZPOPMAX zset 2 | ZRANDMEMBER large-zset 2 | ZSCAN zset 0 | ZUNION 2 zset ranks
 ZREMRANGEBYSCORE zset 1 2 | ZREMRANGEBYRANK zset 0 0
 ZINTER 2 zset ranks | ZDIFF 2 zset ranks | GEOADD places 14 38 Cefalu | GEOPOS places Palermo
 GEODIST places Palermo Catania | GEOSEARCH places FROMLONLAT 15 37 BYRADIUS 200 km ASC

@@ -38,6 +38,7 @@ from shardkv.values.packs import Collection, IntSet, Pack
 from shardkv.values.sets import SetValue
 from shardkv.values.stream_groups import Group
 from shardkv.values.stream_listpacks import read_node
+from shardkv.values.stream_nodes import Buffer
 from shardkv.values.streams import StreamValue
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
@@ -85,6 +86,8 @@ def anatomy(value: Any) -> Any:
     """A value's internal state, field by field."""
     if type(value) in PLAIN or isinstance(value, bytes | int):
         return type(value), value
+    if isinstance(value, Buffer):
+        return Buffer, bytes(value)
     if isinstance(value, Pack | IntSet):
         return value.kind, bytes(value)
     if isinstance(value, dict | Elements):
@@ -178,7 +181,7 @@ def test_each_key_is_written_with_its_own_idle_time_or_frequency(policy: str, de
     keys = [b"{a}%d" % number for number in range(len(waits))]
     for key, wait in zip(keys, waits, strict=True):
         kv.pipeline(*[("INCR", key)] * (1 + wait % 5))
-        kv.advance(wait)
+        kv.wait(wait)
     numbers = [kv("OBJECT", "FREQ" if policy == "lfu" else "IDLETIME", key) for key in keys]
     written = b"".join(Snapshot([kv.db], kv.engine.config, kv.engine.time.now))
     for key, number in zip(keys, numbers, strict=True):

@@ -28,6 +28,8 @@ RECEIVE: Final = 32768
 RECEIVE_LARGE: Final = 1024 * 1024
 #: Bytes per read while more than that is missing. Such a value needs new pages, which can take milliseconds per MB.
 RECEIVE_HUGE: Final = 128 * 1024
+#: The fast path parses an incomplete request again after each read. If a read adds less to a long one, it gives up.
+PROGRESS_LEAST: Final = 1024
 #: Requests of one client that run before their replies are sent. A long pipeline starts with fewer, because the size of
 #: its replies is not known yet.
 BATCH: Final = 64
@@ -57,6 +59,7 @@ class Reader:
         data = self._read(connection)
         if not data:
             return
+        is_trickling = len(data) < PROGRESS_LEAST
         if connection.partial_request:
             data = connection.partial_request + data
             connection.partial_request = b""
@@ -70,8 +73,12 @@ class Reader:
             and (session.commands >= HANDSHAKE_COMMANDS or not self._sender.held.acks.holds)
         ):
             session.query_pending = 0
-            connection.partial_request = fast_path.feed(session, data, connection)
-            session.query_pending += len(connection.partial_request)
+            rest = fast_path.feed(session, data, connection)
+            if is_trickling and len(rest) > RECEIVE:
+                self.fall_back(connection, rest)
+                return
+            connection.partial_request = rest
+            session.query_pending += len(rest)
             if session.is_notable:
                 session.notable.add(session)
             self.answered(connection)
@@ -80,7 +87,7 @@ class Reader:
 
     def _read(self, connection: Connection) -> bytes:
         """The client's next bytes, if any. Handles the end of its input."""
-        size = RECEIVE
+        size = RECEIVE if len(connection.partial_request) < RECEIVE else RECEIVE_HUGE
         if connection.prefetched:
             data, connection.prefetched = connection.prefetched, b""
             size = len(data)

@@ -381,6 +381,7 @@ cdef class Rounds(ClientTable):
             field_get(client.parser, SETTLED) == Py_True
             and not Py_SIZE(field_get(client.connection, UNSENT))
             and not PyBytes_GET_SIZE(field_get(client.connection, PREFETCHED))
+            and PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST)) <= KEPT_MOST  # ROOM holds no more
         )
 
     cdef inline size_t copy_partial(self, int fd, char *room) noexcept:

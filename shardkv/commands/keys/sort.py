@@ -6,7 +6,8 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from operator import itemgetter
+from itertools import pairwise, starmap
+from operator import eq, itemgetter
 from typing import Any, Final, TypeAlias
 
 from ...declaration.flags import READ, AtIndex, Flags, KeySpec, KeyUse, Range, Unknown
@@ -199,7 +200,12 @@ def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[byte
             keys = _weights(texts)
         except NotAFloat:
             raise ReplyError("ERR One or more scores can't be converted into double") from None
-        ranked = sorted(zip(keys, elements, strict=True), reverse=options.descending)
+        # Sorting twice by a plain key is several times faster than sorting pairs.
+        places = sorted(range(len(keys)), key=keys.__getitem__)
+        if any(starmap(eq, pairwise(map(keys.__getitem__, places)))):
+            places.sort(key=elements.__getitem__)
+            places.sort(key=keys.__getitem__)
+        return list(map(elements.__getitem__, reversed(places) if options.descending else places))
     return [element for _, element in ranked]
 
 

@@ -308,7 +308,8 @@ def _remove(ctx: Context, words: list[bytes], kind: str) -> int:
     start, end = bounds.span(held)
     if start >= end:
         return 0
-    gone = len(held.cut(start, end))
+    held.discard_ranks(start, end)
+    gone = end - start
     removed(ctx, words[1], held, ctx.command.name, gone)
     return gone
 

@@ -12,7 +12,7 @@ This file has the request loop. The fast path's other jobs are included from ``c
 
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from cpython.exc cimport PyErr_Clear, PyErr_ExceptionMatches
-from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
 from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_INCREF
 from libc.string cimport memcmp, memcpy
@@ -25,6 +25,7 @@ from .borrowed cimport (
     PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
     Py_True, Py_XDECREF, field_add, field_get, field_int, field_offset, field_set,
 )
+from .doubles cimport add_reply_double
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .replication cimport FastPathReplication
@@ -50,7 +51,7 @@ from ...pubsub.channels import Channels
 from ...pubsub.tracking import KEY_BYTES, TWO_READERS, InvalidationTable, Tracking
 from ...replication.stream import GETACK
 from ...resp.encoder import encode, respond
-from ...resp.replies import NO_REPLY, OK, Encoded
+from ...resp.replies import NO_REPLY, OK, Encoded, Named, Pairs, SetReply
 from ...scripting.failure import ScriptError
 from ...values.corruption import DamagedValue
 from ...values.packs import LONGEST_MAX, ROWS_MAX
@@ -79,7 +80,11 @@ cdef extern from *:
 
 cdef enum:
     WINDOW = 32  #: requests whose keys are fetched together
-    WORDS = 4096  #: words of a window
+    WORDS = 1 << 16  #: words of a window; the pages that no request has reached take no memory
+    UNTIMED_WORDS = 4096  #: a request with more words is timed for the slow log
+    BLOCK = 512 * 1024  #: bytes of each piece in which a very large reply moves to its session
+    BLOCKS_FROM = 4 * 1024 * 1024
+    LONG_KEPT_MOST = 512 * 1024  #: bytes of an incomplete request with many arguments that waits for the next read
     NEVER = 1 << 30  #: more words than any request has
     LARGE_STRING = 64 * 1024
     PIECES_MOST = 96  #: pieces in ``session.out`` from which Python runs the rest of a pipeline of large replies
@@ -102,6 +107,20 @@ cdef inline bint has_much_output(FastPath fast_path, Turn *turn) noexcept:
     if turn.spilled and PyList_GET_SIZE(field_get(turn.session, SESSION.out)) > PIECES_MOST:
         return True
     return fast_path.size - turn.first > OUTPUT_MOST
+
+
+cdef bint may_keep(FastPath fast_path, const char *start, Py_ssize_t size) except -1:
+    """Whether an incomplete request waits for its rest, and is then parsed again here.
+
+    Python's parser collects long strings more cheaply, but not a thousand arguments or more. It also measures requests
+    for COMMANDLOG, and for the limits on input, which are at least a megabyte.
+    """
+    if size <= KEPT_MOST:
+        return True
+    if size > LONG_KEPT_MOST or not start[1:5].isdigit():
+        return False
+    config = fast_path.engine.config
+    return not (config.maxmemory_clients or 0 <= config.commandlog_request_larger_than < 2 * LONG_KEPT_MOST)
 
 
 cdef inline int run_handler(FastPath fast_path, CommandEntry known, Request *request) except -1:
@@ -141,6 +160,7 @@ cdef const char *STAMPS_PAUSED = PyByteArray_AS_STRING(<PyObject *>READ_STAMPS_P
 include "core_parts/known.pxi"
 include "core_parts/counting.pxi"
 include "core_parts/handover.pxi"
+include "core_parts/encoding.pxi"
 include "core_parts/plain_commands.pxi"
 include "core_parts/permissions.pxi"
 include "core_parts/pipelines.pxi"
@@ -388,7 +408,7 @@ cdef class FastPath(Keyspace):
                                 self.execute(turn, request)
                             else:
                                 self.queue_up(self, turn, request)
-                        elif turn.keeps and turn.cut_short and turn.end - request.start <= KEPT_MOST:
+                        elif turn.keeps and turn.cut_short and may_keep(self, request.start, turn.end - request.start):
                             turn.rest = request.start  # it waits for the rest of the request
                         else:
                             self.partial = turn.cut_short
@@ -518,8 +538,9 @@ cdef class FastPath(Keyspace):
             known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
         ):
             return perform(self, turn, words_of(self, request))
-        if take_timed(self, turn, request) if self.timed else self.take(request):
-            return self.record_call(turn, request, before)
+        if take_timed(self, turn, request) if self.timed or request.count > UNTIMED_WORDS else self.take(request):
+            self.record_call(turn, request, before)
+            return end_long_call(self, turn) if self.stale or self.size > BLOCKS_FROM else 0
         if is_elsewhere(self, known, request) and self.forward(self, turn, request):
             return 0
         if self.gated & NOT_A_READ or self.slot_counts is not None or (self.routing and has_locks(self)):
@@ -628,7 +649,7 @@ cdef class FastPath(Keyspace):
         return fall_back(self, turn, start)
 
     cdef int respond(self, object reply) except -1:
-        return write_reply(self, reply)
+        return write_reply(self, reply, 0)
 
     # ---- without a socket
 

@@ -1,7 +1,9 @@
 """Doubles in requests and replies, for the common cases of ``parse_float`` and ``format_double``."""
 
-from libc.math cimport isfinite
-from libc.string cimport memchr, memcpy, memmove
+from cpython.conversion cimport PyOS_double_to_string
+from cpython.mem cimport PyMem_Free
+from libc.math cimport fabs, isfinite
+from libc.string cimport memchr, memcpy, memmove, strlen
 
 from ...resp.numbers import format_double
 from ...values.pack_format cimport SCORE_MAX, parse_decimal, parse_score, shortest_decimal
@@ -30,8 +32,15 @@ cdef char *in_redis_notation(char *text, char *end) noexcept:
 
 cdef char *write_double(char *text, double number) except NULL:
     """``format_double``, in at most SCORE_MAX bytes. Returns their end."""
+    cdef char *shown
     cdef char *end = shortest_decimal(text, number)
     if end != NULL:
+        return in_redis_notation(text, end)
+    if 1e-3 <= fabs(number) < 1e15:  # ``repr`` has no exponent here
+        shown = PyOS_double_to_string(number, c"r", 0, 0, NULL)
+        end = text + strlen(shown)
+        memcpy(text, shown, end - text)
+        PyMem_Free(shown)
         return in_redis_notation(text, end)
     cdef bytes written = format_double(number)
     memcpy(text, <char *>written, len(written))

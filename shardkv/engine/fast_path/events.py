@@ -37,6 +37,7 @@ _COMMANDS: Final = {
     "xtrim": "xtrim",
     "zadd": "zadd geoadd",
     "zincr": "zincrby",
+    "zpopmax": "zpopmax",
     "zpopmin": "zpopmin",
     "zrem": "zrem",
     "zremrangebyrank": "zremrangebyrank",

@@ -12,10 +12,11 @@ from ...values.pack_kernels cimport Small
 from .borrowed cimport Py_None, Py_XDECREF, field_get, field_offset
 from .core cimport FastPath
 from .elements cimport (
-    MANY, Held, Spelled, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, edited, encode,
+    Held, Spelled, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, edited, encode,
     find_key, hold, hold_to_edit, insert_words, is_large, remove_keys,
 )
 from .keyspace cimport hit, miss, used
+from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, word
 
@@ -113,11 +114,12 @@ cdef int add_reply_hash(FastPath fast_path, Request *request, bint keys, bint va
     cdef bint is_map = keys and values and fast_path.resp3
     if request.value == NULL:
         return miss(fast_path) and add_reply_number(fast_path, c"%" if is_map else c"*", 0)
-    if not open_hash(fast_path, request, &held) or count_of(&held) > MANY:
+    if not open_hash(fast_path, request, &held):
         return FALLBACK
+    cdef double started = begin_call(fast_path, count_of(&held))
     add_reply_number(fast_path, c"%" if is_map else c"*", count_of(&held) * (keys + values - is_map))
     add_reply_rows(fast_path, &held, keys, values)
-    return hit(fast_path, request)
+    return hit(fast_path, request) and end_call(fast_path, request, started)
 
 
 cdef int hgetall(FastPath fast_path, Request *request) except -1:

@@ -14,6 +14,7 @@ from .elements cimport (
     record_changes, spell,
 )
 from .keyspace cimport hit, miss, used
+from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word
 
@@ -295,11 +296,10 @@ cdef int lrange(FastPath fast_path, Request *request) except -1:
     if not hold(request, AS_LIST, &held):
         return FALLBACK
     clamp_range(count_of(&held), &start, &end)
-    if end - start > MANY:
-        return FALLBACK
+    cdef double started = begin_call(fast_path, end - start)
     add_reply_number(fast_path, c"*", end - start)
     add_reply_range(fast_path, &held, start, end)
-    return hit(fast_path, request)
+    return hit(fast_path, request) and end_call(fast_path, request, started)
 
 
 cdef int lindex(FastPath fast_path, Request *request) except -1:

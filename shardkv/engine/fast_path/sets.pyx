@@ -8,10 +8,11 @@ from ...values.pack_format cimport AS_INTSET, AS_SET, add_number, is_integer, pa
 from .borrowed cimport Py_XDECREF
 from .core cimport FastPath
 from .elements cimport (
-    MANY, Held, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, delete_key, edited, find_key,
+    Held, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, delete_key, edited, find_key,
     hold, hold_to_edit, insert_words, is_large, random_key, record_changes, remove_keys,
 )
 from .keyspace cimport hit, miss, used
+from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, word
 
@@ -50,11 +51,12 @@ cdef int smembers(FastPath fast_path, Request *request) except -1:
     cdef Held held
     if request.value == NULL:
         return miss(fast_path) and add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", 0)
-    if not hold(request, AS_SET, &held) or count_of(&held) > MANY:
+    if not hold(request, AS_SET, &held):
         return FALLBACK
+    cdef double started = begin_call(fast_path, count_of(&held))
     add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", count_of(&held))
     add_reply_rows(fast_path, &held, True, False)
-    return hit(fast_path, request)
+    return hit(fast_path, request) and end_call(fast_path, request, started)
 
 
 cdef int srandmember(FastPath fast_path, Request *request) except -1:

@@ -38,7 +38,7 @@ cdef int add_reply_entries(
     member is in an array with its score."""
     cdef PyObject *order = order_of(held) if is_large(held) else NULL
     cdef uint8_t *row = NULL
-    cdef int block = 0, place = 0
+    cdef int block = 0, place = 0, ahead = -8 if backwards else 8
     if order == NULL:
         row = seek_element(held.small.start, 2 * (end if backwards else start))
     elif start < end:
@@ -61,6 +61,8 @@ cdef int add_reply_entries(
         elif place == (<Order>order).blocks[block].count:
             block += 1
             place = 0
+        if 0 <= place + ahead < (<Order>order).blocks[block].count:
+            prefetch_line((<Order>order).blocks[block].member[place + ahead])
         add_reply_text(fast_path, key_of((<Order>order).blocks[block].member[place]))
         if scored:
             add_reply_double(fast_path, (<Order>order).blocks[block].score[place])
@@ -116,6 +118,9 @@ cdef int remove_ranks(Held *held, Py_ssize_t start, Py_ssize_t end) except -1:
         replace_elements(&held.small, seek_element(held.small.start, 2 * start), 2 * (end - start), NULL, 0)
         return 0
     cdef Order order = <Order>order_of(held)
+    if end - start > ROOM:
+        order.discard_ranks(<object>held.data, start, end)
+        return 0
     for _ in range(end - start):
         place = order.place_of(start, &block)
         (<CompactBuckets>held.data).discard(key_of(order.blocks[block].member[place]))

@@ -10,7 +10,7 @@ from ...values import random_picks
 from ...values.compact_buckets cimport AS_FLOAT, CompactBuckets, Element, Text, float_of, key_of
 from ...values.geohash import LATITUDES, LONGITUDES
 from ...values.geohash import score_of as hash_of
-from ...values.order cimport Order
+from ...values.order cimport ROOM, Order
 from ...values.pack_format cimport *
 from ...values.zsets import ZSetValue
 from .borrowed cimport field_get, field_offset
@@ -21,15 +21,19 @@ from .elements cimport (
     hold_to_edit, is_large, record_changes,
 )
 from .keyspace cimport hit, miss, used
+from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply, add_reply_integer, add_reply_nil, add_reply_number, digits
 from .requests cimport Request, Word, integer, is_word, word
+
+cdef extern from *:
+    void prefetch_line "__builtin_prefetch"(const void *) noexcept
 
 cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order", b"Pack | Order")
 cdef long SPARSE = random_picks.SPARSE
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
 
 cdef enum:
-    ADDED_MAX = 256  #: members of one ZADD
+    SCORES_KEPT = 256  #: a ZADD with more scores parses them again after it has checked them all
 
 cdef struct Member:  #: the result of a search
     Word *name
@@ -51,11 +55,10 @@ cdef int add_reply_places(
     """Reply with a rank range, and count the keyspace hit or miss."""
     if request.value == NULL:
         return miss(fast_path) and add_reply(fast_path, b"*0\r\n", 4)
-    if end - start > MANY:
-        return FALLBACK
+    cdef double started = begin_call(fast_path, end - start)
     add_reply_number(fast_path, c"*", (end - start) * (2 if scored and not fast_path.resp3 else 1))
     add_reply_entries(fast_path, held, start, end, backwards, scored, scored and fast_path.resp3)
-    return hit(fast_path, request)
+    return hit(fast_path, request) and end_call(fast_path, request, started)
 
 
 # ---- reading
@@ -333,25 +336,27 @@ cdef int zadd(FastPath fast_path, Request *request) except -1:
     """Without INCR."""
     cdef Held held
     cdef Given given
-    cdef double[ADDED_MAX] scores
+    cdef double[SCORES_KEPT] scores
     cdef int i, at = 2, options = 0, added = 0, changed = 0
     while at < request.count - 2 and option_of(&request.word[at]):
         options |= option_of(&request.word[at])
         at += 1
     cdef int count = (request.count - at) // 2
-    if (request.count - at) & 1 or count > ADDED_MAX:
+    if (request.count - at) & 1:
         return FALLBACK
     if (options & NX and options & (XX | GT | LT)) or (options & GT and options & LT):
         return FALLBACK
     for i in range(count):
-        if not parse_double(&request.word[at + 2 * i], &scores[i]):
+        if not parse_double(&request.word[at + 2 * i], &scores[i % SCORES_KEPT]):
             return FALLBACK
     if options & XX and request.value == NULL:
         return add_reply_integer(fast_path, 0)
     if not make_room(fast_path, request, &held, &request.word[at + 1], count):
         return FALLBACK
     for i in range(count):
-        given = give(&held, &request.word[at + 2 * i + 1], scores[i], options)
+        if count > SCORES_KEPT:
+            parse_double(&request.word[at + 2 * i], &scores[i % SCORES_KEPT])
+        given = give(&held, &request.word[at + 2 * i + 1], scores[i % SCORES_KEPT], options)
         added += given == NEW
         changed += given != SAME
     record_changes(fast_path, request, &held, changed)
@@ -413,12 +418,12 @@ cdef int zrem(FastPath fast_path, Request *request) except -1:
 
 
 cdef int remove_range(FastPath fast_path, Request *request, Held *held, Py_ssize_t start, Py_ssize_t end) except -1:
-    if end - start > MANY:
-        return FALLBACK
+    cdef double started = begin_call(fast_path, end - start)
     if request.value != NULL:
         remove_ranks(held, start, end)
         record_changes(fast_path, request, held, end - start)
-    return add_reply_integer(fast_path, end - start)
+    add_reply_integer(fast_path, end - start)
+    return end_call(fast_path, request, started)
 
 
 cdef int zremrangebyscore(FastPath fast_path, Request *request) except -1:
@@ -437,19 +442,32 @@ cdef int zremrangebyrank(FastPath fast_path, Request *request) except -1:
     )
 
 
-cdef int zpopmin(FastPath fast_path, Request *request) except -1:
+cdef int pop(FastPath fast_path, Request *request, bint highest) except -1:
     cdef Held held
-    if request.count != 2:
+    cdef long long count = 1
+    if request.count > 3 or (request.count == 3 and not (integer(&request.word[2], &count) and count > 0)):
         return FALLBACK
     if request.value == NULL:
         return add_reply(fast_path, b"*0\r\n", 4)
     if not hold_to_edit(request, AS_ZSET, &held):
         return FALLBACK
-    add_reply_number(fast_path, c"*", 2)
-    add_reply_entries(fast_path, &held, 0, 1, False, True, False)
-    remove_ranks(&held, 0, 1)
-    record_changes(fast_path, request, &held, 1)
-    return DONE
+    count = min(count, count_of(&held))
+    cdef double started = begin_call(fast_path, count)
+    cdef Py_ssize_t start = count_of(&held) - count if highest else 0
+    cdef bint paired = fast_path.resp3 and request.count == 3
+    add_reply_number(fast_path, c"*", count if paired else 2 * count)
+    add_reply_entries(fast_path, &held, start, start + count, highest, True, paired)
+    remove_ranks(&held, start, start + count)
+    record_changes(fast_path, request, &held, count)
+    return end_call(fast_path, request, started)
+
+
+cdef int zpopmin(FastPath fast_path, Request *request) except -1:
+    return pop(fast_path, request, False)
+
+
+cdef int zpopmax(FastPath fast_path, Request *request) except -1:
+    return pop(fast_path, request, True)
 
 
 cdef int zrandmember(FastPath fast_path, Request *request) except -1:
@@ -491,4 +509,5 @@ def install(FastPath fast_path):
     fast_path.add_entry_handler("zremrangebyscore", zremrangebyscore)
     fast_path.add_entry_handler("zremrangebyrank", zremrangebyrank)
     fast_path.add_entry_handler("zpopmin", zpopmin)
+    fast_path.add_entry_handler("zpopmax", zpopmax)
     fast_path.add_entry_handler("zrandmember", zrandmember)

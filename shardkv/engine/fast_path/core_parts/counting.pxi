@@ -97,7 +97,7 @@ cdef inline long long stream_end(FastPath fast_path) except -1:
 
 
 cdef int take_timed(FastPath fast_path, Turn *turn, Request *request) except -1:
-    """``FastPath.take`` for a slow log with a low threshold, and for the statistics by slot."""
+    """``FastPath.take`` for a slow log with a low threshold, for many arguments, and for the statistics by slot."""
     cdef CommandEntry known = <CommandEntry>request.known
     cdef size_t before = fast_path.size
     if fast_path.slot_counts is not None and request.key == NULL and not known.keyless:
@@ -107,6 +107,7 @@ cdef int take_timed(FastPath fast_path, Turn *turn, Request *request) except -1:
     if not fast_path.take(request):
         return FALLBACK
     cdef double seconds = read_clock(fast_path) - started
+    fast_path.stale |= seconds >= EXACT
     if seconds >= fast_path.slow:
         fast_path.observer.took(<object>turn.session, known.command, words_of(fast_path, request), seconds)
     if fast_path.slot_counts is not None and request.key != NULL:

@@ -1,7 +1,7 @@
 # Applies the stream of a primary, or an AOF; part of core.pyx.
 
 cdef enum:
-    FITTING_WORDS = WORDS >> 1  #: a request of this size always finds room in a window
+    FITTING_WORDS = 2048  #: a request of this size always finds room in a window
 
 cdef enum Shape:
     WHOLE, INCOMPLETE, UNUSUAL

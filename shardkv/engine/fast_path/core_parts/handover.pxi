@@ -39,11 +39,42 @@ cdef inline int note_write(FastPath fast_path, PyObject *session) except -1:
 cdef int spill(FastPath fast_path, Turn *turn) except -1:
     """Move a client's replies to its session, where later ones will follow."""
     turn.spilled = True
-    if fast_path.size > turn.first:
+    if fast_path.size > turn.first + BLOCKS_FROM:
+        spill_blocks(fast_path, turn)
+    elif fast_path.size > turn.first:
         (<list>field_get(turn.session, SESSION.out)).append(
             PyBytes_FromStringAndSize(fast_path.out + turn.first, fast_path.size - turn.first)
         )
         fast_path.size = turn.first
+    return 0
+
+
+cdef int spill_blocks(FastPath fast_path, Turn *turn) except -1:
+    """Move very large replies in pieces, the last first. The buffer shrinks meanwhile, so they are never held twice."""
+    cdef list blocks = []
+    cdef size_t start
+    cdef char *smaller
+    while fast_path.size > turn.first:
+        start = fast_path.size - min(<size_t>BLOCK, fast_path.size - turn.first)
+        blocks.append(PyBytes_FromStringAndSize(fast_path.out + start, fast_path.size - start))
+        fast_path.size = start
+        smaller = <char *>PyMem_Realloc(fast_path.out, start + BLOCK)
+        if smaller != NULL:
+            fast_path.out, fast_path.capacity = smaller, start + BLOCK
+    (<list>field_get(turn.session, SESSION.out)).extend(reversed(blocks))
+    return 0
+
+
+cdef int end_long_call(FastPath fast_path, Turn *turn) except -1:
+    """After a handler that may have taken long (``long_calls.pxd``), move a very large reply and advance the time."""
+    if fast_path.size > turn.first + BLOCKS_FROM:
+        spill(fast_path, turn)
+    if read_clock(fast_path) - fast_path.began >= EXACT:
+        hand_over(fast_path, turn)
+        close_run(fast_path)
+        fast_path.called_python = True
+        fast_path.engine.time.catch_up()
+        restart_clocks(fast_path)
     return 0
 
 

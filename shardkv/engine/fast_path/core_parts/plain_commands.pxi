@@ -1,4 +1,4 @@
-# Functions that call Python commands and encode their replies; part of core.pyx.
+# Functions that call Python commands; part of core.pyx.
 
 cdef list words_of(FastPath fast_path, Request *request):
     cdef list words = []
@@ -163,8 +163,10 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
             respond(out, reply, fast_path.resp3)
             before = sum(map(len, out[first_reply:]))
         else:
-            write_reply(fast_path, reply)
+            write_reply(fast_path, reply, 0)
             before = fast_path.size - before
+            if before > BLOCKS_FROM:
+                spill(fast_path, turn)
         if before >= fast_path.large_reply:
             fast_path.observer.answered(<object>session, words, reply, before, fast_path.ended)
     if field_get(<PyObject *>fast_path.messages, MESSAGES.held) != Py_None:
@@ -174,43 +176,3 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
         (<object>session).reply_skip -= 1
         (<object>session).refresh()
     return 0 if fast_path.calls else restart_clocks(fast_path)
-
-
-cdef int write_reply(FastPath fast_path, object reply) except -1:
-    """Encode a reply."""
-    cdef PyObject *item
-    cdef Py_ssize_t i, count
-    if type(reply) is bytes:
-        return add_reply_bulk(fast_path, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
-    if type(reply) is int:
-        return add_reply_integer(fast_path, reply)
-    if reply is None:
-        return add_reply_nil(fast_path)
-    if reply is OK:
-        return add_reply(fast_path, b"+OK\r\n", 5)
-    if type(reply) is ENCODED:
-        return add_reply(fast_path, PyBytes_AS_STRING(<PyObject *>reply), PyBytes_GET_SIZE(<PyObject *>reply))
-    if type(reply) is list:
-        count = PyList_GET_SIZE(<PyObject *>reply)
-        add_reply_number(fast_path, c"*", count)
-        for i in range(count):
-            item = PyList_GET_ITEM(<PyObject *>reply, i)
-            if PyBytes_CheckExact(item):
-                add_reply_bulk(fast_path, PyBytes_AS_STRING(item), PyBytes_GET_SIZE(item))
-            else:
-                write_reply(fast_path, <object>item)
-        return DONE
-    text = encode(reply, fast_path.resp3)
-    return add_reply(fast_path, PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
-
-
-cdef bint is_large(PyObject *reply) noexcept:
-    """Whether a reply contains a string that is too long to copy."""
-    cdef Py_ssize_t i
-    if isinstance(<object>reply, bytes):
-        return PyBytes_GET_SIZE(reply) > LARGE_STRING
-    if PyList_CheckExact(reply):
-        for i in range(PyList_GET_SIZE(reply)):
-            if PyBytes_CheckExact(PyList_GET_ITEM(reply, i)) and is_large(PyList_GET_ITEM(reply, i)):
-                return True
-    return False

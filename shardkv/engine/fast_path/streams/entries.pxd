@@ -45,7 +45,7 @@ cdef extern from "Python.h":
     PyObject *PyTuple_GET_ITEM(PyObject *, Py_ssize_t) noexcept
 
 cdef enum:
-    MANY = 4096  #: maximum entries per reply; larger ones are left to Python
+    MANY = 4096  #: entries whose IDs or places have room on the C stack
 
 cdef PyObject *STREAM  #: the class
 cdef Py_ssize_t NODES, GROUPS, PRODUCERS, HELD, TOP, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED, RADIX  #: its fields

@@ -286,7 +286,7 @@ cdef long add_reply_forwards(
     """Write up to ``most`` entries from ``start`` to ``end``, without a header.
 
     Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
-    is NULL.
+    is NULL, and must have room for ``most``.
     """
     cdef PyObject *nodes = field_get(held, NODES)
     cdef PyObject *node
@@ -311,8 +311,6 @@ cdef long add_reply_forwards(
                 continue
             if below(end, entry.id):
                 return count
-            if count == MANY:
-                return -1
             add_reply_entry(fast_path, field_get(node, NODE.fields), &entry, as_claim)
             if found != NULL:
                 found[count] = entry.id
@@ -354,8 +352,6 @@ cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id e
                 continue
             if below(entry.id, start):
                 return count
-            if count == MANY:
-                return -1
             add_reply_entry(fast_path, field_get(node, NODE.fields), &entry, False)
             count += 1
             if count == most:

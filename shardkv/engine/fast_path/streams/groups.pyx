@@ -1,7 +1,9 @@
 """Handlers for consumer groups. This file has the deliveries; the others are included from ``group_parts``."""
 
+from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.object cimport PyObject, PyTypeObject
 from libc.limits cimport INT_MAX
+from libc.string cimport memcpy
 
 from sortedcontainers import SortedList
 
@@ -13,6 +15,7 @@ from ..borrowed cimport (
 )
 from ..core cimport FastPath
 from ..keyspace cimport hit, used
+from ..long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
 from ..requests cimport Request, Word, integer, is_word
 from .entries cimport (
@@ -80,11 +83,15 @@ cdef int xreadgroup(FastPath fast_path, Request *request) except -1:
     """XREADGROUP of one stream for an existing consumer, unless it has to block or may have entries to claim."""
     cdef Request other = request[0]
     cdef Reading reading
+    cdef double started
     if fast_path.inspected or not fast_path.now or not parse_reading(request, &reading) or reading.group == NULL:
         return FALLBACK
     other.key = NULL
     try:
-        return read_group(fast_path, &other, &reading) if seek_stream(fast_path, &other, reading.key) else FALLBACK
+        if not seek_stream(fast_path, &other, reading.key):
+            return FALLBACK
+        started = begin_call(fast_path, field_int(other.value, LENGTH) if reading.most < 0 else reading.most)
+        return read_group(fast_path, &other, &reading) and end_call(fast_path, request, started)
     finally:
         Py_XDECREF(other.key)
 
@@ -93,10 +100,8 @@ cdef int read_group(FastPath fast_path, Request *request, Reading *reading) exce
     cdef PyObject *held = request.value
     cdef PyObject *group = group_of(held, reading.group)
     cdef PyObject *consumer = NULL if group == NULL else consumer_of(group, reading.consumer)
-    cdef Id[MANY] ids
     cdef Id last, start
-    cdef size_t before = fast_path.size, begin
-    cdef long count
+    cdef size_t before = fast_path.size
     if consumer == NULL:
         return FALLBACK
     read_top(held, &last)
@@ -113,13 +118,9 @@ cdef int read_group(FastPath fast_path, Request *request, Reading *reading) exce
         return FALLBACK
     elif below(start, last):
         add_reply_stream(fast_path, reading.key)
-        begin = fast_path.size
-        count = add_reply_forwards(fast_path, held, next_id(start), last, reading.most, ids, reading.least_idle >= 0)
-        if count < 0:
+        if not add_reply_new(fast_path, request, reading, group, consumer, now, start, last):
             fast_path.size = before
             return FALLBACK
-        lead(fast_path, begin, c"*", count)
-        deliver(fast_path, request, reading, group, consumer, now, ids, count)
         fast_path.add_dirty(1)
     elif reading.waits:
         return FALLBACK
@@ -127,6 +128,38 @@ cdef int read_group(FastPath fast_path, Request *request, Reading *reading) exce
         add_reply_nothing(fast_path)
     field_set(consumer, CONSUMER.seen, now)
     return DONE if is_retry(request) else hit(fast_path, request)
+
+
+cdef int add_reply_new(
+    FastPath fast_path, Request *request, Reading *reading, PyObject *group, PyObject *consumer, object now, Id after, Id last
+) except -1:
+    """Deliver the entries after an ID. False, with only the output changed, if Python must handle it."""
+    cdef Id[MANY] few
+    cdef Id *ids = few
+    cdef Id *many = NULL
+    cdef size_t begin = fast_path.size
+    cdef long count = 0, capacity = MANY, wanted, written
+    try:
+        while True:
+            wanted = (capacity if reading.most < 0 else min(capacity, reading.most)) - count
+            written = add_reply_forwards(fast_path, request.value, next_id(after), last, wanted, ids + count, reading.least_idle >= 0)
+            if written < 0:
+                return False
+            count += written
+            if count < capacity or not below(ids[count - 1], last):
+                break
+            after, capacity = ids[count - 1], 2 * capacity
+            ids = <Id *>PyMem_Realloc(many, capacity * sizeof(Id))
+            if ids == NULL:
+                raise MemoryError
+            if many == NULL:
+                memcpy(ids, few, sizeof(few))
+            many = ids
+        lead(fast_path, begin, c"*", count)
+        deliver(fast_path, request, reading, group, consumer, now, ids, count)
+    finally:
+        PyMem_Free(many)
+    return True
 
 
 cdef int add_reply_history(

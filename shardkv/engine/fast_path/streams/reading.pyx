@@ -5,6 +5,7 @@ from cpython.object cimport PyObject
 from ..borrowed cimport Py_None, Py_XDECREF, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_int, type_of
 from ..core cimport FastPath
 from ..keyspace cimport miss, used
+from ..long_calls cimport begin_call, end_call
 from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from ..requests cimport Request, integer, is_word, word
 from .entries cimport (
@@ -41,6 +42,7 @@ cdef int add_reply_range(FastPath fast_path, Request *request, bint backwards) e
         return add_reply(fast_path, b"*0\r\n", 4) if miss(fast_path) else FALLBACK
     if type_of(request.value) != STREAM:
         return FALLBACK
+    cdef double started = begin_call(fast_path, field_int(request.value, LENGTH) if most < 0 else most)
     if backwards:
         count = add_reply_backwards(fast_path, request.value, start, end, most)
     else:
@@ -50,7 +52,8 @@ cdef int add_reply_range(FastPath fast_path, Request *request, bint backwards) e
         return FALLBACK
     fast_path.hits += 1
     used(fast_path, request)
-    return lead(fast_path, before, c"*", count)
+    lead(fast_path, before, c"*", count)
+    return end_call(fast_path, request, started)
 
 
 cdef int xrange(FastPath fast_path, Request *request) except -1:
@@ -109,11 +112,15 @@ cdef int xread(FastPath fast_path, Request *request) except -1:
     """XREAD of one stream, unless it has to block."""
     cdef Request other = request[0]
     cdef Reading reading
+    cdef double started
     if not parse_reading(request, &reading) or reading.group != NULL or reading.noack or reading.least_idle >= 0:
         return FALLBACK
     other.key = NULL
     try:
-        return read_stream(fast_path, &other, &reading) if fast_path.seek(&other, reading.key) else FALLBACK
+        if not fast_path.seek(&other, reading.key) or other.value == NULL or type_of(other.value) != STREAM:
+            return FALLBACK
+        started = begin_call(fast_path, field_int(other.value, LENGTH) if reading.most < 0 else reading.most)
+        return read_stream(fast_path, &other, &reading) and end_call(fast_path, request, started)
     finally:
         Py_XDECREF(other.key)
 
@@ -123,8 +130,6 @@ cdef int read_stream(FastPath fast_path, Request *request, Reading *reading) exc
     cdef size_t before = fast_path.size, begin
     cdef Id id, last
     cdef long count = 0
-    if held == NULL or type_of(held) != STREAM:
-        return FALLBACK
     if reading.id.size == 1 and reading.id.text[0] == c"$":
         read_id(field_get(held, LAST_ID), &id)
     elif not parse_id(reading.id, &id, 0):

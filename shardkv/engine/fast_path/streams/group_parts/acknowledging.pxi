@@ -38,15 +38,19 @@ cdef int xnack(FastPath fast_path, Request *request) except -1:
 cdef int xack(FastPath fast_path, Request *request) except -1:
     cdef PyObject *held = request.value
     cdef PyObject *group
-    cdef Id[MAX_IDS] ids
+    cdef Id id
     cdef long i, count = 0
-    if held == NULL or type_of(held) != STREAM or not parse_ids(request, 3, ids):
+    if held == NULL or type_of(held) != STREAM:
         return FALLBACK
+    for i in range(3, request.count):
+        if not parse_id(&request.word[i], &id, 0):
+            return FALLBACK
     group = group_of(held, &request.word[2])
     if group == NULL:
         return FALLBACK
-    for i in range(request.count - 3):
-        count += forget(group, ids[i])
+    for i in range(3, request.count):
+        parse_id(&request.word[i], &id, 0)
+        count += forget(group, id)
     fast_path.hits += 1
     return add_reply_integer(fast_path, note_changes(fast_path, request, count))
 
@@ -61,17 +65,18 @@ cdef inline long note_changes(FastPath fast_path, Request *request, long count) 
 
 cdef int xdel(FastPath fast_path, Request *request) except -1:
     cdef PyObject *held = request.value
-    cdef Id[MAX_IDS] ids
+    cdef Id id
     cdef Found found
     cdef long i, count = 0
-    if held == NULL or type_of(held) != STREAM or not parse_ids(request, 2, ids):
+    if held == NULL or type_of(held) != STREAM:
         return FALLBACK
-    for i in range(request.count - 2):
-        if look_up(held, ids[i], &found) == UNREADABLE:
+    for i in range(2, request.count):
+        if not parse_id(&request.word[i], &id, 0) or look_up(held, id, &found) == UNREADABLE:
             return FALLBACK
-    for i in range(request.count - 2):
-        if look_up(held, ids[i], &found) == PRESENT:
-            count += delete_found(held, ids[i], &found)
+    for i in range(2, request.count):
+        parse_id(&request.word[i], &id, 0)
+        if look_up(held, id, &found) == PRESENT:
+            count += delete_found(held, id, &found)
     return add_reply_integer(fast_path, note_changes(fast_path, request, count))
 
 
