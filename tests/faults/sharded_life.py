@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import itertools
+import logging
 import random
 import signal
 import sys
@@ -289,6 +290,7 @@ def main() -> None:
     given, faults = parser.parse_args(), []
     if reason := why_not():
         sys.exit(f"This run {reason}")
+    logging.getLogger("redis").setLevel(logging.CRITICAL)  # it reports every node that is down
     redis_tools.put_on_path()
     signal.signal(signal.SIGINT, signal.default_int_handler)  # children would inherit that a shell ignores it
     signal.signal(signal.SIGTERM, signal.default_int_handler)

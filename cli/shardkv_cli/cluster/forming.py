@@ -11,7 +11,7 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
+from ..client import Client, Closed, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure
 from ..render import Progress
 from .plan import ClusterPlan, Member, Step
@@ -169,8 +169,11 @@ async def until(
     deadline = trio.current_time() + wait
 
     async def look(member: Member) -> None:
-        async with connect(member.address, access) as client:
-            verdict = await judge(client)
+        try:
+            async with connect(member.address, access) as client:
+                verdict = await judge(client)
+        except Closed:  # asking changes nothing, so one lost connection is no reason to give up
+            verdict = "closes the connection (see its log)"
         if verdict is None:
             missing.pop(member, None)
         else:
