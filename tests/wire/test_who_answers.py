@@ -26,7 +26,6 @@ def started():
         cluster_node_timeout=NODE_TIMEOUT * 1000,
         cluster_busy_timeout=0,
         enable_debug_command="yes",
-        busy_reply_threshold=60_000,
     ) as cluster:
         yield cluster
 
