@@ -165,7 +165,7 @@ def _request_leadership(core: Core) -> None:
 def _become_leader(core: Core) -> None:
     lead = core.leadership
     assert core.view.me.owns_slots
-    lead.term, lead.claim, lead.acks, lead.ask_at, lead.changed_at = lead.claim, 0, {}, 0.0, core.now
+    lead.term, lead.claim, lead.acks, lead.ask_at, lead.waiting_since = lead.claim, 0, {}, 0.0, core.now
     core.log("notice", f"This node leads its shard as of epoch {lead.term}.")
 
 
@@ -185,16 +185,17 @@ def _maintain_set(core: Core) -> None:
         noted = InSync(*noted.ballot, wanted, (*noted.ballot, noted.number + 1))
         core.view = view.noting(view.me.shard_id, noted)
         lead.asked.update(dict.fromkeys(wanted))
-        lead.ask_at = lead.changed_at = core.now
+        lead.ask_at = lead.waiting_since = core.now
         lead.forced, lead.followed_term = False, 0
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
-    if _backed(core, noted.number) is not None:
-        lead.settled, lead.asked = noted.copies, {}
+    if is_backed := _backed(core, noted.number) is not None:
+        lead.settled, lead.asked, lead.waiting_since = noted.copies, {}, core.now
     if core.now >= lead.ask_at:
-        renewal = core.now + core.settings.node_timeout * RENEWAL
-        lead.ask_at = next_attempt(core, lead.changed_at) if lead.asked else renewal
+        lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
         _spread(core, noted, core.settings.node_timeout)
+    if not is_backed:  # The set is new, or nodes have joined and the majority has grown.
+        lead.ask_at = min(lead.ask_at, next_attempt(core, lead.waiting_since))
     lead.due = lead.ask_at
 
 
@@ -248,7 +249,7 @@ def _keep_enough(core: Core, noted: InSync, replicas: tuple[Copy, ...]) -> tuple
         return (*replicas, *kept)
     # The leader from which this node has its data does have all of them. A set with it lets this node serve reads.
     is_predecessor = all((lead.followed_term, copy.node) == noted.since[:2] for copy in kept)
-    has_waited = core.now >= lead.changed_at + GATHERING or all(node.flags & FAILING for node in others.values())
+    has_waited = core.now >= lead.waiting_since + GATHERING or all(node.flags & FAILING for node in others.values())
     return (*replicas, *kept) if is_predecessor and has_waited else None
 
 

@@ -22,8 +22,8 @@ class Leadership:
     """When this node became a primary with slots, or lost the right to lead. It is 0 on any other node."""
     term: int = 0
     """The epoch in which this node became the leader, or 0 if it does not lead."""
-    changed_at: float = 0.0
-    """When this node became the leader, or last proposed a set."""
+    waiting_since: float = 0.0
+    """When this node became the leader, last proposed a set, or last had a majority for it."""
     followed_term: int = 0
     """The term of the last leader whose writes this node got as a replica. It is 0 once this node has recorded a
     set."""
