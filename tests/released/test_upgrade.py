@@ -72,7 +72,8 @@ def write_all(servers: Iterable[Server]) -> None:
 def wrong_reads(servers: Iterable[Server]) -> list[object]:
     """The reads that do not find their key as a whole, once the key that lives for three seconds has expired."""
     wait_for(lambda: answered_by(servers, ("PTTL", "gone")) < 0, what="the key expires")
-    return [words for words, reply in READS if words[0] != "FCALL" and answered_by(servers, words) != reply]
+    replies = [(words, answered_by(servers, words)) for words, _ in READS if words[0] != "FCALL"]
+    return [read for read in replies if read not in READS]
 
 
 def upgrade(world: World, server: Server) -> None:
