@@ -124,6 +124,7 @@ class AofRewriter:
             self._log("warning", f"Can't rewrite append only file in background: {error.strerror or error}")
             self._unlock_if_off()
             raise
+        self._state.scheduled = False  # The fsync above may have asked for a rewrite, and this one will do.
         self._log("notice", f"Background append only file rewriting started by pid {child.pid}")
 
     def _begin_increment(self) -> None:
