@@ -62,7 +62,7 @@ cdef int fill(Order order, Ranked *entries, Py_ssize_t count) except -1:
     cdef Block *block = order.blocks[0]
     cdef Py_ssize_t at
     for at in range(count):
-        if block.count == ROOM - 1:  # as ``insert`` leaves it
+        if block.count == ROOM - 1 and at < count - 1:  # As with ``insert``, only the last block can be full.
             block = <Block *>allocate_block(&order.held, sizeof(Block))
             if block == NULL:
                 raise MemoryError

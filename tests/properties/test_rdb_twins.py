@@ -249,6 +249,15 @@ def test_a_file_is_loaded_the_same(
         assert (loaded(bytes(file), config, step), proven(bytes(file), config, step)) == found
 
 
+def test_a_sorted_set_takes_the_same_memory_however_full_its_last_block_is() -> None:
+    for count in range(130, 260):
+        members = [b"%d" % number for number in range(count)]
+        body = bytes(body_of(opcodes.ZSET_2, members, Random(count), descending=True))
+        found = restored(body, CONFIG)
+        with python_only():
+            assert restored(body, CONFIG) == found, count
+
+
 @given(st.sampled_from(ROW_TYPES), WORDS, FILLING, st.booleans(), st.booleans(), st.data())
 def test_a_large_collection_is_loaded_the_same(
     kind: int, words: list[bytes], more: int, descending: bool, roomy: bool, data: st.DataObject
