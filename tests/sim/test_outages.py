@@ -34,6 +34,11 @@ def test_two_hosts_serve_whatever_happens_to_the_third(seed, durability, count):
             assert not run(search.find_violation, case), f"python -m tests.sim.outages --replay '{case}'"
 
 
+@pytest.mark.parametrize(("fault", "event"), [("slow_down_disk", 0), ("stall_for_long", 2)])
+def test_a_delayed_replica_gives_up_a_manual_failover_that_its_primary_has_aborted(fault, event):
+    assert not run(search.find_violation, Case(1, "quorum", "failover", "n1", fault, event))
+
+
 def shrink_the_set_freely(patch):
     patch.setattr(leading, "_keep_enough", lambda core, noted, replicas: replicas)
 

@@ -20,7 +20,7 @@ from ..peers import Peer
 from ..quorum.durability import guarding_set, is_member
 from ..quorum.leading import take_over
 from ..quorum.selection import usable
-from ..slot_claims import bump_without_consensus
+from ..slot_claims import announce, bump_without_consensus
 from ..voters.changes import drop_lost_voters
 from .election import become_primary
 
@@ -99,6 +99,7 @@ def tend_manual(core: Core) -> None:
     if core.manual.pausing_for is not None and _has_lost_successor(core):
         core.log("warning", f"Manual failover aborted: replica {core.manual.pausing_for} does not answer.")
         reset_manual_failover(core)
+        announce(core)  # The replica gives up when it sees that the pause has ended.
     if core.manual.until is None:
         return
     if me.is_replica and core.manual.target is not None and core.data.offset >= core.manual.target:
@@ -169,8 +170,16 @@ def send_paused_offset(core: Core) -> None:
 
 
 def receive_paused(core: Core, header: Header) -> None:
-    """Record the primary's final offset, if the header has the PAUSED flag."""
-    if not header.mflags & PAUSED or core.manual.until is None:
+    """Record the primary's final offset if the header has the PAUSED flag, or give up if the primary has resumed its
+    writes (``_has_lost_successor``). After a late win, the other copies would be ahead and need a full sync."""
+    if core.manual.until is None:
+        return
+    if not header.mflags & PAUSED:
+        requested_at = core.manual.until - core.settings.manual_failover_timeout
+        may_have_resumed = guarding_set(core) is not None and core.now >= requested_at + core.settings.node_timeout
+        if may_have_resumed and core.manual.target is not None:
+            core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
+            reset_manual_failover(core)
         return
     core.manual.paused_until = min(core.manual.until, core.now + _STILL_PAUSED)
     if core.manual.target is None:
