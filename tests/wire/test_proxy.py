@@ -7,7 +7,7 @@ import socket
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 
 import pytest
@@ -525,10 +525,13 @@ def test_each_request_of_a_pipeline_gets_a_reply_when_a_node_is_full(
 ) -> None:
     full = cluster.primary_of(C)
     requests = [*filter(None, [first]), *((verb, key) for key in (C, "{c}2", A, B, C)), ("ECHO", "last")]
-    with Client(full.host, full.port) as inside:
+    with Client(full.host, full.port) as inside, ExitStack() as reserve:
         most = inside.must("CONFIG", "GET", "maxclients")[1]
         inside.must("CONFIG", "SET", "maxclients", 1)
         try:
+            with suppress(OSError):  # Use up the connections that the node keeps for other nodes.
+                while reserve.enter_context(Client(full.host, full.port))("CLIENT", "CAPA", "cluster") == "OK":
+                    pass
             for link in re.findall(rb"(?m)^id=(\d+) .* name=cluster-proxy ", inside.raw("CLIENT", "LIST")):
                 inside.must("CLIENT", "KILL", "ID", link)
             wait_for(lambda: isinstance(client("GET", C), Refusal))

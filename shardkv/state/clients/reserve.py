@@ -14,7 +14,7 @@ from ..session import Session
 TOO_MANY_CLIENTS: Final = "ERR max number of clients + cluster connections reached"
 INTRODUCTIONS: Final = frozenset(
     {"auth", "hello", "select", "replconf", "ping", "info", "role", "quit", "cluster|info"}
-    | {"client|capa", "client|setname", "client|setinfo", "client|id"}
+    | {"client|capa", "client|setname", "client|setinfo"}
 )
 
 
