@@ -82,6 +82,7 @@ LATER = {
     "cluster-proxy": "shardkv",
     "cluster-auth-secret-accepted": "shardkv",
     "cluster-auth-secret-file": "shardkv",
+    "cluster-busy-timeout": "shardkv",
     "cluster-seeds": "shardkv",
     "endpoint-port": "shardkv",
     "durability": "shardkv",

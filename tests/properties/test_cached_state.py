@@ -60,7 +60,7 @@ def transcript(seed: int, way: str) -> Iterator[object]:
     clients, stream = [kv, kv.other(), kv.other()], kv.propagated()
     clients[2].send("PSUBSCRIBE", "*")
     fast_path = make_fast_path(kv.engine, None, lambda: 0.0) if way == "fast_path" else None
-    kv.engine.readiness.require_checks(CheckReason.NO_QUORUM, way == "gates")  # without a cluster it refuses nothing
+    kv.engine.readiness.require_checks(CheckReason.LOCKED_SHARD, way == "gates")  # without locks it refuses nothing
     for number, request in history(seed):
         client, words = clients[number], [word.translate(_BLANKS).encode() for word in request.split()]
         if fast_path is None or fast_path.feed(client.session, wire.request(*words)):
