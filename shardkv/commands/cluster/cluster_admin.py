@@ -194,13 +194,14 @@ def _forget_voter(ctx: Context, node: str) -> Reply:
         )
 
     def attempt(ctx: Context) -> Reply:
-        view = port.machine.view
-        if node not in view.voter_list.ids:
-            reply = port.order(orders.ForgetNode(node)) if node in view.nodes else OK
-            if isinstance(reply, ReplyError) or port.persisted:
-                return reply
-        assert ctx.session.blocked is not None
-        ctx.session.blocked.again = ctx.now + _VOTE_POLL_MS
+        view, blocked = port.machine.view, ctx.session.blocked
+        assert blocked is not None
+        if node not in view.nodes:
+            return OK
+        if node in view.voter_list.ids:
+            blocked.again = ctx.now + _VOTE_POLL_MS
+        else:  # A change of the cluster may serve other clients, which must not happen inside a retry.
+            ctx.observers.waiting.requeue(ctx.session, list(blocked.words))
         return None
 
     late = ReplyError("ERR Can't forget a voter: the other voters have not agreed on its replacement. Try again")

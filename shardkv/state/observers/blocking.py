@@ -386,10 +386,14 @@ class BlockedClients:
         timeout = Timeout(blocked.command.name, blocked.words, self._time.stopwatch)
         if blocked.deadline is not None:
             timeout.until = self._time.stopwatch() + (blocked.deadline - self._time.now) / 1000
-        self.remove(session)
-        session.waiting.appendleft(list(timeout.left()))
-        self._world.wake(session)
+        self.requeue(session, list(timeout.left()))
         return True
+
+    def requeue(self, session: Session, words: list[bytes]) -> None:
+        """End a wait without a reply, and make these words the client's next request."""
+        self.remove(session)
+        session.waiting.appendleft(words)
+        self._world.wake(session)
 
     def cancel(self, session: Session, *, error: bool) -> bool:
         """CLIENT UNBLOCK: end a wait as by its timeout, or with an error. False if the session does not wait."""
