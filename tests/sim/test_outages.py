@@ -34,8 +34,8 @@ def test_two_hosts_serve_whatever_happens_to_the_third(seed, durability, count):
             assert not run(search.find_violation, case), f"python -m tests.sim.outages --replay '{case}'"
 
 
-@pytest.mark.parametrize(("fault", "event"), [("slow_down_disk", 0), ("stall_for_long", 2)])
-def test_a_delayed_replica_gives_up_a_manual_failover_that_its_primary_has_aborted(fault, event):
+@pytest.mark.parametrize(("fault", "event"), [("slow_down_disk", 0), ("stall_for_long", 0), ("stall_for_long", 2)])
+def test_writes_resume_when_the_replica_of_a_manual_failover_is_delayed(fault, event):
     assert not run(search.find_violation, Case(1, "quorum", "failover", "n1", fault, event))
 
 

@@ -175,15 +175,15 @@ def receive_paused(core: Core, header: Header) -> None:
     if core.manual.until is None:
         return
     if not header.mflags & PAUSED:
-        requested_at = core.manual.until - core.settings.manual_failover_timeout
-        may_have_resumed = guarding_set(core) is not None and core.now >= requested_at + core.settings.node_timeout
-        if may_have_resumed and core.manual.target is not None:
+        # Soon after the offset, a header without the flag may be an older one that came by the other link.
+        is_newer = core.now >= core.manual.target_at + core.settings.node_timeout / 2
+        if core.manual.target is not None and is_newer and guarding_set(core) is not None:
             core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
             reset_manual_failover(core)
         return
     core.manual.paused_until = min(core.manual.until, core.now + _STILL_PAUSED)
     if core.manual.target is None:
-        core.manual.target = header.offset
+        core.manual.target, core.manual.target_at = header.offset, core.now
         core.log("warning", f"Received replication offset for paused master manual failover: {header.offset}")
 
 

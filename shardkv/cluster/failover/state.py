@@ -79,6 +79,8 @@ class ManualFailover:
     insist_at: float = 0.0
     target: int | None = None
     """On the replica, the final offset that its paused primary has reported."""
+    target_at: float = 0.0
+    """When that offset arrived."""
     paused_until: float = -inf
     """On the replica, the time until which that primary is sure to accept no writes."""
     ordered: bool = False
