@@ -8,6 +8,7 @@ import secrets
 import signal
 import sys
 from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 from random import Random
@@ -111,7 +112,6 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
         return 1
     sigterm.exit_while_starting()  # a forked node has not been through the program's ``main``
     code = trio.run(node.serve)
-    sigterm.ignore()
     if node.fault is not None and log.path:
         raise StartFault(str(node.fault)) from node.fault
     return code
@@ -375,7 +375,9 @@ class Node:
         """Serve until a signal or SHUTDOWN; the exit code."""
         process.tune_collector()
         self.world.note_startup_memory()
-        with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP) as signals:
+        with ExitStack() as stack:
+            stack.callback(sigterm.ignore)
+            signals = stack.enter_context(trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT, signal.SIGHUP))
             sigterm.note_serving()
             self._write_pid_file()  # not sooner, because only a node that serves removes it again
             self.log("notice", "Server initialized")

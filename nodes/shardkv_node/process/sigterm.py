@@ -27,7 +27,8 @@ def note_serving() -> None:
 
 
 def ignore() -> None:
-    """Ignore SIGTERM also while the interpreter shuts down, which removes all handlers."""
+    """Ignore SIGTERM until the process ends. A handler will not do: trio closes the socket to which Python reports
+    handled signals, and the interpreter removes all handlers when it shuts down."""
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
 
 
