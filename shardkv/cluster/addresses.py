@@ -20,7 +20,7 @@ def learn_own_address(core: Core, local_ip: str) -> None:
     core.address_confirmed = True
     if core.settings.announce_ip or not local_ip or core.view.me.ip == local_ip:
         return
-    core.view = core.view.amend(core.view.myself, ip=local_ip)
+    core.set_view(core.view.amend(core.view.myself, ip=local_ip))
     core.log("warning", f"IP address for this node updated to {local_ip}")
 
 
@@ -37,15 +37,17 @@ def update_address(core: Core, peer: Peer, event: Received, header: Header) -> N
 def relocate(core: Core, peer: Peer, ip: str, port: int, tls_port: int, bus_port: int) -> None:
     """Record a known node's new address and reconnect to it."""
     old = core.view.nodes[peer.id]
-    core.view = core.view.amend(
-        peer.id, ip=ip, port=port or old.port, tls_port=tls_port, bus_port=bus_port, flags=old.flags & ~NOADDR
+    core.set_view(
+        core.view.amend(
+            peer.id, ip=ip, port=port or old.port, tls_port=tls_port, bus_port=bus_port, flags=old.flags & ~NOADDR
+        )
     )
     new = core.view.nodes[peer.id]
     if new is old:
         return
-    if peer.link is not None:
-        core.cut(peer.link)
-    peer.redial_at = core.now
+    if peer.links.outbound is not None:
+        core.cut(peer.links.outbound)
+    peer.links.allow_redial(core.now)
     core.schedule_check(peer, core.now)
     core.log("notice", f"Address updated for node {peer.id} ({new.human_nodename}), now {new.ip}:{new.port}")
     if core.view.me.primary == peer.id:

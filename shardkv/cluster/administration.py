@@ -82,7 +82,7 @@ def _meet(core: Core, order: MeetNode) -> Reply:
     if core.handshake_at(ip, order.bus_port) is None:
         node = Node(core.new_id(), ip=ip, port=order.port, bus_port=order.bus_port, flags=HANDSHAKE)
         core.admit([node])
-        core.peers[node.id].meet = True
+        core.peers[node.id].pings.start_meeting()
     return OK
 
 
@@ -121,16 +121,17 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     if me.is_replica:
         core.follow(None)
     # Its data will diverge from its former shard's, so it needs a new shard id.
-    core.view = core.view.amend(me.id, shard_id=core.new_id())
+    core.set_view(core.view.amend(me.id, shard_id=core.new_id()))
     core.losses.forget()
     core.remove_nodes(list(core.peers))
     lift_bans(core)
-    core.view = core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={})
-    core.view = core.view.but(voter_list=NO_LIST, holders={})
+    core.set_view(core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={}))
+    core.set_view(core.view.but(voter_list=NO_LIST, holders={}), is_reset=True)
     abandon_change(core)
     if order.hard:
         fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id(), config_epoch=0)
-        core.view = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, current_epoch=0, last_vote_epoch=0)
+        alone = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, current_epoch=0, last_vote_epoch=0)
+        core.set_view(alone, is_reset=True)
         core.log("notice", f"Node hard reset, now I'm {fresh.id}")
     return OK
 
@@ -158,20 +159,22 @@ def _collect(core: Core, ranges: tuple[tuple[int, int], ...], adding: bool) -> i
 
 def _add_slots(core: Core, order: AddSlots) -> Reply:
     slots = _collect(core, order.ranges, adding=True)
+    if core.view.me.is_replica:
+        raise ReplyError("ERR A replica cannot own slots. Assign them to a master.")
     view = core.view.assign(core.view.myself, slots)
-    core.view = view.but(importing={slot: node for slot, node in view.importing.items() if not slots >> slot & 1})
+    core.set_view(view.but(importing={slot: node for slot, node in view.importing.items() if not slots >> slot & 1}))
     return OK
 
 
 def _del_slots(core: Core, order: DelSlots) -> Reply:
-    core.view = core.view.unassign(_collect(core, order.ranges, adding=False))
+    core.set_view(core.view.unassign(_collect(core, order.ranges, adding=False)))
     return OK
 
 
 def _flush_slots(core: Core, order: FlushSlots) -> Reply:
     if not order.empty:
         raise ReplyError("ERR DB must be empty to perform CLUSTER FLUSHSLOTS.")
-    core.view = core.view.unassign(core.view.me.slots)
+    core.set_view(core.view.unassign(core.view.me.slots))
     return OK
 
 
@@ -182,7 +185,7 @@ def _set_slot_importing(core: Core, order: SetSlotImporting) -> Reply:
     source = known(core, order.source, f"ERR I don't know about node {order.source}")
     if source.is_replica:
         raise ReplyError("ERR Target node is not a master")
-    core.view = core.view.but(importing={**core.view.importing, order.slot: source.id})
+    core.set_view(core.view.but(importing={**core.view.importing, order.slot: source.id}))
     return OK
 
 
@@ -194,19 +197,21 @@ def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
     if target.is_replica:
         raise ReplyError("ERR Target node is not a master")
     # From now on the target may claim the slot, even if this node took it from that same target.
-    core.view = core.view.without_taken_mark(1 << order.slot).but(
-        migrating={**core.view.migrating, order.slot: target.id}
+    core.set_view(
+        core.view.without_taken_mark(1 << order.slot).but(migrating={**core.view.migrating, order.slot: target.id})
     )
     return OK
 
 
 def _set_slot_stable(core: Core, order: SetSlotStable) -> Reply:
     _primaries_only(core)
-    core.view = core.view.but(
-        migrating=_less(core.view.migrating, order.slot), importing=_less(core.view.importing, order.slot)
+    core.set_view(
+        core.view.but(
+            migrating=_less(core.view.migrating, order.slot), importing=_less(core.view.importing, order.slot)
+        )
     )
     for target in core.doubts.since:
-        core.view = core.view.withdraw_offer(target, core.view.doubted & 1 << order.slot)
+        core.set_view(core.view.withdraw_offer(target, core.view.doubted & 1 << order.slot))
     return OK
 
 
@@ -227,7 +232,7 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
     if owner.id == view.myself:
         _take_slot(core, view, slot)
         return OK
-    core.view = view.assign(owner.id, 1 << slot)
+    core.set_view(view.assign(owner.id, 1 << slot))
     if was_mine:
         _lost_last(core, owner.id)
         announce_soon(core)
@@ -240,9 +245,9 @@ def _take_slot(core: Core, view: ClusterView, slot: int) -> None:
     """Assign the slot to this node, which was importing it (a crash may have lost the importing state)."""
     others = [node for node in (view.holder(slot), view.importing.get(slot)) if node and node != view.myself]
     if not others:
-        core.view = view.assign(view.myself, 1 << slot)
+        core.set_view(view.assign(view.myself, 1 << slot))
         return
-    core.view = view
+    core.set_view(view)
     begin_taking(core, 1 << slot, others)
 
 
@@ -260,10 +265,10 @@ def _take_slots(core: Core, order: TakeSlots) -> Reply:
 
 def _offer_slots(core: Core, order: OfferSlots) -> Reply:
     if order.withdrawn:
-        core.view = core.view.withdraw_offer(order.target, order.slots)
+        core.set_view(core.view.withdraw_offer(order.target, order.slots))
     else:
         known(core, order.target, f"ERR Unknown node {order.target}")
-        core.view = core.view.without_taken_mark(order.slots).offer(order.target, order.slots)
+        core.set_view(core.view.without_taken_mark(order.slots).offer(order.target, order.slots))
     return OK
 
 
@@ -275,7 +280,7 @@ def _doubt_slots(core: Core, order: DoubtSlots) -> Reply:
 def _give_slots(core: Core, order: GiveSlots) -> Reply:
     mine = core.view.me.slots & order.slots
     if mine:
-        core.view = core.view.assign(order.target, mine)
+        core.set_view(core.view.assign(order.target, mine))
         hand_over(core, order.target, mine)
         _lost_last(core, order.target)
         announce(core)
@@ -309,7 +314,7 @@ def _set_config_epoch(core: Core, order: SetConfigEpoch) -> Reply:
     if core.view.me.config_epoch:
         raise ReplyError("ERR Node config epoch is already non-zero")
     view = core.view.but(current_epoch=max(core.view.current_epoch, order.epoch))
-    core.view = view.amend(view.myself, config_epoch=order.epoch)
+    core.set_view(view.amend(view.myself, config_epoch=order.epoch))
     core.log("warning", f"configEpoch set to {order.epoch} via CLUSTER SET-CONFIG-EPOCH")
     return OK
 

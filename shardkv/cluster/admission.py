@@ -45,6 +45,11 @@ def admit_link(core: Core, peer: Peer, event: LinkUp) -> bool:
     return True
 
 
+def forget_proof(peer: Peer) -> None:
+    """Stop demanding a proof for the peer's ID, because the link on which it gave one has broken."""
+    peer.proven_until = 0.0
+
+
 def admit_message(core: Core, event: Received) -> bool:
     """Whether a message may be processed. If not, its link is closed."""
     if core.view.voter_list.ids and event.message.header.voters is None:
@@ -60,8 +65,8 @@ def admit_message(core: Core, event: Received) -> bool:
         return True
     elif peer.proven_until == float("inf"):  # an impostor, or its password has changed: a new link will tell
         peer.proven_until = core.now + _TIME_TO_PROVE
-        if peer.link is not None:
-            core.cut(peer.link)
+        if peer.links.outbound is not None:
+            core.cut(peer.links.outbound)
     core.cut(event.link)
     return False
 

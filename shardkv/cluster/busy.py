@@ -56,7 +56,7 @@ def learn_chain(peer: Peer, announced: bytes | None) -> None:
 def receive_hint(core: Core, event: Hinted) -> None:
     """Count a hint if it continues its sender's chain, and the sender has not been busy for too long."""
     peer = core.peers.get(event.node)
-    if peer is None or core.now >= peer.data_received + core.settings.busy_timeout:
+    if peer is None or core.now >= peer.arrivals.last + core.settings.busy_timeout:
         return
     if peer.hints.last in make_chain(event.hint, _MOST_MISSED):
         peer.hints.last, peer.hints.received = event.hint, core.now

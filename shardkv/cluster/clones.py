@@ -27,18 +27,18 @@ def admit_process(core: Core, event: Received) -> bool:
     """Whether a message may be processed, as far as its sender's process is concerned."""
     header = event.message.header
     peer = core.peers.get(header.sender)
-    if peer is None or header.process == peer.process:
+    if peer is None or header.process == peer.processes.original:
         return True
     if event.link > 0:
-        if event.link == peer.link:
-            peer.process = header.process
+        if event.link == peer.links.outbound:
+            peer.processes.accept(header.process)
         return True
     node = core.view.nodes[peer.id]
     has_moved = (header.ip or event.peer_ip, header.bus_port) != (node.ip, node.bus_port)
-    is_linked = peer.link_up and peer.answered_on == peer.link
+    is_linked = peer.links.is_up and peer.arrivals.answered_on == peer.links.outbound
     if node.flags & (FAILING | NOADDR) or not (is_linked or has_moved) or not _may_answer(core, peer):
         return True
-    if peer.link_up and not peer.ping_sent:
+    if peer.links.is_up and not peer.pings.unanswered_since:
         ping_without_gossip(core, peer)
     _report(core, peer, event)
     return False
@@ -46,17 +46,17 @@ def admit_process(core: Core, event: Received) -> bool:
 
 def _may_answer(core: Core, peer: Peer) -> bool:
     """Whether nothing shows yet that the original is gone."""
-    asked = peer.ping_sent or (core.now if peer.link_up else peer.link_since or core.started)
+    asked = peer.pings.unanswered_since or (core.now if peer.links.is_up else peer.links.dialled_at or core.started)
     patience = min(_TIME_TO_ANSWER, core.settings.node_timeout / 2)
-    return not peer.redials and core.now < max(asked, peer.hints.received) + patience
+    return not peer.links.redials and core.now < max(asked, peer.hints.received) + patience
 
 
 def _report(core: Core, peer: Peer, event: Received) -> None:
     """Warn both sides, once the original has answered a ping that was sent after the new process first spoke."""
     header, node = event.message.header, core.view.nodes[peer.id]
-    if peer.clone[0] != header.process:
-        peer.clone = (header.process, core.now)
-    elif peer.acked >= peer.clone[1]:
+    if peer.processes.clone != header.process:
+        peer.processes.clone, peer.processes.clone_since = header.process, core.now
+    elif peer.pings.acked >= peer.processes.clone_since:
         original, clone = f"{node.ip}:{node.port or node.tls_port}", f"{event.peer_ip}:{header.port or header.tls_port}"
         core.send(event.link, Duplicate(core.header, original))
         _warn(core, f"Two processes have the node ID {peer.id}. Ignoring the one at {clone} while {original} answers.")

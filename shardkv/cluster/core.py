@@ -4,8 +4,8 @@ The rules are in other modules, which ``machine.py`` lists. Such a module keeps 
 is in a file ``state.py``. Only that module assigns the record's fields. Other modules read the record, and call its
 methods to ask for a change. ``tests/repository/test_cluster_state.py`` checks that.
 
-All modules share three things: the current view, which is immutable and replaced as a whole, the ``Peer`` of each other
-node, and the effects that the current event has had so far.
+The same holds for the parts of each ``Peer``, and for the view, which is immutable and which only ``set_view``
+replaces. All modules add to ``out``, the effects that the current event has had so far.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from .failover.replica_staleness import ReplicaStaleness
 from .failover.state import Comparison, Election, ManualFailover, Resignation, Tail, Watch
 from .migration.state import Doubts, Losses, Strays, Succession
 from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
-from .peers import Peer
+from .peers import Failure, Peer, Pings
 from .phases import Phase, Standing
 from .promises import Promises
 from .quorum.state import Leadership, Recording, Replies, Selection, Standbys
@@ -116,17 +116,24 @@ class Core:
             if node.id != view.myself:
                 self._add_peers(node)
 
+    def set_view(self, view: ClusterView, *, is_reset: bool = False) -> None:
+        """Replace the view, after checking that the new one may follow the old one."""
+        assert not (view.me.is_replica and view.me.slots), "a replica owns slots"
+        if not is_reset:
+            view.check_follows(self.view)
+        self.view = view
+
     # The node table -------------------------------------------------------------------------------------------------
 
     def admit(self, nodes: list[Node]) -> None:
         """Add nodes to the view and schedule an immediate check of each."""
-        self.view = self.view.with_nodes(nodes)
+        self.set_view(self.view.with_nodes(nodes))
         for node in nodes:
             self._add_peers(node)
 
     def _add_peers(self, node: Node) -> None:
         # pong_received starts at now, so the time before a node was known does not count as silence.
-        peer = self.peers[node.id] = Peer(node.id, born=self.now, pong_received=self.now, fail_time=self.now)
+        peer = self.peers[node.id] = Peer(node.id, self.now, Pings(pong_received=self.now), Failure(failed_at=self.now))
         self.ids.append(node.id)
         if node.flags & PFAIL:
             self.add_suspect(node.id)
@@ -136,16 +143,15 @@ class Core:
         """Remove nodes from the view, with their links and the failure reports they made."""
         for node in gone:
             peer = self.peers.pop(node)
-            for link in (peer.link, peer.inbound):
+            for link in (peer.links.outbound, peer.links.inbound):
                 if link is not None:
                     self.cut(link)
             self.drop_suspect(node)
         self.ids = list(self.peers)
         self._deck.clear()
         for peer in self.peers.values():
-            for node in gone:
-                peer.reports.pop(node, None)
-        self.view = self.view.without(gone)
+            peer.failure.drop_reports_of(gone)
+        self.set_view(self.view.without(gone))
 
     def add_suspect(self, node: NodeId) -> None:
         """A node has got the flag PFAIL, so gossip must mention it."""
@@ -162,9 +168,9 @@ class Core:
         self.peers[node.id] = peer
         self.ids = list(self.peers)
         self._deck.clear()
-        if peer.link is not None:
-            self.links[peer.link] = node.id
-        self.view = self.view.rename(temporary_id, node)
+        if peer.links.outbound is not None:
+            self.links[peer.links.outbound] = node.id
+        self.set_view(self.view.rename(temporary_id, node))
         self.schedule_check(peer, self.now)
         return peer
 
@@ -193,15 +199,16 @@ class Core:
 
     def schedule_check(self, peer: Peer, when: float) -> None:
         """Schedule a check of the peer by ``links.tend`` at this time."""
-        peer.due = when
+        peer.links.check_at = when
         self._entries_made += 1
         heappush(self.agenda, (when, self._entries_made, peer.id))
 
     def dial(self, peer: Peer) -> None:
         """Request a link to a peer that has none."""
         node = self.view.nodes[peer.id]
-        peer.link, peer.link_up, peer.link_since = self.dial_at(node.ip, node.bus_port, peer.id), False, self.now
-        self.links[peer.link] = peer.id
+        peer.links.outbound = self.dial_at(node.ip, node.bus_port, peer.id)
+        peer.links.is_up, peer.links.dialled_at = False, self.now
+        self.links[peer.links.outbound] = peer.id
 
     def dial_at(self, ip: str, bus_port: int, node: NodeId = "") -> int:
         """Request a link to an address and return the link's number."""
@@ -211,9 +218,9 @@ class Core:
 
     def adopt(self, peer: Peer, link: int) -> None:
         """Assign an established outbound link to the peer that answered on it."""
-        if peer.link is not None:
-            self.cut(peer.link)
-        peer.link, peer.link_up, peer.link_since = link, True, self.now
+        if peer.links.outbound is not None:
+            self.cut(peer.links.outbound)
+        peer.links.outbound, peer.links.is_up, peer.links.dialled_at = link, True, self.now
         self.links[link] = peer.id
 
     def cut(self, link: int) -> None:
@@ -223,26 +230,26 @@ class Core:
 
     def add_inbound(self, peer: Peer, link: int) -> None:
         """Record the link on which a peer sends its requests."""
-        peer.inbound = link
+        peer.links.inbound = link
         self.inbound[link] = peer.id
 
     def lose(self, link: int) -> None:
         """Record that a link has closed."""
         if link < 0:
             speaker = self.peers.get(self.inbound.pop(link, ""))
-            if speaker is not None and speaker.inbound == link:
-                speaker.inbound = None
+            if speaker is not None and speaker.links.inbound == link:
+                speaker.links.inbound = None
             return
         peer = self.peers.get(self.links.pop(link, ""))
-        if peer is None or peer.link != link:
+        if peer is None or peer.links.outbound != link:
             return
-        was_up = peer.link_up
-        peer.link, peer.link_up = None, False
-        peer.redials = 0 if was_up else peer.redials + 1
-        peer.redial_at = self.now + min(0.1 * 2 ** min(peer.redials, 10), _LONGEST_REDIAL)
-        if not self.now < peer.due < peer.redial_at:
+        was_up = peer.links.is_up
+        peer.links.outbound, peer.links.is_up = None, False
+        peer.links.redials = 0 if was_up else peer.links.redials + 1
+        peer.links.redial_at = self.now + min(0.1 * 2 ** min(peer.links.redials, 10), _LONGEST_REDIAL)
+        if not self.now < peer.links.check_at < peer.links.redial_at:
             # Keep an earlier check if there is one: a failed connect must not delay PFAIL.
-            self.schedule_check(peer, peer.redial_at)
+            self.schedule_check(peer, peer.links.redial_at)
 
     def send(self, link: int, message: Message) -> None:
         """Queue a message on a link and count it."""
@@ -252,8 +259,13 @@ class Core:
     def send_to(self, node: NodeId, message: Message) -> None:
         """Send to a node if it is connected and not in handshake."""
         peer = self.peers.get(node)
-        if peer is not None and peer.link is not None and peer.link_up and not self.view.nodes[node].flags & HANDSHAKE:
-            self.send(peer.link, message)
+        if (
+            peer is not None
+            and peer.links.outbound is not None
+            and peer.links.is_up
+            and not self.view.nodes[node].flags & HANDSHAKE
+        ):
+            self.send(peer.links.outbound, message)
 
     def broadcast(self, message: Message) -> None:
         """Send to every connected node that is not in handshake."""
@@ -271,14 +283,14 @@ class Core:
         self.promises.give(shard, primary, epoch, self.now, seconds)
         if seconds and (node := self.view.nodes[primary]).failing:
             self.log("notice", f"Clear FAIL state for node {primary} ({node.human_nodename}): it has a lease again.")
-            self.view = self.view.flag(primary, off=FAIL)
+            self.set_view(self.view.flag(primary, off=FAIL))
 
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
         if primary is None:
-            self.view = self.view.promote(self.view.myself)
+            self.set_view(self.view.promote(self.view.myself))
         else:
-            self.view = self.view.follow(self.view.myself, primary)
+            self.set_view(self.view.follow(self.view.myself, primary))
         self.strays.forget_primary()
         self.promises.take_back_all(self.view.myself)
         self.election.call(0.0)

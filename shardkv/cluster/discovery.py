@@ -48,7 +48,7 @@ def search(core: Core) -> None:
     if not core.settings.seeds:
         state.due = float("inf")
         return
-    missing = [core.view.nodes[peer.id] for peer in core.peers.values() if not peer.link_up]
+    missing = [core.view.nodes[peer.id] for peer in core.peers.values() if not peer.links.is_up]
     missing = [node for node in missing if not node.flags & HANDSHAKE]
     for link, since in list(state.dialled.items()):
         if not missing or core.now >= since + _PATIENCE:
@@ -84,7 +84,7 @@ def ask(core: Core, places: tuple[tuple[str, int], ...]) -> None:
     homes = {(core.view.nodes[peer.id].ip, core.view.nodes[peer.id].bus_port): peer for peer in core.peers.values()}
     for place in core.rng.sample(places, min(len(places), _PLACES_MAX)):
         peer = homes.get(place) or core.peers.get(state.places.get(place, ""))
-        if peer is not None and peer.link_up:
+        if peer is not None and peer.links.is_up:
             if may_gossip(core):
                 ping(core, peer)  # its pong carries other nodes' addresses
         elif _should_probe(core, place):
@@ -131,7 +131,7 @@ def found(core: Core, event: Received) -> bool:
         return False
     header = event.message.header
     peer = core.peers.get(header.sender)
-    if peer is None or peer.link_up or not valid_header(header):
+    if peer is None or peer.links.is_up or not valid_header(header):
         if peer is None and header.sender != core.view.myself and core.search.places.get(place) != header.sender:
             core.log("notice", f"Ignoring unknown node at {place[0]}, bus port {place[1]}.")
         _close_probe(core, event.link)
@@ -140,7 +140,7 @@ def found(core: Core, event: Received) -> bool:
         lose(core, event.link)
         core.adopt(peer, event.link)
     core.search.places[place] = header.sender
-    return peer is not None and peer.link == event.link
+    return peer is not None and peer.links.outbound == event.link
 
 
 def _close_probe(core: Core, link: int) -> None:

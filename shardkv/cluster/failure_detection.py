@@ -34,7 +34,7 @@ _REPORT_LIFE = 2
 def reports(core: Core, peer: Peer) -> int:
     """The number of failure reports for a node, after dropping expired ones."""
     horizon = core.now - _REPORT_LIFE * core.settings.node_timeout
-    received = peer.reports
+    received = peer.failure.reports
     while received and next(iter(received.values())) < horizon:  # oldest first
         del received[next(iter(received))]
     return len(received)
@@ -42,9 +42,9 @@ def reports(core: Core, peer: Peer) -> int:
 
 def suspect(core: Core, peer: Peer) -> None:
     """Mark a node PFAIL, or FAIL if that completes a majority."""
-    core.view = core.view.flag(peer.id, on=PFAIL)
+    core.set_view(core.view.flag(peer.id, on=PFAIL))
     core.add_suspect(peer.id)
-    peer.suspected_at = core.now
+    peer.failure.suspected_at = core.now
     core.log("verbose", f"*** NODE {peer.id} possibly failing")
     mark_failed_if_agreed(core, peer)
 
@@ -53,14 +53,18 @@ def is_lost_alone(core: Core, node: Node) -> bool:
     """Whether this node has suspected another for so long that most voters would have agreed, if they had lost it
     too."""
     peer = core.peers.get(node.id)
-    return peer is not None and bool(node.flags & PFAIL) and core.now >= peer.suspected_at + core.settings.node_timeout
+    return (
+        peer is not None
+        and bool(node.flags & PFAIL)
+        and core.now >= peer.failure.suspected_at + core.settings.node_timeout
+    )
 
 
 def trust(core: Core, peer: Peer) -> None:
     """A node answered: clear PFAIL, and FAIL too if that is safe."""
     flags = core.view.nodes[peer.id].flags
     if flags & PFAIL:
-        core.view = core.view.flag(peer.id, off=PFAIL)
+        core.set_view(core.view.flag(peer.id, off=PFAIL))
         core.drop_suspect(peer.id)
     elif flags & FAIL:
         clear_fail_if_safe(core, peer)
@@ -71,7 +75,7 @@ def trust_elected(core: Core, peer: Peer) -> None:
     failed, and keeping FAIL would trigger another failover at once."""
     if core.view.nodes[peer.id].flags & FAILING:
         core.log("notice", f"Clear FAIL state for node {peer.id}: it has taken over slots.")
-        core.view = core.view.flag(peer.id, off=FAILING)
+        core.set_view(core.view.flag(peer.id, off=FAILING))
         core.drop_suspect(peer.id)
 
 
@@ -89,9 +93,9 @@ def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
 
 def mark_failed(core: Core, peer: Peer) -> None:
     """Set FAIL in place of PFAIL."""
-    core.view = core.view.flag(peer.id, on=FAIL, off=PFAIL)
+    core.set_view(core.view.flag(peer.id, on=FAIL, off=PFAIL))
     core.drop_suspect(peer.id)
-    peer.fail_time = core.now
+    peer.failure.failed_at = core.now
 
 
 def clear_fail_if_safe(core: Core, peer: Peer) -> None:
@@ -105,24 +109,24 @@ def clear_fail_if_safe(core: Core, peer: Peer) -> None:
     if node.is_replica or not node.slots:
         what = "replica" if node.is_replica else "master without slots"
         core.log("notice", f"Clear FAIL state for node {named}:{what} is reachable again.")
-    elif core.now - peer.fail_time > 2 * core.settings.node_timeout:
+    elif core.now - peer.failure.failed_at > 2 * core.settings.node_timeout:
         core.log(
             "notice",
             f"Clear FAIL state for node {named}: is reachable again and nobody is serving its slots after some time.",
         )
     else:
         return
-    core.view = core.view.flag(node.id, off=FAIL)
+    core.set_view(core.view.flag(node.id, off=FAIL))
 
 
 def receive_fail_report(core: Core, reporter: Node, peer: Peer, flags: int) -> None:
     """Add or remove a failure report, from the gossip of a voter."""
     if flags & FAILING:
-        if peer.reports.pop(reporter.id, None) is None:
+        if peer.failure.reports.pop(reporter.id, None) is None:
             core.log("verbose", f"Node {reporter.id} reported node {peer.id} as not reachable.")
-        peer.reports[reporter.id] = core.now
+        peer.failure.reports[reporter.id] = core.now
         mark_failed_if_agreed(core, peer)
-    elif peer.reports.pop(reporter.id, None) is not None:
+    elif peer.failure.reports.pop(reporter.id, None) is not None:
         core.log("verbose", f"Node {reporter.id} reported node {peer.id} is back online.")
 
 
@@ -183,7 +187,7 @@ def assess(core: Core) -> None:
         core.health.backed = False
         return
     core.log("warning", f"Cluster state changed: {state}")
-    core.view = view.but(state="ok" if healthy else "fail")
+    core.set_view(view.but(state="ok" if healthy else "fail"))
 
 
 def _in_minority(core: Core) -> bool:
@@ -198,7 +202,9 @@ def _in_minority(core: Core) -> bool:
         core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")
     elif now >= until and view.state == "ok":
         ages = [
-            now - core.peers[node.id].acked for node in view.nodes.values() if node.owns_slots and node.id in core.peers
+            now - core.peers[node.id].pings.acked
+            for node in view.nodes.values()
+            if node.owns_slots and node.id in core.peers
         ]
         core.log(
             "warning",
@@ -222,7 +228,7 @@ def _has_successor(core: Core, primary: Node) -> bool:
     peer = core.peers.get(primary.id)
     if peer is None or core.view.state != "ok":
         return False
-    until = peer.fail_time + _INTERREGNUM
+    until = peer.failure.failed_at + _INTERREGNUM
     heirs = (node for node in core.view.replicas_of(primary.id) if not node.flags & (FAIL | NOFAILOVER))
     if core.now >= until or next(heirs, None) is None:
         return False

@@ -28,21 +28,19 @@ _SILENT = PFAIL | UNKNOWN_YET
 
 def ping(core: Core, peer: Peer) -> None:
     """Ping a connected peer. If an older ping is unanswered, the timeout still counts from that one."""
-    assert peer.link is not None
-    kind = Meet if peer.meet else Ping
-    core.send(peer.link, kind(core.header, compose(core, peer.id), forgotten(core)))
-    peer.last_ping = peer.last_gossip = core.now
-    if not peer.ping_sent:
-        peer.ping_sent = core.now
+    assert peer.links.outbound is not None
+    kind = Meet if peer.pings.is_meeting else Ping
+    core.send(peer.links.outbound, kind(core.header, compose(core, peer.id), forgotten(core)))
+    peer.pings.last_sent = peer.pings.last_gossip = core.now
+    peer.pings.expect_answer(core.now)
 
 
 def ping_without_gossip(core: Core, peer: Peer) -> None:
     """Ping a peer without sending or requesting gossip."""
-    assert peer.link is not None
-    core.send(peer.link, Ping(core.header, briefly=True))
-    peer.last_ping = core.now
-    if not peer.ping_sent:
-        peer.ping_sent = core.now
+    assert peer.links.outbound is not None
+    core.send(peer.links.outbound, Ping(core.header, briefly=True))
+    peer.pings.last_sent = core.now
+    peer.pings.expect_answer(core.now)
 
 
 def may_gossip(core: Core) -> bool:
@@ -61,8 +59,8 @@ def notify_replicas(core: Core, primary: Node) -> None:
     news = Pong(core.header, (_entry(core.view.nodes[primary.id], core.peers[primary.id]),))
     for replica in core.view.replicas_of(primary.id):
         peer = core.peers.get(replica.id)
-        if peer is not None and peer.link is not None and peer.link_up:
-            core.send(peer.link, news)
+        if peer is not None and peer.links.outbound is not None and peer.links.is_up:
+            core.send(peer.links.outbound, news)
 
 
 def ping_random_peer(core: Core) -> None:
@@ -70,9 +68,9 @@ def ping_random_peer(core: Core) -> None:
     oldest: Peer | None = None
     for _ in range(5 if core.ids else 0):
         peer = core.peers[core.ids[int(core.rng.random() * len(core.ids))]]
-        if not peer.link_up or peer.ping_sent or core.view.nodes[peer.id].flags & HANDSHAKE:
+        if not peer.links.is_up or peer.pings.unanswered_since or core.view.nodes[peer.id].flags & HANDSHAKE:
             continue
-        if oldest is None or peer.pong_received < oldest.pong_received:
+        if oldest is None or peer.pings.pong_received < oldest.pings.pong_received:
             oldest = peer
     if oldest is not None:
         ping(core, oldest)
@@ -85,9 +83,9 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
     entries = []
     for about in core.deal(wanted):
         node, peer = nodes[about], peers[about]
-        if about != to and not node.flags & _SILENT and (peer.link is not None or node.slots):
-            entry = peer.entry
-            if entry is None or peer.entry_node is not node or entry.pong_received != _last_answer(peer):
+        if about != to and not node.flags & _SILENT and (peer.links.outbound is not None or node.slots):
+            entry = peer.pings.entry
+            if entry is None or peer.pings.entry_node is not node or entry.pong_received != _last_answer(peer):
                 entry = _entry(node, peer)
             entries.append(entry)
     for about in core.suspects:
@@ -97,12 +95,12 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
 
 
 def _last_answer(peer: Peer) -> float:
-    return peer.pong_received if peer.pong_received > peer.born else 0.0
+    return peer.pings.pong_received if peer.pings.pong_received > peer.born else 0.0
 
 
 def _entry(node: Node, peer: Peer) -> GossipEntry:
-    peer.entry_node = node
-    peer.entry = entry = GossipEntry(
+    peer.pings.entry_node = node
+    peer.pings.entry = entry = GossipEntry(
         node.id, node.ip, node.port, node.tls_port, node.bus_port, node.flags & ~MYSELF, _last_answer(peer)
     )
     return entry
@@ -112,7 +110,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
     """Process a gossip section. ``sender`` is None for an unknown node's MEET: its nodes are added, but its failure
     reports are ignored."""
     peers, myself, now = core.peers, core.view.myself, core.now
-    offset = None if sender is None else peers[sender.id].clock_offset
+    offset = None if sender is None else peers[sender.id].pings.clock_offset
     votes = sender is not None and core.view.votes(sender)
     strangers: dict[NodeId, Node] = {}
     for entry in entries:
@@ -123,17 +121,17 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
             continue
         failing = entry.flags & FAILING
         answered = 0.0 if offset is None or not entry.pong_received else entry.pong_received + offset
-        if peer.seen_alive < answered <= now:
-            peer.seen_alive = answered
-        if (failing or peer.reports) and votes and sender is not None and peer.id != sender.id:
+        if peer.pings.seen_alive < answered <= now:
+            peer.pings.seen_alive = answered
+        if (failing or peer.failure.reports) and votes and sender is not None and peer.id != sender.id:
             receive_fail_report(core, sender, peer, entry.flags)
         if failing:
             continue
         # Only its own answer clears a failure, so this must not put off the ping.
-        is_trusted = not (peer.ping_sent or peer.reports or core.view.nodes[entry.id].flags & FAILING)
-        if is_trusted and peer.pong_received < answered <= now:
-            peer.pong_received = answered
-        if not peer.link_up:
+        is_doubted = peer.pings.unanswered_since or peer.failure.reports or core.view.nodes[entry.id].flags & FAILING
+        if not is_doubted and peer.pings.pong_received < answered <= now:
+            peer.pings.pong_received = answered
+        if not peer.links.is_up:
             node = core.view.nodes[entry.id]
             if (node.flags & (FAILING | NOADDR) or _moved(core, peer)) and not entry.flags & NOADDR:
                 _relocate(core, node, peer, entry)
@@ -158,7 +156,8 @@ def _add_unknown(core: Core, entry: GossipEntry, strangers: dict[NodeId, Node]) 
 def _moved(core: Core, peer: Peer) -> bool:
     """Whether an unresponsive node may have a new address. Unless all addresses can change at once, it has more likely
     failed, which a majority will confirm."""
-    return bool(core.settings.seeds) and (peer.link is None or core.now >= peer.link_since + _TIME_TO_ANSWER)
+    is_unreachable = peer.links.outbound is None or core.now >= peer.links.dialled_at + _TIME_TO_ANSWER
+    return bool(core.settings.seeds) and is_unreachable
 
 
 def _relocate(core: Core, node: Node, peer: Peer, entry: GossipEntry) -> None:

@@ -22,6 +22,7 @@ from __future__ import annotations
 from heapq import heappop
 from typing import TYPE_CHECKING
 
+from .admission import forget_proof
 from .failure_detection import suspect
 from .gossip import may_gossip, notify_replicas, ping, ping_random_peer, ping_without_gossip
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
@@ -50,7 +51,7 @@ def tend(core: Core) -> None:
     while agenda and agenda[0][0] <= core.now:
         due, _, node = heappop(agenda)
         peer = core.peers.get(node)
-        if peer is not None and peer.due == due:
+        if peer is not None and peer.links.check_at == due:
             _look(core, peer)
     _postpone(core)
 
@@ -61,9 +62,9 @@ def _postpone(core: Core) -> None:
     while agenda and agenda[0][0] < core.next_random_ping:
         due, _, node = agenda[0]
         peer = core.peers.get(node)
-        if peer is not None and peer.due == due:
+        if peer is not None and peer.links.check_at == due:
             moment = _next_look(core, core.view.nodes[node], peer, core.settings.node_timeout)
-            if peer.ping_sent or not peer.link_up or not due < moment < _NEVER:
+            if peer.pings.unanswered_since or not peer.links.is_up or not due < moment < _NEVER:
                 return
             core.schedule_check(peer, moment)
         heappop(agenda)
@@ -76,8 +77,8 @@ def deadline(core: Core) -> float:
 
 def link_up(core: Core, peer: Peer) -> None:
     """Send the first PING or MEET on a new outbound link."""
-    peer.link_up = True
-    if peer.meet or may_gossip(core):
+    peer.links.mark_up()
+    if peer.pings.is_meeting or may_gossip(core):
         ping(core, peer)
     else:
         ping_without_gossip(core, peer)
@@ -90,8 +91,8 @@ def link_lost(core: Core, link: int) -> None:
     peer = core.peers.get(core.links.get(link, ""))
     if peer is not None:
         # Failure detection counts from an unanswered ping; a ping that cannot be sent counts as one.
-        peer.ping_sent = peer.ping_sent or core.now
-        peer.proven_until = 0.0
+        peer.pings.expect_answer(core.now)
+        forget_proof(peer)
     core.lose(link)
 
 
@@ -103,13 +104,17 @@ def _look(core: Core, peer: Peer) -> None:
         if core.now >= peer.born + core.settings.handshake_timeout:
             core.remove_nodes([peer.id])
             return
-        if peer.link_up and core.now >= peer.last_ping + _GREET_EVERY:
+        if peer.links.is_up and core.now >= peer.pings.last_sent + _GREET_EVERY:
             ping(core, peer)
-    elif peer.link is not None:
+    elif peer.links.outbound is not None:
         _check_link(core, peer, timeout)
-    if peer.link is None and core.now >= peer.redial_at and not node.flags & NOADDR:
+    if peer.links.outbound is None and core.now >= peer.links.redial_at and not node.flags & NOADDR:
         core.dial(peer)
-    if peer.ping_sent and not node.flags & (FAILING | HANDSHAKE) and core.now >= _suspect_at(peer, timeout):
+    if (
+        peer.pings.unanswered_since
+        and not node.flags & (FAILING | HANDSHAKE)
+        and core.now >= _suspect_at(peer, timeout)
+    ):
         suspect(core, peer)
         notify_replicas(core, node)
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
@@ -120,48 +125,52 @@ def _look(core: Core, peer: Peer) -> None:
 def _excuse_after_stall(core: Core, peer: Peer, timeout: float) -> None:
     """Wait for an answer that may be in the socket already. That happens once for each silence, so that a node that is
     always late still notices failures."""
-    if peer.ping_sent and core.now > peer.due + timeout * _STALL and peer.excused_until < _unanswered_since(peer):
+    if (
+        peer.pings.unanswered_since
+        and core.now > peer.links.check_at + timeout * _STALL
+        and peer.excused_until < _unanswered_since(peer)
+    ):
         peer.excused_until = core.now + timeout * RENEWAL
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
     """Ping if it is due, or close the link if a ping stays unanswered."""
-    if not peer.ping_sent:
+    if not peer.pings.unanswered_since:
         if core.now < _ping_due(core, peer, timeout):
             return
-        if not peer.link_up:
-            peer.ping_sent = core.now
-        elif core.now >= peer.last_gossip + timeout / 2 and may_gossip(core):
+        if not peer.links.is_up:
+            peer.pings.expect_answer(core.now)
+        elif core.now >= peer.pings.last_gossip + timeout / 2 and may_gossip(core):
             ping(core, peer)
         else:
             ping_without_gossip(core, peer)
-    elif peer.link is not None and core.now >= _link_stale_at(peer, timeout):
-        core.cut(peer.link)
-        peer.redial_at = core.now
-    elif peer.link_up and core.now >= peer.last_ping + timeout / 2:
+    elif peer.links.outbound is not None and core.now >= _link_stale_at(peer, timeout):
+        core.cut(peer.links.outbound)
+        peer.links.allow_redial(core.now)
+    elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout / 2:
         ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     """When the next ping is due. A lease partner must answer directly; gossip about it does not count."""
-    due = peer.pong_received + timeout / 2
+    due = peer.pings.pong_received + timeout / 2
     if peer.id in core.view.voter_list.ids and core.view.me.slots:
-        return min(due, peer.link_heard + timeout * (RENEWAL + _STALL))
-    return min(due, peer.acked + timeout * RENEWAL) if peer.id in partners(core) else due
+        return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + _STALL))
+    return min(due, peer.pings.acked + timeout * RENEWAL) if peer.id in partners(core) else due
 
 
 def _unanswered_since(peer: Peer) -> float:
-    return max(peer.ping_sent, peer.link_heard, peer.hints.received)
+    return max(peer.pings.unanswered_since, peer.arrivals.last_on_outbound, peer.hints.received)
 
 
 def _suspect_at(peer: Peer, timeout: float) -> float:
-    return max(_unanswered_since(peer) + timeout, peer.data_received + timeout, peer.excused_until)
+    return max(_unanswered_since(peer) + timeout, peer.arrivals.last + timeout, peer.excused_until)
 
 
 def _link_stale_at(peer: Peer, timeout: float) -> float:
-    if not peer.link_up:
-        return peer.link_since + timeout  # the connect hangs
-    return max(peer.link_since + timeout, _unanswered_since(peer) + timeout / 2, peer.excused_until)
+    if not peer.links.is_up:
+        return peer.links.dialled_at + timeout  # the connect hangs
+    return max(peer.links.dialled_at + timeout, _unanswered_since(peer) + timeout / 2, peer.excused_until)
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
@@ -169,20 +178,20 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
     moments = []
     if node.flags & HANDSHAKE:
         moments.append(peer.born + core.settings.handshake_timeout)
-        if peer.link_up:
-            moments.append(peer.last_ping + _GREET_EVERY)
-    elif peer.link is not None:
-        if not peer.ping_sent:
+        if peer.links.is_up:
+            moments.append(peer.pings.last_sent + _GREET_EVERY)
+    elif peer.links.outbound is not None:
+        if not peer.pings.unanswered_since:
             moments.append(_ping_due(core, peer, timeout))
         else:
             moments.append(_link_stale_at(peer, timeout))
-            if peer.link_up:
-                moments.append(peer.last_ping + timeout / 2)
+            if peer.links.is_up:
+                moments.append(peer.pings.last_sent + timeout / 2)
             if peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.view.me.slots):
                 # The pong will make the next ping due earlier than that.
-                moments.append(max(peer.last_ping, core.now) + timeout * RENEWAL)
-    if peer.link is None and not node.flags & NOADDR:
-        moments.append(peer.redial_at)
-    if peer.ping_sent and not node.flags & (FAILING | HANDSHAKE):
+                moments.append(max(peer.pings.last_sent, core.now) + timeout * RENEWAL)
+    if peer.links.outbound is None and not node.flags & NOADDR:
+        moments.append(peer.links.redial_at)
+    if peer.pings.unanswered_since and not node.flags & (FAILING | HANDSHAKE):
         moments.append(_suspect_at(peer, timeout))
     return min(moments, default=_NEVER)

@@ -162,7 +162,7 @@ class ClusterMachine:
     @property
     def has_sentinel_clients(self) -> bool:
         """Whether a Sentinel client has asked any node of the cluster for an address."""
-        return self._core.discovered or any(peer.discovered for peer in self._core.peers.values())
+        return self._core.discovered or any(peer.announced.discovered for peer in self._core.peers.values())
 
     @property
     def failover_pending(self) -> bool:
@@ -233,8 +233,8 @@ class ClusterMachine:
         process once, which it does not if it takes the process for a clone."""
         core = self._core
         peer = core.peers.get(core.view.me.primary or "")
-        found = peer is None or (peer.link is not None and peer.answered_on == peer.link)
-        return found or (peer is not None and peer.answered_on is not None and not core.settings.seeds)
+        found = peer is None or (peer.links.outbound is not None and peer.arrivals.answered_on == peer.links.outbound)
+        return found or (peer is not None and peer.arrivals.answered_on is not None and not core.settings.seeds)
 
     @property
     def leased_until(self) -> float:
@@ -288,7 +288,7 @@ class ClusterMachine:
         elif isinstance(event, Inherited):
             receive_slot_state(core, event.state)
         elif isinstance(event, Strayed):
-            core.view = core.view.but(strays=event.slots)
+            core.set_view(core.view.but(strays=event.slots))
         elif isinstance(event, Emptied):
             core.strays.emptied(event.slots)
         elif isinstance(event, KeysLeft):
@@ -357,19 +357,21 @@ class ClusterMachine:
         """Apply the announce settings to this node's own entry."""
         core, me, settings = self._core, self._core.view.me, self._core.settings
         port, tls_port, bus_port = self._own_ports
-        core.view = core.view.amend(
-            me.id,
-            ip=settings.announce_ip or me.ip,
-            port=settings.announce_port or port,
-            tls_port=settings.announce_tls_port or tls_port,
-            bus_port=settings.announce_bus_port or bus_port,
-            hostname=settings.announce_hostname,
-            human_nodename=settings.announce_human_nodename,
-            zone=settings.zone,
-            endpoint_port=settings.endpoint_port,
-            replica_port=settings.replica_port,
-            shard_id=me.shard_id or me.id,
-            flags=me.flags & ~NOFAILOVER | (NOFAILOVER if settings.no_failover else 0),
+        core.set_view(
+            core.view.amend(
+                me.id,
+                ip=settings.announce_ip or me.ip,
+                port=settings.announce_port or port,
+                tls_port=settings.announce_tls_port or tls_port,
+                bus_port=settings.announce_bus_port or bus_port,
+                hostname=settings.announce_hostname,
+                human_nodename=settings.announce_human_nodename,
+                zone=settings.zone,
+                endpoint_port=settings.endpoint_port,
+                replica_port=settings.replica_port,
+                shard_id=me.shard_id or me.id,
+                flags=me.flags & ~NOFAILOVER | (NOFAILOVER if settings.no_failover else 0),
+            )
         )
 
     # Introspection --------------------------------------------------------------------------------------------------
@@ -379,8 +381,16 @@ class ClusterMachine:
         core = self._core
         seen = {self.view.myself: Liveness(offset=core.data.offset, keys=core.data.keys, loading=core.position.loading)}
         for peer in core.peers.values():
-            up, loading = peer.link is not None, peer.position is not None and peer.position.loading
-            seen[peer.id] = Liveness(peer.ping_sent, peer.pong_received, peer.offset, up, peer.keys, loading)
+            up = peer.links.outbound is not None
+            loading = peer.announced.position is not None and peer.announced.position.loading
+            seen[peer.id] = Liveness(
+                peer.pings.unanswered_since,
+                peer.pings.pong_received,
+                peer.announced.offset,
+                up,
+                peer.announced.keys,
+                loading,
+            )
         return seen
 
     def failure_reports(self, node: NodeId) -> int:
@@ -396,12 +406,12 @@ class ClusterMachine:
     def offset_of(self, node: NodeId) -> int:
         """The replication offset that another node has last told; 0 if there is none."""
         peer = self._core.peers.get(node)
-        return 0 if peer is None else peer.offset
+        return 0 if peer is None else peer.announced.offset
 
     def silence_of(self, node: NodeId) -> float:
         """Return how many seconds before the last event another node was last heard on the bus."""
         peer = self._core.peers.get(node)
-        return float("inf") if peer is None else self._core.now - peer.data_received
+        return float("inf") if peer is None else self._core.now - peer.arrivals.last
 
     def takes_hints(self, node: NodeId) -> bool:
         """Whether another node's release knows busy hints."""
@@ -411,17 +421,17 @@ class ClusterMachine:
     def relay_key(self, node: NodeId) -> bytes | None:
         """The key for greetings to a node: empty if it has no endpoint port, None if it has not been heard."""
         peer = self._core.peers.get(node)
-        return None if peer is None else peer.relay_key
+        return None if peer is None else peer.announced.relay_key
 
     def shares_secret(self, node: NodeId) -> bool:
         """Whether this node logs in to another by the cluster's secret."""
         peer = self._core.peers.get(node)
-        return self._core.settings.has_secret and (peer is None or peer.takes_secret)
+        return self._core.settings.has_secret and (peer is None or peer.announced.takes_secret)
 
     def shares_config(self, node: NodeId) -> bool:
         """Whether a node's release takes over the cluster's options and users."""
         peer = self._core.peers.get(node)
-        return peer is not None and peer.shares_config
+        return peer is not None and peer.announced.shares_config
 
     def speaker(self, link: int) -> NodeId | None:
         """The node at the other end of a link, for CLUSTER LINKS; None while unknown."""

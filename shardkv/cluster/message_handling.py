@@ -78,7 +78,8 @@ def handle_message(core: Core, event: Received) -> None:
         return  # the link was closed meanwhile, or leads to a node that is not missing
     peer = core.peers.get(header.sender)
     known = peer is not None or header.sender == core.view.myself
-    if not (peer is not None and (header is peer.heard or header == peer.heard)) and not valid_header(header):
+    checked = None if peer is None else peer.arrivals.known_header
+    if header is not checked and header != checked and not valid_header(header):
         core.log("warning", f"Invalid bus message from {event.peer_ip}, closing the link")
         core.cut(link)
         return
@@ -133,15 +134,15 @@ def handle_message(core: Core, event: Received) -> None:
 
 
 def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
-    silence, peer.data_received = core.now - peer.data_received, core.now
-    if link == peer.link:
-        peer.link_heard = core.now
+    silence, peer.arrivals.last = core.now - peer.arrivals.last, core.now
+    if link == peer.links.outbound:
+        peer.arrivals.last_on_outbound = core.now
     learn_chain(peer, header.hint)
-    peer.offset = header.offset
-    peer.discovered = bool(header.mflags & DISCOVERED)
-    peer.relay_key = header.relay_key
-    peer.shares_config, peer.takes_secret = header.shared is not None, header.takes_secret
-    peer.keys, peer.position = header.keys, header.position
+    peer.announced.offset = header.offset
+    peer.announced.discovered = bool(header.mflags & DISCOVERED)
+    peer.announced.relay_key = header.relay_key
+    peer.announced.shares_config, peer.announced.takes_secret = header.shared is not None, header.takes_secret
+    peer.announced.keys, peer.announced.position = header.keys, header.position
     if peer.id == core.view.me.primary:
         if not header.ok and silence < core.settings.node_timeout:
             core.replica_staleness.discount(core.now, silence)
@@ -151,12 +152,12 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
             receive_resignation(core, peer)
     elif header.mflags & RESIGNING and header.primary is not None:
         receive_leave(core, peer)
-    if link < 0 and peer.inbound != link:
+    if link < 0 and peer.links.inbound != link:
         core.add_inbound(peer, link)
     node = core.view.nodes[peer.id]
     if header.current_epoch > core.view.current_epoch or header.config_epoch > node.config_epoch:
         learn_epochs(core, node, header)
-    peer.knows_voters = header.voters is not None
+    peer.announced.knows_voters = header.voters is not None
     if header.voters is not None and header.voters > core.view.voter_list:
         adopt_list(core, header.voters)
     if header.primary is not None:
@@ -183,11 +184,15 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
     if isinstance(message, Ping):
         if link < 0:
             update_address(core, peer, event, header)
-        if peer.link_up and core.view.nodes[peer.id].flags & FAILING and core.now >= peer.last_ping + _NUDGE_EVERY:
+        if (
+            peer.links.is_up
+            and core.view.nodes[peer.id].flags & FAILING
+            and core.now >= peer.pings.last_sent + _NUDGE_EVERY
+        ):
             ping(core, peer)
     elif isinstance(message, Pong) and link > 0:
         _answered(core, peer, message)
-    if header is not peer.heard or core.view.token is not peer.heard_in:
+    if header is not peer.arrivals.known_header or core.view.token is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
     if core.doubts.since and isinstance(message, Pong) and link > 0:
         hear_target(core, peer, header)
@@ -197,39 +202,34 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
 
 
 def _answered(core: Core, peer: Peer, pong: Pong) -> None:
-    peer.pong_received = core.now
-    if peer.ping_sent and pong.clock:
-        peer.clock_offset = peer.ping_sent - pong.clock
-    peer.acked = peer.ping_sent or peer.acked
-    peer.ping_sent = 0.0
-    peer.redials = 0
+    peer.pings.record_pong(pong, core.now)
+    peer.links.reset_backoff()
     if peer.id == core.view.me.primary:
         primary_answered(core, peer)
-    if peer.answered_on != peer.link:
-        peer.answered_on, peer.process = peer.link, pong.header.process
+    if peer.arrivals.answered_on != peer.links.outbound:
+        peer.arrivals.answered_on = peer.links.outbound
+        peer.processes.accept(pong.header.process)
         repeat_lease_request(core, peer)
         repeat_sync_request(core, peer)
         if peer.id == core.view.me.primary:
             core.out.append(Follow(peer.id))
-    if pong.recognised:
-        peer.meet = False
     if core.view.nodes[peer.id].flags & FAILING:
         trust(core, peer)
 
 
 def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     """Apply a header's role, names and slots, and cache it once it changes nothing."""
-    if peer.heard is not None and header == peer.heard and core.view.token is peer.heard_in:
+    if header == peer.arrivals.known_header and core.view.token is peer.arrivals.known_in:
         return
     view = core.view
     _learn_role(core, peer, header)
     _learn_names(core, core.view.nodes[peer.id], header)
-    settled = receive_slot_claims(core, peer.id, header, link)
+    are_resolved = receive_slot_claims(core, peer.id, header, link)
     learn_moves(core, core.view.nodes[peer.id], header)
     receive_strays(core, core.view.nodes[peer.id], header)
     settle_collision(core, peer.id, header.config_epoch)
-    if settled and core.view is view and core.view.nodes[peer.id].primary == header.primary:
-        peer.heard, peer.heard_in = header, view.token
+    if are_resolved and core.view is view and core.view.nodes[peer.id].primary == header.primary:
+        peer.arrivals.known_header, peer.arrivals.known_in = header, view.token
 
 
 # Identity -----------------------------------------------------------------------------------------------------------
@@ -248,7 +248,7 @@ def _greet(core: Core, event: Received, header: Header) -> None:
     )
     core.admit([node])
     # Send MEET too, in case the peer's own handshake fails.
-    core.peers[temporary_id].meet = True
+    core.peers[temporary_id].pings.start_meeting()
 
 
 def _identify(core: Core, event: Received, header: Header) -> bool:
@@ -269,19 +269,18 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
         met = replace(node, id=header.sender, flags=role, shard_id=shard, config_epoch=0)
         peer = core.recognise(about, met)
         core.log("verbose", f"Handshake with node {header.sender} completed.")
-        peer.data_received = core.now
-        peer.offset = header.offset
-        peer.knows_voters = header.voters is not None
+        peer.arrivals.last = core.now
+        peer.announced.offset = header.offset
+        peer.announced.knows_voters = header.voters is not None
         learn_epochs(core, core.view.nodes[header.sender], header)
         return True
     if about == header.sender:
         return True
     # Another node has this address now. The old one is not dialled, and counts as silent, until gossip or a message
     # from it brings a new address.
-    lost = core.peers[about]
-    lost.ping_sent = lost.ping_sent or core.now
+    core.peers[about].pings.expect_answer(core.now)
     core.log("notice", f"PONG contains mismatching sender ID. About node {about} ({node.address}): {header.sender}")
-    core.view = core.view.amend(about, flags=node.flags | NOADDR, ip="", port=0, tls_port=0, bus_port=0)
+    core.set_view(core.view.amend(about, flags=node.flags | NOADDR, ip="", port=0, tls_port=0, bus_port=0))
     core.cut(link)
     return False
 
@@ -293,16 +292,15 @@ def _learn_role(core: Core, peer: Peer, header: Header) -> None:
     node = core.view.nodes[peer.id]
     if header.flags & MASTER:
         if node.is_replica:
-            core.view = core.view.promote(peer.id)
+            core.set_view(core.view.promote(peer.id))
             learn_epochs(core, core.view.nodes[peer.id], header)
     else:
         primary = header.primary if header.primary in core.view.nodes else None
         if node.is_primary or node.primary != primary:
-            core.view = core.view.follow(peer.id, primary)
-            peer.unclaimed = 0
+            core.set_view(core.view.follow(peer.id, primary))
     no_failover = header.flags & NOFAILOVER
     if no_failover != core.view.nodes[peer.id].flags & NOFAILOVER:
-        core.view = core.view.flag(peer.id, on=no_failover, off=NOFAILOVER)
+        core.set_view(core.view.flag(peer.id, on=no_failover, off=NOFAILOVER))
 
 
 def _learn_names(core: Core, node: Node, header: Header) -> None:
@@ -317,7 +315,7 @@ def _learn_names(core: Core, node: Node, header: Header) -> None:
     }
     known = node.hostname, node.human_nodename, node.shard_id, node.zone, node.endpoint_port, node.replica_port
     if known != tuple(announced.values()):
-        core.view = core.view.amend(node.id, **announced)
+        core.set_view(core.view.amend(node.id, **announced))
     me = core.view.me
     if me.primary == node.id and me.shard_id != shard:
-        core.view = core.view.amend(me.id, shard_id=shard)
+        core.set_view(core.view.amend(me.id, shard_id=shard))

@@ -1,17 +1,20 @@
-"""Per-peer state outside the view: the link, and when the peer was last heard from.
+"""What a node knows of each other node besides the view: its links, its answers and its last header.
 
-It is not persisted and changes with every packet, so it is not part of the view.
+This state changes with every packet and is not persisted. A ``Peer`` consists of parts, and each part names the one
+module that assigns its fields. Other modules read a part, and call its methods to ask for a change. Times are seconds
+since the epoch, and 0 means never.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from .nodes import Node, NodeId
 
 if TYPE_CHECKING:
-    from .bus.messages import GossipEntry, Header
+    from .bus.messages import GossipEntry, Header, Pong
     from .failover.position import Position
 
 
@@ -28,101 +31,203 @@ class Hints:
 
 
 @dataclass(slots=True)
-class Peer:
-    """One other node, seen from here. Times are seconds since the epoch, 0 for never."""
+class Links:
+    """The two bus links between this node and a peer. ``core.py`` opens and closes them."""
 
-    id: NodeId
-    born: float
-    """When it was added to the table, for the handshake timeout."""
-    link: int | None = None
-    """The outbound link, connected or not."""
-    link_up: bool = False
-    link_since: float = 0.0
-    answered_on: int | None = None
-    """The last outbound link on which it answered."""
-    link_heard: float = 0.0
-    """When a message last arrived on an outbound link to the peer."""
-    process: int = 0
-    """``Header.process`` of that message."""
-    clone: tuple[int, float] = (0, 0.0)
-    """Another process that has used the peer's ID, and when it first did (``clones.py``)."""
-    receipt_sent: float = 0.0
-    """When this node last sent the peer a ``Receipt``."""
-    excused_until: float = 0.0
-    """Until this time the peer is not blamed for an unanswered ping, because this node has stood still itself."""
-    hints: Hints = field(default_factory=Hints)
-    copy_id: str = ""
-    """The ID of the peer's copy, according to its last ``SyncAck``."""
-    proven_until: float = 0.0
-    """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
+    outbound: int | None = None
+    """The link that this node has dialled, whether it is connected yet or not."""
+    is_up: bool = False
+    """Whether the outbound link is connected."""
+    dialled_at: float = 0.0
     inbound: int | None = None
-    """Its latest inbound link."""
+    """The latest link that the peer has dialled."""
     redial_at: float = 0.0
     redials: int = 0
-    """Failed connects since it was last heard from, for the backoff."""
-    meet: bool = False
-    """Send MEET instead of PING until it confirms that it knows this node."""
-    ping_sent: float = 0.0
-    """When the oldest unanswered ping was sent; 0: none is unanswered."""
-    last_ping: float = 0.0
+    """The number of failed connects since the peer last answered, for the backoff."""
+    check_at: float = 0.0
+    """When ``links.tend`` next checks the peer."""
+
+    def mark_up(self) -> None:
+        """Record that the outbound link has connected."""
+        self.is_up = True
+
+    def allow_redial(self, now: float) -> None:
+        """Let the next check dial without waiting for the backoff."""
+        self.redial_at = now
+
+    def reset_backoff(self) -> None:
+        """Forget the failed connects, because the peer has answered."""
+        self.redials = 0
+
+
+@dataclass(slots=True)
+class Pings:
+    """This node's pings to a peer, and the peer's answers. ``gossip.py`` sends the pings."""
+
+    is_meeting: bool = False
+    """Whether this node sends MEET instead of PING, which it does until the peer confirms that it knows this node."""
+    unanswered_since: float = 0.0
+    """When the oldest unanswered ping was sent, or 0 if all are answered."""
+    last_sent: float = 0.0
     last_gossip: float = 0.0
-    """When it was last pinged with gossip."""
+    """When the last ping with gossip was sent."""
     pong_received: float = 0.0
-    """When it last answered this node, or a node whose gossip is trusted."""
-    data_received: float = 0.0
+    """When the peer last answered this node, or a node whose gossip is trusted."""
     acked: float = 0.0
-    """When the last answered ping was sent. This node could reach it at that time."""
+    """When the last answered ping was sent. This node could reach the peer at that time."""
+    seen_alive: float = 0.0
+    """When the peer last answered any node according to gossip, including nodes that now consider it failed."""
     clock_offset: float | None = None
     """Adding this to a time on the peer's clock gives a time on this node's clock that is not later than the true one.
     It is None until the peer has reported its time."""
-    seen_alive: float = 0.0
-    """When it last answered any node according to gossip, including nodes that now consider it failed."""
+    entry: GossipEntry | None = None
+    """The cached gossip entry about the peer."""
+    entry_node: Node | None = None
+    """The node record from which ``entry`` was built."""
+
+    def start_meeting(self) -> None:
+        """Send MEET instead of PING from now on."""
+        self.is_meeting = True
+
+    def expect_answer(self, now: float) -> None:
+        """Count the peer's silence from now, unless an older ping is still unanswered."""
+        self.unanswered_since = self.unanswered_since or now
+
+    def record_pong(self, pong: Pong, now: float) -> None:
+        """Record the answer to the oldest unanswered ping."""
+        self.pong_received = now
+        if self.unanswered_since and pong.clock:
+            self.clock_offset = self.unanswered_since - pong.clock
+        self.acked = self.unanswered_since or self.acked
+        self.unanswered_since = 0.0
+        if pong.recognised:
+            self.is_meeting = False
+
+    def record_answer(self, sent: float) -> None:
+        """Record that the peer has answered another kind of request, which was sent at this time."""
+        self.acked = max(self.acked, sent)
+
+
+@dataclass(slots=True)
+class Arrivals:
+    """When and where a peer's messages have arrived. ``message_handling.py`` records that."""
+
+    last: float = 0.0
+    """When the last message arrived, on either link."""
+    last_on_outbound: float = 0.0
+    answered_on: int | None = None
+    """The last outbound link on which the peer answered a ping."""
+    known_header: Header | None = None
+    """A header of the peer that changed nothing in the view. It is skipped until it or the view changes."""
+    known_in: object = None
+    """The token of the view in which ``known_header`` changed nothing."""
+
+
+@dataclass(slots=True)
+class Announced:
+    """What a peer's last header said. ``message_handling.py`` records that."""
+
     offset: int = 0
     keys: int = 0
     position: Position | None = None
     shares_config: bool = True
     takes_secret: bool = True
     """Whether the peer accepts logins with the cluster's secret. That is assumed until its first header arrives."""
-    orphaned_at: float = 0.0
-    """Since when this primary has had no working replica; 0: it has one."""
-    voted_at: float = 0.0
-    """When we last voted for a replica of this primary, and for which."""
-    voted_for: NodeId = ""
-    opposed_until: float = 0.0
-    """Until when a replica may win the election in which we voted against this primary."""
     relay_key: bytes | None = None
-    """The relay key in the peer's last header, or None if none has arrived."""
     knows_voters: bool = False
-    """The peer's release supports voter lists."""
-    knows_standby: bool = False
-    """Its release counts itself as healthy when it is outside the in-sync set only for its speed."""
+    """Whether the peer's release supports voter lists."""
     discovered: bool = False
-    """A Sentinel client has asked it for an address."""
+    """Whether a Sentinel client has asked the peer for an address."""
+
+
+@dataclass(slots=True)
+class Failure:
+    """The evidence that a peer has failed. Its rules are in ``failure_detection.py``."""
+
     suspected_at: float = 0.0
-    """When it was last marked PFAIL."""
-    fail_time: float = 0.0
+    """When the peer was last marked PFAIL."""
+    failed_at: float = 0.0
+    """When the peer was last marked FAIL."""
     reports: dict[NodeId, float] = field(default_factory=dict)
-    """Failure reports: each reporter and the time of its last report, oldest first."""
+    """The nodes that report the peer as failing, with the time of each one's last report, the oldest first."""
+
+    def drop_reports_of(self, reporters: Iterable[NodeId]) -> None:
+        """Forget the reports of nodes that have left the cluster."""
+        for reporter in reporters:
+            self.reports.pop(reporter, None)
+
+
+@dataclass(slots=True)
+class Vote:
+    """This node's last vote for replacing a peer that is a primary. Its rules are in ``failover/election.py``."""
+
+    candidate: NodeId = ""
+    cast_at: float = 0.0
+    opposed_until: float = 0.0
+    """Until this time the candidate may win with that vote, against the primary's will."""
+
+
+@dataclass(slots=True)
+class Processes:
+    """The processes that use a peer's ID, each named by its ``Header.process``. The rules are in ``clones.py``."""
+
+    original: int = 0
+    """The process that answers on the outbound link."""
+    clone: int = 0
+    clone_since: float = 0.0
+    """When the first message of ``clone`` arrived."""
+
+    def accept(self, process: int) -> None:
+        """Record the process that has answered on the outbound link."""
+        self.original = process
+
+
+@dataclass(slots=True)
+class Published:
+    """The state of the pub/sub messages that a peer sends. ``publishing.py`` receives them."""
+
+    parts: list[bytes] = field(default_factory=list)
+    """The fragments of a large message that have arrived."""
+    gathered: int = 0
+    """The number of bytes in ``parts``."""
+    receipt_sent: float = 0.0
+    """When this node last sent the peer a ``Receipt``."""
+
+
+@dataclass(slots=True)
+class Peer:
+    """One other node, as this node sees it."""
+
+    id: NodeId
+    born: float
+    """When the peer was added to the table, for the handshake timeout."""
+    pings: Pings
+    failure: Failure
+    links: Links = field(default_factory=Links)
+    arrivals: Arrivals = field(default_factory=Arrivals)
+    announced: Announced = field(default_factory=Announced)
+    hints: Hints = field(default_factory=Hints)
+    vote: Vote = field(default_factory=Vote)
+    processes: Processes = field(default_factory=Processes)
+    published: Published = field(default_factory=Published)
+    excused_until: float = 0.0
+    """Until this time the peer is not blamed for its silence, because this node has stood still (``links.py``)."""
+    proven_until: float = 0.0
+    """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
+    orphaned_at: float = 0.0
+    """Since when the peer has been a primary without a working replica (``replica_migration.py``)."""
     unclaimed: int = 0
     """The slots that the view assigns to the peer although its own last header does not claim them. Any node that
-    claims them may have them."""
-    due: float = 0.0
-    """When its next check is due (``links.py``)."""
-    entry: GossipEntry | None = None
-    entry_node: Node | None = None
-    """Its cached gossip entry, and the node record that it was built from."""
-    parts: list[bytes] = field(default_factory=list)
-    gathered: int = 0
-    """The fragments received of a large published message, and their total size."""
-    heard: Header | None = None
-    heard_in: object = None
-    """The token of a view in which the header ``heard`` changed nothing. That header is skipped until it or the view
-    changes."""
+    claims them may have them (``slot_claims.py``)."""
+    copy_id: str = ""
+    """The ID of the peer's copy, according to its last ``SyncAck`` (``quorum/leading.py``)."""
+    knows_standby: bool = False
+    """Whether the peer's release counts itself as healthy while it is a standby (``quorum/leading.py``)."""
 
 
 @dataclass(frozen=True, slots=True)
 class Liveness:
-    """A peer's liveness for CLUSTER NODES, SLOTS and the like. Times as in ``Peer``."""
+    """A peer's liveness for CLUSTER NODES, SLOTS and the like."""
 
     ping_sent: float = 0.0
     pong_received: float = 0.0

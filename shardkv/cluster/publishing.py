@@ -33,8 +33,13 @@ def send_publish(core: Core, order: SendPublish) -> None:
             continue
         for node in core.view.nodes.values():
             peer = core.peers.get(node.id)
-            if peer is not None and peer.link is not None and peer.link_up and shard in (node.id, node.primary):
-                core.send(peer.link, message)
+            if (
+                peer is not None
+                and peer.links.outbound is not None
+                and peer.links.is_up
+                and shard in (node.id, node.primary)
+            ):
+                core.send(peer.links.outbound, message)
 
 
 def _messages(core: Core, order: SendPublish) -> list[Publish | PublishShard | PublishPart]:
@@ -51,8 +56,8 @@ def _messages(core: Core, order: SendPublish) -> list[Publish | PublishShard | P
 
 def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
     """Show a sender of messages that its link works. It would otherwise close a link whose pings wait behind them."""
-    if core.now >= peer.receipt_sent + core.settings.node_timeout / 8:
-        peer.receipt_sent = core.now
+    if core.now >= peer.published.receipt_sent + core.settings.node_timeout / 8:
+        peer.published.receipt_sent = core.now
         core.send(link, Receipt(core.header))
 
 
@@ -64,15 +69,15 @@ def receive_publish(core: Core, message: Publish | PublishShard) -> None:
 def receive_publish_part(core: Core, peer: Peer, part: PublishPart) -> None:
     """Collect a fragment, and deliver the message once it is complete."""
     if part.at == 0:
-        peer.parts, peer.gathered = [], 0
+        peer.published.parts, peer.published.gathered = [], 0
     end = part.at + len(part.piece)
-    if part.at != peer.gathered or not part.piece or not end <= part.size <= LARGEST:
-        peer.parts, peer.gathered = [], 0
+    if part.at != peer.published.gathered or not part.piece or not end <= part.size <= LARGEST:
+        peer.published.parts, peer.published.gathered = [], 0
         return
-    peer.parts.append(part.piece)
-    peer.gathered = end
+    peer.published.parts.append(part.piece)
+    peer.published.gathered = end
     if end == part.size:
-        whole = b"".join(peer.parts)
-        peer.parts, peer.gathered = [], 0
+        whole = b"".join(peer.published.parts)
+        peer.published.parts, peer.published.gathered = [], 0
         split = min(max(part.channel, 0), end)
         core.out.append(Deliver(whole[:split], whole[split:], part.sharded))

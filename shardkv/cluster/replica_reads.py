@@ -29,8 +29,8 @@ def ask_offset(core: Core) -> None:
         return
     lag.ask_again_at(core.now + max(limit * _PACE, _OFTEN))
     peer = core.peers.get(core.view.me.primary or "")
-    if peer is not None and peer.link is not None and peer.link_up:
-        core.send(peer.link, OffsetRequest(core.header, core.now))
+    if peer is not None and peer.links.outbound is not None and peer.links.is_up:
+        core.send(peer.links.outbound, OffsetRequest(core.header, core.now))
 
 
 def lag_deadline(core: Core) -> float:

@@ -33,15 +33,16 @@ def learn_epochs(core: Core, sender: Node, header: Header) -> None:
     # Keep the current epoch at or above every config epoch, even if the sender does not.
     current = max(core.view.current_epoch, header.current_epoch, header.config_epoch)
     if current > core.view.current_epoch:
-        core.view = core.view.in_epoch(current)
+        core.set_view(core.view.in_epoch(current))
     # If the sender is known as a replica, this header predates its demotion.
     if header.flags & MASTER and sender.is_primary and header.config_epoch > sender.config_epoch:
-        core.view = core.view.amend(sender.id, config_epoch=header.config_epoch)
+        core.set_view(core.view.amend(sender.id, config_epoch=header.config_epoch))
 
 
 def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -> bool:
     """Apply the slot claims in a known node's header. Returns whether all are resolved."""
     node = core.view.nodes[sender]
+    core.peers[sender].unclaimed = 0
     speaks_for = core.view.nodes.get(node.primary) if node.primary is not None else node
     if speaks_for is None:
         return False
@@ -49,7 +50,7 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
     if node.is_primary:
         core.peers[sender].unclaimed = node.slots & ~claimed
         if core.view.taken and not header.mflags & UNSETTLED:
-            core.view = core.view.released_by(sender, claimed)
+            core.set_view(core.view.released_by(sender, claimed))
     if not claimed and _name_failed_owner(core, node, link):
         return False
     if claimed == speaks_for.slots:
@@ -78,9 +79,9 @@ def take_slots(core: Core, claimant: NodeId, epoch: int, claimed: int) -> None:
             won &= ~contested | released_by
     if not won:
         return
-    core.view = before.assign(claimant, won)
+    core.set_view(before.assign(claimant, won))
     if before.importing:
-        core.view = _follow_source(before, core.view)
+        core.set_view(_follow_source(before, core.view))
     lost = before.my_shard_primary.slots & won
     if lost and before.my_shard_primary.id != claimant:
         core.losses.record(claimant, lost)
@@ -139,9 +140,9 @@ def receive_update(core: Core, update: Update) -> None:
     if node is None or node.id == core.view.myself or node.config_epoch >= update.config_epoch:
         return
     if node.is_replica:
-        core.view = core.view.promote(node.id)
-    core.view = core.view.in_epoch(max(core.view.current_epoch, update.config_epoch))
-    core.view = core.view.amend(node.id, config_epoch=update.config_epoch)
+        core.set_view(core.view.promote(node.id))
+    core.set_view(core.view.in_epoch(max(core.view.current_epoch, update.config_epoch)))
+    core.set_view(core.view.amend(node.id, config_epoch=update.config_epoch))
     take_slots(core, node.id, update.config_epoch, unpack_bitmap(update.slots))
 
 
@@ -152,7 +153,7 @@ def settle_collision(core: Core, sender: NodeId, epoch: int) -> None:
     if not (me.is_primary and view.nodes[sender].is_primary and epoch == me.config_epoch and me.id < sender):
         return
     # The current epoch is never below a known config epoch, so incrementing it suffices.
-    core.view = view.in_epoch(view.current_epoch + 1).amend(me.id, config_epoch=view.current_epoch + 1)
+    core.set_view(view.in_epoch(view.current_epoch + 1).amend(me.id, config_epoch=view.current_epoch + 1))
     core.log(
         "verbose",
         f"WARNING: configEpoch collision with node {sender} ({view.nodes[sender].human_nodename})."
@@ -165,7 +166,7 @@ def bump_without_consensus(core: Core) -> bool:
     view = core.view
     if view.me.config_epoch and view.me.config_epoch == view.max_epoch:
         return False
-    core.view = view.bump()
+    core.set_view(view.bump())
     core.log("notice", f"New configEpoch set to {core.view.me.config_epoch}")
     return True
 

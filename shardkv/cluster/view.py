@@ -134,6 +134,11 @@ class ClusterView:
         """The greatest epoch that this node has heard of."""
         return max(self.current_epoch, *(node.config_epoch for node in self.nodes.values()))
 
+    @property
+    def next_epoch(self) -> int:
+        """An epoch above all others in this view, including those of the voter list and of the shards' leaders."""
+        return max(self.max_epoch, self.voter_list.epoch, *(record.term for record in self.in_sync.values())) + 1
+
     def owner_of(self, slot: int) -> Node | None:
         """The node that owns ``slot``, or None."""
         owner = self.owners[slot]
@@ -262,14 +267,14 @@ class ClusterView:
         had = nodes[node].slots
         size += bool(slots) and not had
         nodes[node] = replace(nodes[node], slots=had | slots if had else slots)
-        return self.but(nodes=nodes)._with_cached(assigned | slots, size)._settled()
+        return self.but(nodes=nodes)._with_cached(assigned | slots, size)._without_lost_marks()
 
     def unassign(self, slots: int) -> ClusterView:
         """With these slots unassigned."""
         nodes = {n.id: replace(n, slots=n.slots & ~slots) if n.slots & slots else n for n in self.nodes.values()}
-        return self.but(nodes=nodes)._settled()
+        return self.but(nodes=nodes)._without_lost_marks()
 
-    def _settled(self) -> ClusterView:
+    def _without_lost_marks(self) -> ClusterView:
         mine = self.my_shard_primary.slots
         migrating = {slot: to for slot, to in self.migrating.items() if mine >> slot & 1}
         view = self
@@ -392,8 +397,18 @@ class ClusterView:
             return False
         return any(other.migrating.get(slot) != node for slot, node in self.migrating.items())
 
+    def check_follows(self, before: ClusterView) -> None:
+        """Assert that this view takes back nothing on which other nodes rely. Only CLUSTER RESET may do that."""
+        assert self.myself == before.myself, "the node's ID has changed"
+        assert self.current_epoch >= before.current_epoch, "the current epoch has fallen"
+        assert self.last_vote_epoch >= before.last_vote_epoch, "a vote was forgotten"
+        assert self.voter_list >= before.voter_list, "an older voter list has returned"
+        if self.in_sync is not before.in_sync:
+            for shard in self.in_sync.keys() & before.in_sync.keys():
+                assert self.in_sync[shard].ballot >= before.in_sync[shard].ballot, "an older leader has returned"
+
     def check(self) -> None:
-        """Assert the view's invariants."""
+        """Assert the view's invariants. That takes milliseconds, so only the tests do it."""
         seen = 0
         for key, node in self.nodes.items():
             assert key == node.id

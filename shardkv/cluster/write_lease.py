@@ -64,7 +64,8 @@ def leased_until(core: Core) -> float:
     if needed <= 0:
         return float("inf")
     acked = sorted(
-        (peers[node.id].acked for node in view.nodes.values() if node.owns_slots and node.id in peers), reverse=True
+        (peers[node.id].pings.acked for node in view.nodes.values() if node.owns_slots and node.id in peers),
+        reverse=True,
     )
     answered = acked[needed - 1] + core.settings.node_timeout if len(acked) >= needed else 0.0
     return max(answered, core.leases.granted_until)

@@ -5,10 +5,11 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 
+from shardkv.cluster.peers import Peer
 from tests.repository.sources import modules
 
-#: What all modules share.
-SHARED = {"view", "peers", "out"}
+#: All modules add effects, and a test of its own checks the parts of a peer.
+SHARED = {"peers", "out"}
 CHANGING_METHODS = {"add", "append", "clear", "discard", "extend", "pop", "popitem", "remove", "setdefault", "update"}
 
 
@@ -35,26 +36,49 @@ def _aliases(function, is_core):
     return aliases
 
 
-def written_records(function, is_core=False):
-    """The fields of ``Core`` that a function replaces or changes, other than by calling one of their own methods."""
+def _written_paths(function, is_core):
+    """What a function replaces or changes, other than by calling a method that the project defines."""
     aliases = _aliases(function, is_core)
     for node in ast.walk(function):
         is_target = isinstance(node, ast.Attribute | ast.Subscript) and not isinstance(node.ctx, ast.Load)
         if is_target or (isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS):
-            path = _path_of(node, aliases)
-            if len(path) > 1 and path[0] == "core":
-                yield path[1]
+            yield _path_of(node, aliases)
 
 
-def test_each_record_has_one_module_that_writes_it():
+def written_records(function, is_core=False):
+    """The fields of ``Core`` that a function writes."""
+    return [path[1] for path in _written_paths(function, is_core) if len(path) > 1 and path[0] == "core"]
+
+
+def written_peer_parts(function, is_core=False):
+    """The fields of ``Peer`` that a function writes. Any local name that has such a field counts as a peer."""
+    for path in _written_paths(function, is_core):
+        owner, *rest = path[1:] if path[:2] == ["core", "peers"] else path or [""]
+        if rest and owner not in ("core", "self") and rest[0] in Peer.__slots__:
+            yield rest[0]
+
+
+def _writers(written_by):
     writers = defaultdict(set)
     for path, tree in modules("shardkv/cluster"):
         for node in ast.walk(tree):
             if isinstance(node, ast.FunctionDef) and node.name != "__init__":
-                for record in written_records(node, path.name == "core.py"):
-                    writers[record].add(path)
+                for name in written_by(node, path.name == "core.py"):
+                    writers[name].add((path, node.name) if name == "view" else path)
+    return writers
+
+
+def test_each_record_has_one_module_that_writes_it():
+    writers = _writers(written_records)
     assert {"election", "leases", "health"} <= writers.keys()
     assert {record: paths for record, paths in writers.items() if len(paths) > 1 and record not in SHARED} == {}
+    assert [function for _, function in writers["view"]] == ["set_view"]
+
+
+def test_each_part_of_a_peer_has_one_module_that_writes_it():
+    writers = _writers(written_peer_parts)
+    assert writers.keys() == set(Peer.__slots__) - {"born"}
+    assert {part: paths for part, paths in writers.items() if len(paths) > 1} == {}
 
 
 def test_a_write_through_a_local_name_is_seen():

@@ -128,3 +128,9 @@ def test_replicas_follow_when_their_primary_loses_everything(strangers: Cluster)
     assert strangers.view("n1").me.primary == strangers.id("n0")
     assert strangers.hosts["n1"].dropped == []
     strangers.check()
+
+
+def test_a_replica_refuses_free_slots(pairs: Cluster) -> None:
+    assert pairs.order("n3", DelSlots(((7, 7),))) == OK
+    assert "A replica cannot own slots" in pairs.order("n3", AddSlots(((7, 7),))).text
+    assert not pairs.view("n3").me.slots

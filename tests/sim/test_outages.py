@@ -48,7 +48,7 @@ def delay_all_messages_for_a_set(patch):
 
 
 def judge_a_link_by_any_message(patch):
-    patch.setattr(links, "_unanswered_since", lambda peer: max(peer.ping_sent, peer.data_received))
+    patch.setattr(links, "_unanswered_since", lambda peer: max(peer.pings.unanswered_since, peer.arrivals.last))
 
 
 RULES = [

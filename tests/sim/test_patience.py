@@ -113,7 +113,7 @@ def test_late_answers_cause_no_further_lease_requests(seed):
 
 
 def test_a_link_whose_pings_wait_behind_published_messages_stays(cluster):
-    link = cluster.machine("n0")._core.peers[cluster.id("n1")].link
+    link = cluster.machine("n0")._core.peers[cluster.id("n1")].links.outbound
     cluster.drops = lambda sender, receiver, message: (sender, receiver) == ("n0", "n1") and isinstance(message, Ping)
     for _ in range(50):
         cluster.order("n0", SendPublish(b"channel", b"message", sharded=False))

@@ -308,7 +308,7 @@ def claim_for_a_second(patch):
 
 
 def vouch_at_the_start(patch):
-    patch.setattr(gossip, "_last_answer", lambda peer: peer.pong_received)
+    patch.setattr(gossip, "_last_answer", lambda peer: peer.pings.pong_received)
 
 
 RULES = [

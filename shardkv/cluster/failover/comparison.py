@@ -166,22 +166,22 @@ def _expected(core: Core, able: list[Peer]) -> list[Peer]:
 
 def _is_awaited(core: Core, peer: Peer) -> bool:
     """Whether this node must still wait for a replica to report its position. The replica may be starting too."""
-    if not peer.data_received:
+    if not peer.arrivals.last:
         return _has_nothing(core) or core.now < core.started + core.settings.node_timeout
-    return _is_loading(peer) or bool(peer.keys and core.view.nodes[peer.id].flags & FAILING)
+    return _is_loading(peer) or bool(peer.announced.keys and core.view.nodes[peer.id].flags & FAILING)
 
 
 def _is_loading(peer: Peer) -> bool:
-    return peer.position is not None and peer.position.loading
+    return peer.announced.position is not None and peer.announced.position.loading
 
 
 def _is_live(core: Core, peer: Peer) -> bool:
     follows = core.view.nodes[peer.id].primary == core.view.myself
-    return follows and _binding_set(core) is None and (peer.position is None or peer.position.live)
+    return follows and _binding_set(core) is None and (peer.announced.position is None or peer.announced.position.live)
 
 
 def _position(peer: Peer) -> Position:
-    return peer.position or Position(0, peer.offset)
+    return peer.announced.position or Position(0, peer.announced.offset)
 
 
 def _best(peers: list[Peer]) -> Peer | None:
@@ -194,25 +194,25 @@ def _best(peers: list[Peer]) -> Peer | None:
 
 def _has_more(core: Core, peer: Peer) -> bool:
     mine, noted = core.position, _binding_set(core)
-    unknown = not (mine.offset and peer.position is not None and peer.position.offset)
+    unknown = not (mine.offset and peer.announced.position is not None and peer.announced.position.offset)
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
-        return bool(peer.keys)  # there is nothing to compare, and only that copy was in sync
+        return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync
     if not core.data.loading and core.data.keys and not mine.offset:
         return False  # a backup, or the AOF of an earlier release
-    if peer.position is None:  # an earlier release, whose offset also counts pings
-        return bool(peer.keys) and peer.offset > max(core.data.offset, mine.offset)
-    return bool(peer.keys or core.data.keys) and peer.position.is_ahead_of(mine)
+    if peer.announced.position is None:  # an earlier release, whose offset also counts pings
+        return bool(peer.announced.keys) and peer.announced.offset > max(core.data.offset, mine.offset)
+    return bool(peer.announced.keys or core.data.keys) and peer.announced.position.is_ahead_of(mine)
 
 
 def _step_aside(core: Core, peer: Peer) -> None:
     comparison = core.comparison
-    if core.now >= comparison.insist_at and peer.link is not None and peer.link_up:
+    if core.now >= comparison.insist_at and peer.links.outbound is not None and peer.links.is_up:
         comparison.insist_at = core.now + _INSIST_EVERY
         core.log(
             "warning",
-            f"Replica {peer.id} has more data than I could restore (offset {_position(peer).offset}, {peer.keys} keys; "
-            f"mine {core.position.offset}, {core.data.keys}). Failing over to it.",
+            f"Replica {peer.id} has more data than I could restore (offset {_position(peer).offset}, "
+            f"{peer.announced.keys} keys; mine {core.position.offset}, {core.data.keys}). Failing over to it.",
         )
         if (proof := evidence(core)) is not None:  # it may not know that it is in the set
-            core.send(peer.link, proof)
-        core.send(peer.link, StepAside(core.header))
+            core.send(peer.links.outbound, proof)
+        core.send(peer.links.outbound, StepAside(core.header))

@@ -108,7 +108,7 @@ def _complain(core: Core, reason: str) -> None:
 def _is_fresh(core: Core, primary: Node) -> bool:
     """Whether this replica's data is recent enough for a failover."""
     peer = core.peers[primary.id]
-    stale = core.replica_staleness.staleness(max(peer.data_received, peer.seen_alive))
+    stale = core.replica_staleness.staleness(max(peer.arrivals.last, peer.pings.seen_alive))
     limit = core.settings.staleness_limit
     if core.replica_staleness.whole and stale <= limit:
         return True
@@ -143,7 +143,7 @@ def rank_of(core: Core, primary: NodeId) -> int:
     for node in core.view.replicas_of(primary):
         peer = core.peers.get(node.id)
         may_win = not node.flags & (FAIL | NOFAILOVER) and (noted is None or noted.names(node.id))
-        if peer is not None and may_win and (-peer.offset, node.id) < mine:
+        if peer is not None and may_win and (-peer.announced.offset, node.id) < mine:
             rank += 1
     return rank
 
@@ -159,16 +159,16 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
         candidacy.election_at += (rank - candidacy.rank) * RANK_STEP
         candidacy.rank = rank
     if _voted_for_another(core, candidacy.primary, core.view.myself):
-        candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].voted_at + _VOTE_LIFE)
+        candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].vote.cast_at + _VOTE_LIFE)
 
 
 def _become_candidate(core: Core, candidacy: Candidacy) -> None:
     candidacy.epoch = core.view.current_epoch + 1
     candidacy.asked_at = core.now
-    core.view = core.view.but(current_epoch=candidacy.epoch)
+    core.set_view(core.view.but(current_epoch=candidacy.epoch))
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     primary = core.peers[candidacy.primary]
-    if core.view.nodes[primary.id].flags & FAIL and primary.acked <= primary.fail_time:
+    if core.view.nodes[primary.id].flags & FAIL and primary.pings.acked <= primary.failure.failed_at:
         # FAIL may not have reached every voter, so send it ahead of the vote request. Skip that if the primary has
         # answered since: nodes that cleared FAIL would set it again.
         core.broadcast(Fail(core.header, primary.id))
@@ -191,7 +191,7 @@ def _request(core: Core, candidacy: Candidacy) -> None:
             if proof is not None:
                 core.send_to(peer.id, proof)
             core.send_to(peer.id, message)
-            if core.now > candidacy.asked_at and peer.link_up and not peer.ping_sent:
+            if core.now > candidacy.asked_at and peer.links.is_up and not peer.pings.unanswered_since:
                 ping_without_gossip(core, peer)
     _count(core, candidacy)
 
@@ -205,7 +205,7 @@ def _is_lost(core: Core, candidacy: Candidacy) -> bool:
     refused = possible = 0
     for node in filter(view.votes, view.nodes.values()):
         granted = candidacy.votes.get(node.id)
-        heard = core.now if node.id == view.myself else core.peers[node.id].acked
+        heard = core.now if node.id == view.myself else core.peers[node.id].pings.acked
         if heard >= (candidacy.asked_at + shortest / 2 if granted is None else granted + _VOTE_LIFE):
             refused += 1
         else:
@@ -221,7 +221,7 @@ def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
     sent = vote.sent or candidacy.asked_at
     if core.view.votes(core.view.nodes[voter.id]) and candidacy.asked_at <= sent <= core.now:
         candidacy.votes[voter.id] = max(sent, candidacy.votes.get(voter.id, 0.0))
-        voter.acked = max(voter.acked, sent)
+        voter.pings.record_answer(sent)
         _count(core, candidacy)
 
 
@@ -241,9 +241,11 @@ def become_primary(core: Core, primary: NodeId, epoch: int) -> None:
     view = core.view.promote(core.view.myself).assign(core.view.myself, slots)
     view = view.amend(view.myself, config_epoch=epoch)
     # Keep the migrating and importing states that were replicated from the primary.
-    core.view = view.but(
-        migrating={slot: there for slot, there in moves[0].items() if slots >> slot & 1},
-        importing=moves[1],
+    core.set_view(
+        view.but(
+            migrating={slot: there for slot, there in moves[0].items() if slots >> slot & 1},
+            importing=moves[1],
+        )
     )
     core.election.candidacy = None
     core.manual.forget(core.election)
@@ -287,9 +289,9 @@ def _vote(core: Core, candidate: NodeId, forced: bool) -> None:
     ):
         core.election.candidacy = None  # it gives up its own election
     if primary is not None:
-        primary.voted_at, primary.voted_for = core.now, candidate
+        primary.vote.cast_at, primary.vote.candidate = core.now, candidate
         if not forced:
-            primary.opposed_until = core.now + _VOTE_LIFE
+            primary.vote.opposed_until = core.now + _VOTE_LIFE
     cast_vote(core, candidate)
 
 
@@ -330,8 +332,8 @@ def _has_more_data(core: Core, primary: NodeId, header: Header) -> str:
 
 def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
     peer = core.peers.get(primary)
-    if peer is None or peer.voted_for in ("", candidate, core.view.myself):
+    if peer is None or peer.vote.candidate in ("", candidate, core.view.myself):
         return False
-    chosen = core.view.nodes.get(peer.voted_for)
+    chosen = core.view.nodes.get(peer.vote.candidate)
     gone = chosen is None or bool(chosen.flags & FAIL)
-    return not gone and core.now < peer.voted_at + _VOTE_LIFE
+    return not gone and core.now < peer.vote.cast_at + _VOTE_LIFE

@@ -45,7 +45,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
     primary = core.view.nodes.get(me.primary or "")
     if primary is None:
         raise ReplyError("ERR I'm a replica but my master is unknown to me")
-    link = core.peers[primary.id].link
+    link = core.peers[primary.id].links.outbound
     if (primary.flags & FAIL or link is None) and not order.force and not order.takeover:
         raise ReplyError("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")
     reset_manual_failover(core)
@@ -71,7 +71,7 @@ def fail_over(core: Core, order: Failover) -> Reply:
 def _request_pause(core: Core, primary: NodeId) -> None:
     """Ask the primary to pause writes. Repeated until it reports its offset, since messages may be lost."""
     core.manual.insist_at = core.now + _INSIST_EVERY
-    link = core.peers[primary].link
+    link = core.peers[primary].links.outbound
     if link is not None:
         core.send(link, MfStart(core.header))
 
@@ -133,7 +133,7 @@ def receive_mfstart(core: Core, replica: Peer) -> None:
     reset_manual_failover(core)
     core.manual.until = core.now + core.settings.manual_failover_timeout + _LAST_MOMENT
     core.manual.pausing_for, core.manual.pausing_since = replica.id, core.now
-    core.manual.successor_process = replica.process
+    core.manual.successor_process = replica.processes.original
     core.log("warning", f"Manual failover requested by replica {replica.id}.")
     # The first Progress without a transfer under way has the final offset, and sets PAUSED.
     core.out.append(PauseWrites(_PAUSE_LIFE * core.settings.manual_failover_timeout))
@@ -143,7 +143,7 @@ def _has_successor(core: Core) -> bool:
     """Whether a replica has already begun to take over because this primary has asked it to."""
     first = core.peers.get(core.manual.pausing_for or "")
     asking = core.now < core.resignation.asked_at + core.settings.manual_failover_timeout
-    return asking and first is not None and first.link_up
+    return asking and first is not None and first.links.is_up
 
 
 def _has_lost_successor(core: Core) -> bool:
@@ -153,7 +153,11 @@ def _has_lost_successor(core: Core) -> bool:
     if noted is None or peer is None or core.now < core.manual.pausing_since + timeout:
         return False
     follows = any(state.copy.node == peer.id for state in usable(core, noted.copies))
-    return not follows or peer.process != core.manual.successor_process or core.now >= peer.link_heard + timeout
+    return (
+        not follows
+        or peer.processes.original != core.manual.successor_process
+        or core.now >= peer.arrivals.last_on_outbound + timeout
+    )
 
 
 def confirm_pause(core: Core) -> None:
@@ -165,8 +169,8 @@ def confirm_pause(core: Core) -> None:
 def send_paused_offset(core: Core) -> None:
     """Send the final offset to the waiting replica."""
     peer = core.peers.get(core.manual.pausing_for or "")
-    if core.manual.paused and peer is not None and peer.link is not None and peer.link_up:
-        core.send(peer.link, Ping(core.header))
+    if core.manual.paused and peer is not None and peer.links.outbound is not None and peer.links.is_up:
+        core.send(peer.links.outbound, Ping(core.header))
 
 
 def receive_paused(core: Core, header: Header) -> None:

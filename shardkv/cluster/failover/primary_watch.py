@@ -27,7 +27,7 @@ def _pong_timeout(core: Core) -> float:
 
 def primary_answered(core: Core, primary: Peer) -> None:
     """Record that the primary has answered, so nothing needs to be checked until the next ping."""
-    core.watch.due = primary.last_ping + core.settings.watch_interval - _pong_timeout(core)
+    core.watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
 
 
 def watch(core: Core) -> None:
@@ -43,12 +43,13 @@ def watch(core: Core) -> None:
         core.watch.due = core.now + interval if view.me.is_replica else float("inf")
         return
     peer = core.peers[primary.id]
-    late_at = (max(peer.ping_sent, peer.data_received) if peer.ping_sent else core.now) + _pong_timeout(core)
+    asked = peer.pings.unanswered_since
+    late_at = (max(asked, peer.arrivals.last) if asked else core.now) + _pong_timeout(core)
     if core.now < late_at:
         core.watch.alerted = False
-        if peer.link_up and not peer.ping_sent:
+        if peer.links.is_up and not peer.pings.unanswered_since:
             ping_without_gossip(core, peer)
-        if peer.ping_sent:
+        if peer.pings.unanswered_since:
             core.watch.due = late_at
         return
     if not core.watch.alerted:
@@ -60,16 +61,16 @@ def _alert(core: Core, primary: str) -> None:
     header = core.header
     for node in core.view.nodes.values():
         peer = core.peers.get(node.id)
-        if peer is None or peer.link is None or not peer.link_up or node.id == primary:
+        if peer is None or peer.links.outbound is None or not peer.links.is_up or node.id == primary:
             continue
         if node.primary == primary:
-            core.send(peer.link, Pong(header))
+            core.send(peer.links.outbound, Pong(header))
         elif core.view.votes(node):
-            core.send(peer.link, Alert(header))
+            core.send(peer.links.outbound, Alert(header))
 
 
 def receive_alert(core: Core, replica: Peer) -> None:
     """Ping the sender's primary now, unless a ping is already outstanding."""
     primary = core.peers.get(core.view.nodes[replica.id].primary or "")
-    if primary is not None and primary.link_up and not primary.ping_sent:
+    if primary is not None and primary.links.is_up and not primary.pings.unanswered_since:
         ping(core, primary)

@@ -87,7 +87,7 @@ def resign_if_unfollowed(core: Core) -> None:
     if core.now < core.replies.lacking_since + patience:
         return
     for peer in _candidates(core):
-        if Copy(peer.id, peer.copy_id) in noted.copies and core.now < peer.link_heard + timeout / 2:
+        if Copy(peer.id, peer.copy_id) in noted.copies and core.now < peer.arrivals.last_on_outbound + timeout / 2:
             if core.leadership.term not in resignation.unfollowed_terms:
                 core.log("warning", f"No replica can follow this primary. Failing over to {peer.id}.")
             resignation.unfollowed_terms.add(core.leadership.term)
@@ -103,8 +103,8 @@ def _candidates(core: Core) -> list[Peer]:
     peers = (core.peers[node.id] for node in replicas)
     noted = guarding_set(core)
     return sorted(
-        (peer for peer in peers if peer.link_up),
-        key=lambda peer: (noted is not None and not noted.names(peer.id), -peer.offset, peer.id),
+        (peer for peer in peers if peer.links.is_up),
+        key=lambda peer: (noted is not None and not noted.names(peer.id), -peer.announced.offset, peer.id),
     )
 
 
@@ -117,7 +117,7 @@ def _tell_peers(core: Core) -> bool:
     """Ping the nodes that may not know yet that this one has stepped down, and return whether to wait for them. A voter
     that has not heard it backs the successor only after a node timeout."""
     core.resignation.replaced_at = since = core.resignation.replaced_at or core.now
-    unaware = [peer for peer in core.peers.values() if peer.link_up and peer.acked < since]
+    unaware = [peer for peer in core.peers.values() if peer.links.is_up and peer.pings.acked < since]
     for peer in unaware:
         ping(core, peer)
     return bool(unaware) and core.now < since + _PATIENCE
@@ -130,7 +130,7 @@ def _is_still_needed(core: Core) -> bool:
     successor, noted = core.peers.get(me.primary or ""), core.view.in_sync.get(me.shard_id)
     if successor is None or noted is None or not noted.copies:
         return False
-    return successor.link_up and noted.since[1] == me.id
+    return successor.links.is_up and noted.since[1] == me.id
 
 
 def receive_leave(core: Core, replica: Peer) -> None:
@@ -143,7 +143,7 @@ def receive_resignation(core: Core, primary: Peer) -> None:
     """Begin a manual failover, if this replica follows the primary's stream and may be elected."""
     view = core.view
     willing = not view.me.flags & NOFAILOVER and core.manual.until is None and not core.data.disk_fault
-    reachable = primary.link is not None and not view.nodes[primary.id].flags & FAIL
+    reachable = primary.links.outbound is not None and not view.nodes[primary.id].flags & FAIL
     if willing and reachable and core.replica_staleness.linked and (is_member(core) or is_standby(core)):
         core.log("notice", f"Primary {primary.id} is stopping or cannot write: taking over.")
         fail_over(core, Failover())

@@ -30,11 +30,14 @@ def awaits_tail(core: Core) -> bool:
     if not tail.sibling and guarding_set(core) is not None and core.manual.target is None and core.now >= tail.retry_at:
         peers = (core.peers.get(node.id) for node in core.view.replicas_of(core.view.my_shard_primary.id))
         best = max(
-            (peer for peer in peers if peer and _is_ahead(core, peer)), key=lambda peer: peer.offset, default=None
+            (peer for peer in peers if peer and _is_ahead(core, peer)),
+            key=lambda peer: peer.announced.offset,
+            default=None,
         )
         if best is not None:
             core.log(
-                "notice", f"Fetching the last {best.offset - core.data.offset} bytes of the stream from {best.id}."
+                "notice",
+                f"Fetching the last {best.announced.offset - core.data.offset} bytes of the stream from {best.id}.",
             )
             core.tail = Tail(best.id, core.view.my_shard_primary.id, core.now + _PATIENCE * core.settings.node_timeout)
             core.out.append(Fetch(best.id))
@@ -43,9 +46,9 @@ def awaits_tail(core: Core) -> bool:
 
 def _is_ahead(core: Core, peer: Peer) -> bool:
     """Whether a running sibling has more of the same primary's stream. The offsets include pings, as PSYNC's do."""
-    if peer.position is None or not peer.link_up or core.view.nodes[peer.id].flags & FAILING:
+    if peer.announced.position is None or not peer.links.is_up or core.view.nodes[peer.id].flags & FAILING:
         return False
-    return peer.position.term == core.position.term and peer.offset > core.data.offset
+    return peer.announced.position.term == core.position.term and peer.announced.offset > core.data.offset
 
 
 def end_fetch_if_done(core: Core) -> None:

@@ -46,7 +46,7 @@ def complete_taking(core: Core) -> None:
     view, opened = core.view, core.view.importing
     for node, slots in taking.items():
         view = view.take(slots, [node] if node in view.nodes else [])
-    core.view = view.but(importing={slot: there for slot, there in opened.items() if not view.me.slots >> slot & 1})
+    core.set_view(view.but(importing={slot: there for slot, there in opened.items() if not view.me.slots >> slot & 1}))
     imported = sorted(opened.keys() - core.view.importing.keys())
     if bump_without_consensus(core) and imported:
         core.log("warning", f"configEpoch updated after importing slot {imported[0]}")
@@ -59,7 +59,7 @@ def complete_taking(core: Core) -> None:
 def doubt(core: Core, target: NodeId, slots: int, patience: float = 0.0) -> None:
     """Stop serving slots that ``target`` may have taken. This node asks the target about them after ``patience``
     seconds."""
-    core.view = core.view.but(doubted=core.view.doubted | slots)
+    core.set_view(core.view.but(doubted=core.view.doubted | slots))
     core.doubts.since[target] = core.doubts.due = core.now + patience
 
 
@@ -73,12 +73,18 @@ def tend_doubts(core: Core) -> None:
         elif slots:
             doubted |= slots
             peer = core.peers.get(core.view.successor_of(core.view.nodes[target]).id)
-            if is_due and core.now >= since and peer is not None and peer.link_up and not peer.ping_sent:
+            if (
+                is_due
+                and core.now >= since
+                and peer is not None
+                and peer.links.is_up
+                and not peer.pings.unanswered_since
+            ):
                 ping_without_gossip(core, peer)
         else:
             del core.doubts.since[target]
     if doubted != core.view.doubted:
-        core.view = core.view.but(doubted=doubted)
+        core.set_view(core.view.but(doubted=doubted))
     if is_due or not core.doubts.since:
         core.doubts.due = core.now + _ASK_EVERY if core.doubts.since else float("inf")
 
@@ -91,10 +97,10 @@ def hear_target(core: Core, peer: Peer, header: Header) -> None:
         return
     for target, since in core.doubts.since.items():
         slots = view.offered.get(target, 0) & view.doubted & ~(claimed | unpack_bitmap(header.strays))
-        if slots and peer.acked >= since and view.successor_of(view.nodes[target]).id == sender.id:
+        if slots and peer.pings.acked >= since and view.successor_of(view.nodes[target]).id == sender.id:
             _resume(core, target, slots, "has not taken them")
 
 
 def _resume(core: Core, target: NodeId, slots: int, reason: str) -> None:
     core.log("warning", f"Serving {slots.bit_count()} slot(s) again that were offered to {target}, which {reason}.")
-    core.view = core.view.withdraw_offer(target, slots)
+    core.set_view(core.view.withdraw_offer(target, slots))

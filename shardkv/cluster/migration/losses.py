@@ -61,7 +61,7 @@ def hand_over(core: Core, owner: NodeId, slots: int) -> None:
     view = core.view
     for target in _offers(core, owner):
         view = view.withdraw_offer(target, slots)
-    core.view = view.but(strays=view.strays | slots)
+    core.set_view(view.but(strays=view.strays | slots))
     if may_delete_keys(core):
         core.out.append(DropSlots(slots_of(slots)))
     else:
@@ -88,7 +88,7 @@ def keep(core: Core, filled: int) -> None:
             f"I have keys of {count} slot(s) that are assigned to {owner} now. They stay here, and the slots are set to"
             " importing state, until the keys are moved: redis-cli --cluster fix does that.",
         )
-    core.view = view.but(importing={**view.importing, **sources})
+    core.set_view(view.but(importing={**view.importing, **sources}))
 
 
 def follow_successor(core: Core) -> None:
@@ -127,5 +127,5 @@ def _led(core: Core) -> bool:
 def prepare_to_serve(core: Core) -> None:
     """Leave a shard that has a second primary, before accepting writes that it will lack."""
     if core.view.me.slots:
-        core.view = core.view.amend(core.view.myself, shard_id=core.new_id())
+        core.set_view(core.view.amend(core.view.myself, shard_id=core.new_id()))
     core.losses.split = False

@@ -38,7 +38,7 @@ def tend_strays(core: Core, before: ClusterView) -> None:
     if marked := core.strays.inherited | core.strays.named:
         core.strays.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
         if core.strays.inherited & ~view.strays:
-            core.view = view.but(strays=view.strays | core.strays.inherited)
+            core.set_view(view.but(strays=view.strays | core.strays.inherited))
     if may_delete_keys(core) and not core.strays.owners_asked:
         _ask_owners(core)
     core.strays.owners_asked = may_delete_keys(core)
@@ -57,17 +57,17 @@ def _tell_replicas(core: Core) -> None:
         peer = core.peers.get(node.id) if node.primary == me.id or node.shard_id == me.shard_id else None
         if peer is None:
             continue
-        if peer.link is None:  # the first ping on the new link has the header
-            peer.redial_at = core.now
+        if peer.links.outbound is None:  # the first ping on the new link has the header
+            peer.links.allow_redial(core.now)
             core.schedule_check(peer, core.now)
-        elif peer.link_up:
-            core.send(peer.link, Pong(core.header))
+        elif peer.links.is_up:
+            core.send(peer.links.outbound, Pong(core.header))
 
 
 def _ask_owners(core: Core) -> None:
     for node in core.view.nodes.values() if core.strays.inherited else ():
         peer = core.peers.get(node.id)
-        if node.slots & core.strays.inherited and peer is not None and peer.link_up:
+        if node.slots & core.strays.inherited and peer is not None and peer.links.is_up:
             ping_without_gossip(core, peer)
 
 

@@ -106,7 +106,7 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
     elif me.slots and state.shard == me.shard_id and state.primary in core.peers:
         # The stream is applied until the promotion is on disk.
         gained = state.slots & ~me.slots & core.view.nodes[state.primary].slots
-        core.view = core.view.assign(me.id, gained)
+        core.set_view(core.view.assign(me.id, gained))
         _adopt(core, state, me.id)
         _succeed(core, state)
 
@@ -129,7 +129,7 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
     mine = view.nodes[owner].slots
     migrating = {slot: there for slot, there in state.migrating.items() if there in view.nodes and mine >> slot & 1}
     importing = {slot: there for slot, there in state.importing.items() if there in view.nodes and not mine >> slot & 1}
-    core.view = _with_moves(view, migrating, importing)
+    core.set_view(_with_moves(view, migrating, importing))
 
 
 def _succeed(core: Core, state: SlotState) -> None:
@@ -145,9 +145,13 @@ def _succeed(core: Core, state: SlotState) -> None:
             view = view.take(slots & view.me.slots, [node])
     mine = view.me.slots
     grown = mine != core.view.me.slots
-    core.view = view.but(
-        importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1},
-        offered={node: slots & mine for node, slots in state.offered.items() if node in core.peers and slots & mine},
+    core.set_view(
+        view.but(
+            importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1},
+            offered={
+                node: slots & mine for node, slots in state.offered.items() if node in core.peers and slots & mine
+            },
+        )
     )
     core.succession.left = state.left
     for node, slots in core.view.offered.items():
@@ -180,7 +184,7 @@ def learn_moves(core: Core, sender: Node, header: Header) -> None:
         importing = {slot: there for slot, there in header.importing if there in view.nodes}
     else:
         return
-    core.view = _with_moves(view, migrating, importing)
+    core.set_view(_with_moves(view, migrating, importing))
 
 
 def _with_moves(view: ClusterView, migrating: Mapping[int, NodeId], importing: Mapping[int, NodeId]) -> ClusterView:

@@ -160,14 +160,14 @@ def _note(core: Core, shard: str, leader: NodeId, request: SyncRequest) -> bool:
         since = (*ballot, request.number)
         if ballot < noted.ballot or since < noted.since or core.promises.reason_to_refuse(shard, leader, core.now):
             return False
-        core.view = core.view.noting(shard, InSync(*ballot, request.copies, since))
+        core.set_view(core.view.noting(shard, InSync(*ballot, request.copies, since)))
         core.back(shard, leader, request.header.config_epoch, request.lease)
         return True
     reason = _refusal(core, shard, noted, leader, request)
     if reason:
         core.log("verbose", f"{leader} may not lead its shard in epoch {request.term}: {reason}")
         return False
-    core.view = core.view.noting(shard, noted.led_by(*ballot))
+    core.set_view(core.view.noting(shard, noted.led_by(*ballot)))
     return True
 
 
@@ -187,4 +187,4 @@ def learn(core: Core, shard: str, known: InSync) -> None:
     ids = (known.leader, known.since[1] or known.leader, *(node for copy in known.copies for node in copy))
     if known.term > 0 and known.since[0] >= 0 and known.since[2] >= 0 and all(map(valid_id, ids)):
         mine = core.view.in_sync.get(shard)
-        core.view = core.view.noting(shard, known if mine is None else mine.joined(known))
+        core.set_view(core.view.noting(shard, known if mine is None else mine.joined(known)))

@@ -149,9 +149,9 @@ def _request_leadership(core: Core) -> None:
     lead.ask_at = lead.due = next_attempt(core, lead.since)
     mine = Copy(view.myself, core.data.copy_id)
     if not stands:
-        lead.claim, lead.acks = view.current_epoch + 1, {}
+        lead.claim, lead.acks = view.next_epoch, {}
         noted = noted.led_by(lead.claim, view.myself)
-        core.view = view.in_epoch(lead.claim).noting(view.me.shard_id, noted)
+        core.set_view(view.in_epoch(lead.claim).noting(view.me.shard_id, noted))
     copies = (mine,) if mine in noted.copies else noted.copies
     lease, known = core.settings.node_timeout, noted.as_noted
     request = SyncRequest(core.header, lead.claim, 0, copies, core.now, lease, lead.forced, known)
@@ -183,7 +183,7 @@ def _maintain_set(core: Core) -> None:
         return
     if not noted.number or frozenset(wanted) != frozenset(noted.copies):
         noted = InSync(*noted.ballot, wanted, (*noted.ballot, noted.number + 1))
-        core.view = view.noting(view.me.shard_id, noted)
+        core.set_view(view.noting(view.me.shard_id, noted))
         lead.asked.update(dict.fromkeys(wanted))
         lead.ask_at = lead.waiting_since = core.now
         lead.forced, lead.followed_term = False, 0

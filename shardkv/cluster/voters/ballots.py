@@ -37,5 +37,5 @@ def _is_older(theirs: VoterList, mine: VoterList) -> bool:
 
 def cast_vote(core: Core, candidate: NodeId) -> None:
     """Record this node's vote of the current epoch. It is on disk before any message that follows."""
-    core.view = core.view.but(last_vote_epoch=core.view.current_epoch)
+    core.set_view(core.view.but(last_vote_epoch=core.view.current_epoch))
     core.election.record_vote(core.view.current_epoch, candidate)

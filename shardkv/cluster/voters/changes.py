@@ -49,7 +49,7 @@ def adopt_list(core: Core, voters: VoterList) -> None:
         core.leases.limit(min(leased_until(core), core.now + core.settings.node_timeout))
     if voters.ids != core.view.voter_list.ids:
         core.log("notice", f"Voters as of epoch {voters.epoch}: {', '.join(voters.ids)}")
-    core.view = core.view.but(voter_list=voters)
+    core.set_view(core.view.but(voter_list=voters))
     core.election.withdraw()
     core.leases.renew_at(core.now)
     core.health.assess_at(core.now)
@@ -57,8 +57,8 @@ def adopt_list(core: Core, voters: VoterList) -> None:
 
 def force_list(core: Core, ids: tuple[NodeId, ...]) -> None:
     """Replace the list without a majority."""
-    epoch = core.view.max_epoch + 1
-    core.view = core.view.in_epoch(epoch)
+    epoch = core.view.next_epoch
+    core.set_view(core.view.in_epoch(epoch))
     core.change = None
     core.log("warning", "Replacing the voters without the consent of a majority (user request).")
     adopt_list(core, VoterList(epoch, 1, ids))
@@ -104,7 +104,7 @@ def _check_nodes(core: Core, goal: tuple[NodeId, ...]) -> None:
     if 2 * sum(not view.nodes[identity].flags & FAILING for identity in goal) <= len(goal):
         raise ReplyError("ERR Most of these voters are not reachable: the cluster would stop")
     for peer in () if view.voter_list.ids else core.peers.values():
-        if not peer.knows_voters and not view.nodes[peer.id].flags & HANDSHAKE:
+        if not peer.announced.knows_voters and not view.nodes[peer.id].flags & HANDSHAKE:
             raise ReplyError(
                 f"ERR Node {peer.id} ({view.nodes[peer.id].address}) has not answered, or runs a release without "
                 "voters. Start it, upgrade it or remove it first"
@@ -143,10 +143,10 @@ def _has_majority(core: Core, change: Change) -> bool:
 
 def _hold_election(core: Core, change: Change) -> None:
     if not change.epoch or core.now >= change.election_ends_at:
-        change.epoch, change.acks, change.due = core.view.current_epoch + 1, {}, core.now
+        change.epoch, change.acks, change.due = core.view.next_epoch, {}, core.now
         change.asked_since = core.now
         change.election_ends_at = core.now + _ROUND * (1 + core.rng.random())
-        core.view = core.view.in_epoch(change.epoch)
+        core.set_view(core.view.in_epoch(change.epoch))
         if _vote(core, core.view.myself, change.epoch, change.known):
             change.acks[core.view.myself] = None
     if _has_majority(core, change):

@@ -119,7 +119,7 @@ def receive_lease_request(core: Core, primary: Peer, request: LeaseRequest, link
 
 
 def _voted_against(core: Core, primary: Peer) -> bool:
-    return core.now < primary.opposed_until
+    return core.now < primary.vote.opposed_until
 
 
 def _grant(core: Core, primary: Node, epoch: int, seconds: float) -> bool:
@@ -131,7 +131,7 @@ def _grant(core: Core, primary: Node, epoch: int, seconds: float) -> bool:
     if holder is not None and holder.node != primary.id and _is_outdated(holder, epoch):
         return False
     if holder is None or holder.node != primary.id or holder.epoch < epoch:
-        core.view = core.view.but(holders={**core.view.holders, shard: Holder(primary.id, epoch)})
+        core.set_view(core.view.but(holders={**core.view.holders, shard: Holder(primary.id, epoch)}))
     core.back(shard, primary.id, epoch, seconds)
     return True
 
