@@ -66,6 +66,22 @@ def test_the_source_decides_when_a_key_has_expired(cluster):
     wait_for_data(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
 
 
+def test_slots_move_to_a_node_that_is_at_maxclients(cluster):
+    (source, target), slot = sides(cluster, "crowded"), key_slot(b"crowded")
+    ask(source, "SET crowded 1")
+    with Client(target.host, target.port) as operator:
+        operator.must("CONFIG", "SET", "maxclients", 1)
+        try:
+            ask(
+                source,
+                f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {operator.must('CLUSTER', 'MYID').decode()}",
+            )
+            finish(source)
+        finally:
+            operator.must("CONFIG", "SET", "maxclients", 10_000)
+    assert ask(target, "GETDEL crowded") == "1"
+
+
 def test_a_migration_that_cannot_keep_up_fails_and_changes_nothing(cluster):
     source, target = sides(cluster, "fast")
     source.request("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")

@@ -41,6 +41,7 @@ async def connect(
         link = MigrationLink(stream, role)
         for words in dialler.login(node):
             await link.ask(list(words))
+        await link.accepts([b"CLIENT", b"CAPA", b"cluster"])  # a node may connect beyond maxclients
         yield link
     finally:
         await trio.aclose_forcefully(stream)  # the goodbye of TLS could wait for a dead connection
