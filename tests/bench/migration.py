@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import statistics
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -161,12 +162,13 @@ def _in_production(megabytes: int) -> Iterator[Figure]:
             wrong = _count_wrong(before, _read_counts(client), writer.numbers)
         cluster.wait_until_healthy(_PATIENCE)
         cluster.admin("check", source.place, "--data")
-        pauses = map(float, re.findall(r"its slots waited for (\S+) ms", source.log))
+        pauses = list(map(float, re.findall(r"its slots waited for (\S+) ms", source.log)))
         failovers = sum(host.ask("ROLE")[0] != b"master" for host in (source, target))
         for host in cluster.hosts:
             host.kill()  # otherwise their data would be compared once more
         yield Figure("in production: reshard", "s", seconds)
         yield Figure("in production: acknowledged writes", "a second", len(writer.numbers) / seconds)
+        yield Figure("in production: the median pause of writes", "ms", statistics.median(pauses))
         yield Figure("in production: the longest pause of writes", "ms", max(pauses), most=PAUSE_MOST)
         yield Figure("in production: writes that got an error", "", writer.sent - len(writer.numbers), most=0)
         yield Figure("in production: writes lost or applied twice", "", wrong, most=0)
@@ -175,9 +177,12 @@ def _in_production(megabytes: int) -> Iterator[Figure]:
 
 def figures(plan: Plan) -> Iterator[Figure]:
     for name, replicated in (("without persistence", False), ("with AOFs and a replica of the target", True)):
+        if plan.cases not in name:
+            continue
         ours, theirs = (_measure(kind, plan.size(MEGABYTES // 3), replicated=replicated) for kind in (Node, Redis88))
         yield Figure(f"{name}: until the target serves", "s", ours.seconds, theirs.seconds, most=MOST_RATIO)
         yield Figure(f"{name}: CPU time of all nodes", "s", ours.cpu, theirs.cpu, most=MOST_RATIO)
         yield Figure(f"{name}: the pause of writes", "ms", ours.pause_ms, most=PAUSE_MOST)
         yield Figure(f"{name}: writes lost or applied twice", "", ours.wrong, most=0)
-    yield from _in_production(plan.size(MEGABYTES // 3))
+    if plan.cases in "in production":
+        yield from _in_production(plan.size(MEGABYTES // 3))
