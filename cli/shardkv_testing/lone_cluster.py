@@ -39,10 +39,45 @@ class _Unshared:
         return False
 
 
+class NoMigrations:
+    """Implements ``shardkv.state.ports.MigrationPort`` where there are no other nodes."""
+
+    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+    def slot_migrations(self) -> list[Any]:
+        return []
+
+    def cancel_slot_migrations(self) -> bool:
+        return False
+
+    def import_slots(self, slots: int, source: str) -> str:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+    def migration_tasks(self) -> list[Any]:
+        return []
+
+    def cancel_migration_task(self, id: str) -> bool:
+        return False
+
+    def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+    def import_of(self, session: Session) -> Any:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+    def prevent_migration_pause(self, on: bool) -> None:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+    def take_slots(self, session: Session) -> None:
+        raise ReplyError("ERR an engine in this process has no other nodes")
+
+
 class LoneCluster:
     """Implements ``shardkv.state.ports.ClusterPort`` where there are no other nodes."""
 
     persisted = True
+    migrations = NoMigrations()
     checks_replicas = False
 
     def __init__(self, engine: Engine, clock: Clock, seed: int) -> None:
@@ -88,36 +123,6 @@ class LoneCluster:
 
     def settle(self) -> None:
         """There is no disk."""
-
-    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
-        raise ReplyError("ERR an engine in this process has no other nodes")
-
-    def slot_migrations(self) -> list[Any]:
-        return []
-
-    def cancel_slot_migrations(self) -> bool:
-        return False
-
-    def import_slots(self, slots: int, source: str) -> str:
-        raise ReplyError("ERR an engine in this process has no other nodes")
-
-    def migration_tasks(self) -> list[Any]:
-        return []
-
-    def cancel_migration_task(self, id: str) -> bool:
-        return False
-
-    def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        raise ReplyError("ERR an engine in this process has no other nodes")
-
-    def import_of(self, session: Session) -> Any:
-        raise ReplyError("ERR an engine in this process has no other nodes")
-
-    def prevent_migration_pause(self, on: bool) -> None:
-        raise ReplyError("ERR an engine in this process has no other nodes")
-
-    def take_slots(self, session: Session) -> None:
-        raise ReplyError("ERR an engine in this process has no other nodes")
 
     def lease_over(self) -> None:
         """A single node is always a majority."""

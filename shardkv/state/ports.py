@@ -74,6 +74,40 @@ class SlotJobPort(Protocol):
         """End it for this reason, unless it has ended or the target is taking the slots."""
 
 
+class MigrationPort(Protocol):
+    """The atomic slot migrations of a node, in both directions."""
+
+    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
+        """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
+
+    def slot_migrations(self) -> Sequence[SlotJobPort]:
+        """Running and recent migrations."""
+
+    def cancel_slot_migrations(self) -> bool:
+        """Cancel the running migrations. Returns whether there were any."""
+
+    def import_slots(self, slots: int, source: str) -> str:
+        """Start a task that has the source migrate slots to this node; its ID. Raises ReplyError."""
+
+    def migration_tasks(self) -> list[MigrationTask]:
+        """Running and recent migrations in both directions, the newest first."""
+
+    def cancel_migration_task(self, id: str) -> bool:
+        """Cancel one; False if it is too late for that."""
+
+    def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
+        """Start accepting keys of these slots from their owner. Raises ReplyError."""
+
+    def import_of(self, session: Session) -> SlotJobPort:
+        """The import that a session has begun. Raises ReplyError for none, or one that has failed."""
+
+    def prevent_migration_pause(self, on: bool) -> None:
+        """Hold this node's atomic migrations after their snapshot, or let them finish."""
+
+    def take_slots(self, session: Session) -> None:
+        """Finish a session's import by taking ownership of its slots. Raises ReplyError."""
+
+
 class ClusterPort(Protocol):
     """The cluster side of the node."""
 
@@ -114,35 +148,9 @@ class ClusterPort(Protocol):
     def settle(self) -> None:
         """Persist the state now, blocking the node. Raises ReplyError on a disk error."""
 
-    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
-        """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
-
-    def slot_migrations(self) -> Sequence[SlotJobPort]:
-        """Running and recent migrations."""
-
-    def cancel_slot_migrations(self) -> bool:
-        """Cancel the running migrations. Returns whether there were any."""
-
-    def import_slots(self, slots: int, source: str) -> str:
-        """Start a task that has the source migrate slots to this node; its ID. Raises ReplyError."""
-
-    def migration_tasks(self) -> list[MigrationTask]:
-        """Running and recent migrations in both directions, the newest first."""
-
-    def cancel_migration_task(self, id: str) -> bool:
-        """Cancel one; False if it is too late for that."""
-
-    def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        """Start accepting keys of these slots from their owner. Raises ReplyError."""
-
-    def import_of(self, session: Session) -> SlotJobPort:
-        """The import that a session has begun. Raises ReplyError for none, or one that has failed."""
-
-    def prevent_migration_pause(self, on: bool) -> None:
-        """Hold this node's atomic migrations after their snapshot, or let them finish."""
-
-    def take_slots(self, session: Session) -> None:
-        """Finish a session's import by taking ownership of its slots. Raises ReplyError."""
+    @property
+    def migrations(self) -> MigrationPort:
+        """The atomic slot migrations."""
 
     @property
     def checks_replicas(self) -> bool:

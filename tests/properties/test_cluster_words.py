@@ -11,6 +11,7 @@ from typing import Any
 
 from hypothesis import given
 from hypothesis import strategies as st
+from shardkv_testing.lone_cluster import NoMigrations
 
 from shardkv.cluster import nodesconf
 from shardkv.cluster.effects import Answer
@@ -39,6 +40,7 @@ class Port:
 
     checks_replicas = False
     persisted = True
+    migrations = NoMigrations()
 
     def __init__(self) -> None:
         view = ClusterView.alone(Node(A, "127.0.0.1", 7000, 17000))
@@ -61,18 +63,6 @@ class Port:
     def links_exceeded(self) -> int:
         """No link exceeds its limit."""
         return 0
-
-    def slot_migrations(self) -> list[Any]:
-        """No migration is running."""
-        return []
-
-    def migration_tasks(self) -> list[Any]:
-        """No migration is running."""
-        return []
-
-    def cancel_slot_migrations(self) -> bool:
-        """There is nothing to cancel."""
-        return False
 
     def lease_over(self) -> None:
         """The lease never expires."""

@@ -26,7 +26,8 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         is_in_sync=True,
         copies_in_sync=1,
     )
-    port = SimpleNamespace(machine=machine, slot_migrations=lambda: list(jobs), links_exceeded=lambda: 0, links=list)
+    migrations = SimpleNamespace(slot_migrations=lambda: list(jobs))
+    port = SimpleNamespace(machine=machine, migrations=migrations, links_exceeded=lambda: 0, links=list)
     engine.sharding.cluster = cast(Any, port)
 
 

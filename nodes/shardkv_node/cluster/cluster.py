@@ -6,7 +6,6 @@ import secrets
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from itertools import filterfalse
 from pathlib import Path
 from random import Random
 from socket import socket
@@ -21,33 +20,27 @@ from shardkv.cluster.busy import read_hint
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.effects import AwaitCopies
 from shardkv.cluster.events import (
-    Emptied,
+    Event,
     Inherited,
     KeysLeft,
     Progress,
     Received,
     Reconfigured,
     Resolved,
-    Strayed,
-    Tick,
 )
 from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.migration_tasks import MigrationTask
-from shardkv.cluster.nodes import ALL_SLOTS, NodeId, bitmap_of, slots_of
+from shardkv.cluster.nodes import NodeId, bitmap_of
 from shardkv.cluster.orders import AdminCommand, ResetNode
 from shardkv.cluster.orphan_slots import claims_of, foreign_slots
-from shardkv.cluster.routing import exported_slots, imported_slots, readable_bitmap, served_bitmap
 from shardkv.cluster.shared_config import Entries, SharedConfig
 from shardkv.cluster.view import ClusterView
 from shardkv.engine.cluster.failover_pause import FailoverPause
-from shardkv.engine.cluster.leaving_slots import leave_slots
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import Reply
 from shardkv.state.client_pause import FOREVER, Reason
-from shardkv.state.session import Session
 
 from ..clients.listeners import listen_tcp
 from ..clients.reactor import Reactor
@@ -62,14 +55,18 @@ from .config_sync import ConfigSync
 from .definition_sync import DefinitionSync
 from .dialling import Dialler
 from .driver import ClusterDriver
+from .engine_lease import EngineLease
 from .following import Following
+from .hidden_slots import HiddenSlots
+from .migration_commands import MigrationCommands
 from .name_servers import NameServers
 from .nodes_file import NodesFile
+from .progress import measure_progress
 from .proxy import RequestForwarder
+from .routes import apply_routes
 from .settings import settings_of
-from .slot_deletion import SlotDeleter
 from .slot_imports import SlotImports
-from .slot_migration import SlotJob, SlotJobs
+from .slot_migration import SlotJobs
 from .slot_state_stream import SlotStateStream
 from .slow_requests import SlowRequests
 from .startup import first_view, lock_nodes_file
@@ -84,8 +81,6 @@ if TYPE_CHECKING:
 #: Seconds between ``Progress`` events: normally, and during a manual failover.
 PROGRESS_SECONDS = 0.1
 HURRIED_SECONDS = 0.001
-#: For a lease that never ends.
-FOREVER_SECONDS = 1e9
 
 
 class ClusterNode:
@@ -106,12 +101,12 @@ class ClusterNode:
         self.machine: ClusterMachine
         self.bus: Bus
         self.driver: ClusterDriver
+        self.hidden: HiddenSlots
         self._file = NodesFile(self._path, log, self._on_persisted, reactor)
         self._awaiting: list[Callable[[], None]] = []
         self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
         self._routed: ClusterView | None = None
         self._loading = True
-        self._inherited = 0  #: the machine's ``inherited_strays`` that are hidden
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
         self._progress_needed = trio.Event()
@@ -159,6 +154,7 @@ class ClusterNode:
             tls=lambda: self._tls if self._config.tls_cluster else None,
         )
         self.bus.use_secrets(secret, self._config.cluster_auth_secret_accepted)
+        self.hidden = HiddenSlots(self._engine, self.machine, self._submit, lambda: self._jobs.arriving)
         self.driver = ClusterDriver(
             self.machine,
             self.bus,
@@ -167,7 +163,7 @@ class ClusterNode:
             follow=self._follow,
             fetch=self._following.fetch,
             pause_writes=self._pause_writes,
-            drop_slots=self.drop_slots,
+            drop_slots=self.hidden.drop,
             count_keys=self._count_keys,
             resolve=self._names.ask,
             await_copies=self._await_copies,
@@ -175,13 +171,16 @@ class ClusterNode:
             log=self._log,
             clock=self._clock,
         )
+        self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
         self._slot_states = SlotStateStream(self._engine, self.machine)
         self._engine.replication.downstream.copies_changed = self._report_progress_soon
         self._jobs = SlotJobs(self, self._engine, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
+        self.migrations = MigrationCommands(
+            self._jobs, self._imports, lambda: self._definitions.view_changed(self.view, importing=True)
+        )
         if view.newborn:
             self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
-        self._dropping = SlotDeleter(self._engine, self.hide)
         self._forwarder = RequestForwarder(
             self._reactor,
             self._config,
@@ -201,6 +200,9 @@ class ClusterNode:
         self._failover_pause = FailoverPause(self._engine.context, self._proxy.transactions)
         self._engine.sharding.migrating_keys.route(bytes(len(self._engine.sharding.served)))
         self._engine.world.on_options_changed.append(self._options_changed)  # type: ignore[attr-defined]  # a node's world, which has more than engines need
+
+    def _submit(self, event: Event) -> None:
+        self.driver.submit(event)
 
     def _relay_key_of(self, node: NodeId) -> bytes | None:
         return self.machine.relay_key(node)
@@ -223,7 +225,7 @@ class ClusterNode:
         self.slot_state_changed()
         if strays := bitmap_of(filled) & self.machine.inherited_strays:
             self._log("notice", f"{strays.bit_count()} slot(s) hold keys of an unfinished migration, which are hidden.")
-        self.hide()
+        self.hidden.update()
         orders, lines = claims_of(self.machine.view, filled)
         for line in lines:
             self._log("warning", line)
@@ -247,7 +249,7 @@ class ClusterNode:
             nursery.start_soon(self._report_progress_often)
             nursery.start_soon(self._jobs.run)
             nursery.start_soon(self._imports.run)
-            nursery.start_soon(self._dropping.run)
+            nursery.start_soon(self.hidden.run)
             nursery.start_soon(self._forwarder.run)
             nursery.start_soon(self._names.run)
             nursery.start_soon(self._definitions.run)
@@ -261,11 +263,12 @@ class ClusterNode:
         taking, self._taking = self._taking, []
         for slots, callback in taking:
             self.when_taken(slots, callback)
-        self._renew_lease_while_ok()
+        self._lease.renew()
         self.endpoint.notice(self.view)
-        self._jobs.look()
+        self._jobs.check_links()
         self._proxy.announce()
-        self._forget_empty_strays()
+        if not (self._loading or self._engine.readiness.loading):
+            self.hidden.report_emptied()
         self._following.check_link(self.redial)
         self._slow.check_in()
         still_idle()
@@ -277,16 +280,8 @@ class ClusterNode:
         self._progress_needed.set()
         self._reactor.yield_soon()
 
-    def _forget_empty_strays(self) -> None:
-        """Report the inherited stray slots that the primary has finished deleting."""
-        if self.machine.leftover_strays and not (self._loading or self._engine.readiness.loading):
-            empty = filterfalse(self._engine.keys.databases.holds, slots_of(self.machine.leftover_strays))
-            if slots := bitmap_of(empty):
-                self.driver.submit(Emptied(slots))
-                self.hide()
-
     async def _report_progress_often(self) -> None:
-        """Report it at once on request, and so more often while a manual failover waits for this node."""
+        """Report ``Progress`` at once on request, and so more often while a manual failover waits for this node."""
         while True:
             await self._progress_needed.wait()
             self._progress_needed = trio.Event()
@@ -311,7 +306,7 @@ class ClusterNode:
         if message is not None and message.header.shared not in (self.shared.digest, None):
             self.shared.differs(message.header.sender)
         if isinstance(message, OffsetReply):
-            self._renew_lease_while_ok()
+            self._lease.renew()
         if not self.machine.steady:
             still_idle()
         if self.machine.failover_pending:
@@ -346,24 +341,10 @@ class ClusterNode:
         self._slot_states.write()
         if view.me.is_replica and not self._engine.readiness.is_replica:
             self._begin_demotion()
-        if self.machine.inherited_strays != self._inherited:
-            self.hide()
-        if view.me.is_replica:
-            self._dropping.cancel_all()  # it is up to the primary now
-        elif self._dropping.slots:
-            self._dropping.finish([*slots_of(view.me.slots), *view.importing])
+        self.hidden.apply_view(view)
         self.endpoint.view_changed(view)
-        self._engine.sharding.migrating_keys.route(served_bitmap(view))
-        self._engine.sharding.serve_all(_serves_all(view))
-        self._engine.sharding.migrating_keys.seal(view.doubted)
-        self._engine.sharding.imported, self._engine.sharding.exported = imported_slots(view), exported_slots(view)
-        self._engine.sharding.replica_reads.route(readable_bitmap(view))
-        # A replica serves the shard channels of its primary's slots; subscriptions made after ASKING are for slots
-        # still being imported.
-        shard = view.my_shard_primary.id
-        self._engine.end_shard_channels(lambda slot: view.owners[slot] == shard or slot in view.importing)
         before, self._routed = self._routed or view, view
-        leave_slots(self._engine.context, before, view)
+        apply_routes(self._engine, before, view)
         self._definitions.view_changed(view)
         self._proxy.view_changed()
 
@@ -399,41 +380,13 @@ class ClusterNode:
         else:
             self._failover_pause.end()
 
-    def _renew_lease_while_ok(self) -> None:
-        """Renew the lease while the cluster is up. Once it is down, the machine decides when to resume."""
-        if self.machine.view.state == "ok":
-            self._renew_lease()
-
-    def _renew_lease(self) -> bool:
-        """Pass the lease's end to the engine. Returns whether the lease is still valid."""
-        left = self.machine.leased_until - self._clock()
-        self._engine.time.lease = clock.unix_ms() + int(min(left, FOREVER_SECONDS) * 1000)
-        self._engine.sharding.replica_reads.bound(late=left <= 0)
-        return left > 0
-
     def lease_over(self) -> None:
-        """See ``ClusterPort``. A primary's machine now detects that it is in a minority; a replica's data is too
-        stale."""
-        if self._engine.scripts.running is not None and self._engine.replication.quorum_acks.holds:
-            return  # replies wait for the lease anyway, and the bus is not read until the script has ended
-        if not self._renew_lease():
-            self._engine.time.lease = 1 << 62  # the machine now decides when to resume
-            self.driver.submit(Tick())
+        """See ``ClusterPort``."""
+        self._lease.handle_expiry()
 
     def _progress(self) -> Progress:
-        """The current ``Progress``."""
-        replication = self._engine.replication
-        keys = sum(database.shown for database in self._engine.keys.databases.opened)
-        replication.flush()
-        loading = self._loading or not replication.restored
-        copies, serial = replication.downstream.copies(), replication.quorum_acks.order.serial
-        offset, copy_id = replication.history.offset, "" if loading else replication.copy_id
-        transferring = bool(self._engine.sharding.migrating_keys) or self._failover_pause.pending
-        silence, linked = replication.silence, replication.linked
-        position, replicated = self._slot_states.position(loading=loading), self._slot_states.replicated
-        data = (offset, keys, silence, linked, loading, copy_id, copies, serial, transferring, position, replicated)
-        syncs = sum(bool(replica.follows) and replica.copy is None for replica in replication.primary.replicas.values())
-        return Progress(*data, disk_fault=self._engine.readiness.disk_fault is not None, full_syncs=syncs)
+        is_pausing = self._failover_pause.pending
+        return measure_progress(self._engine, self._slot_states, is_starting=self._loading, is_pausing=is_pausing)
 
     def _await_copies(self, order: AwaitCopies) -> None:
         """Hold replies until these copies acknowledge, and the lease proves that no other node led meanwhile."""
@@ -446,39 +399,11 @@ class ClusterNode:
             replace(order, until=until), partial(unanswered, self._engine.context, running=not self._ordering)
         )
 
-    def drop_slots(self, slots: tuple[int, ...]) -> None:
-        """Delete the keys of these slots in the background. A replica leaves that to its primary."""
-        if self.machine.view.me.is_primary:
-            self._dropping.begin(slots)
-        self.hide()
-
     def _count_keys(self, slots: int) -> None:
         """Report which of these foreign slots hold keys. During loading, ``claim_loaded`` does that later."""
-        databases = self._engine.keys.databases
-        if not self._loading and any(database.live for database in databases.opened):
-            hidden = self._engine.sharding.hidden
-            filled = bitmap_of(slot for slot in slots_of(slots) if slot not in hidden and databases.holds(slot))
-            if filled:
-                self.driver.submit(KeysLeft(filled))
+        if not self._loading:
+            self.hidden.report_visible_keys(slots)
         self.driver.submit(self._progress())
-
-    def finish_dropping(self, slots: tuple[int, ...]) -> None:
-        """Finish deleting the old keys of slots that are about to be reused."""
-        if inherited := self.machine.inherited_strays & bitmap_of(slots):
-            self._dropping.begin(slots_of(inherited))
-            self.driver.submit(Emptied(inherited))
-        self._dropping.finish(slots)
-
-    def hide(self) -> None:
-        """Hide keys that this node no longer owns, or does not own yet, from scans, and record their slots as stray."""
-        hidden = self._engine.sharding.hidden
-        hidden.clear()
-        self._inherited = self.machine.inherited_strays
-        hidden.update(dict.fromkeys((*self._jobs.arriving, *slots_of(self._inherited)), False))
-        hidden.update(dict.fromkeys(self._dropping.slots, True))
-        strays = bitmap_of(hidden)
-        if strays != self.machine.view.strays:
-            self.driver.submit(Strayed(strays))
 
     def _publish(self, channel: bytes, payload: bytes, sharded: bool) -> None:
         self._engine.observers.messages.deliver(channel, payload, sharded)
@@ -498,7 +423,7 @@ class ClusterNode:
             self.bus.limits = replace(self.bus.limits, sendbuf=self._config.cluster_link_sendbuf_limit)
             self.bus.use_secrets(self._config.cluster_auth_secret, self._config.cluster_auth_secret_accepted)
             self._reconfigure()
-            self._renew_lease_while_ok()
+            self._lease.renew()
             self._route(self.view)
         if "tls-replication" in names and self._engine.readiness.is_replica and self.view.me.primary:
             self._follow(self.view.me.primary)
@@ -531,7 +456,7 @@ class ClusterNode:
 
     @property
     def view(self) -> ClusterView:
-        """See ``ClusterPort``, as for the next three."""
+        """See ``ClusterPort``."""
         return self.machine.view if self.driver.persisted else self.driver.routed or self.machine.view
 
     @property
@@ -573,39 +498,6 @@ class ClusterNode:
         """Send the replies that a background task has produced."""
         self._reactor.flush_woken()
 
-    def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
-        """See ``ClusterPort``, as for those that follow."""
-        self._jobs.begin(groups, name)
-
-    def import_slots(self, slots: int, source: str) -> str:
-        return self._imports.start(slots, source)
-
-    def migration_tasks(self) -> list[MigrationTask]:
-        return self._imports.tasks()
-
-    def cancel_migration_task(self, id: str) -> bool:
-        return self._imports.cancel(id)
-
-    def slot_migrations(self) -> list[SlotJob]:
-        return list(self._jobs.jobs)
-
-    def cancel_slot_migrations(self) -> bool:
-        return self._jobs.cancel()
-
-    def begin_import(self, session: Session, name: str, source: str, slots: int) -> None:
-        """Start to receive slots by an atomic migration."""
-        self._jobs.begin_import(session, self._imports.admit(name, slots), source, slots)
-        self._definitions.view_changed(self.view, importing=True)
-
-    def import_of(self, session: Session) -> SlotJob:
-        return self._jobs.import_of(session)
-
-    def prevent_migration_pause(self, on: bool) -> None:
-        self._jobs.prevent_pause(on)
-
-    def take_slots(self, session: Session) -> None:
-        self._jobs.take(self._jobs.import_of(session))
-
     @property
     def checks_replicas(self) -> bool:
         """See ``ClusterPort``."""
@@ -624,10 +516,3 @@ class ClusterNode:
     def links_exceeded(self) -> int:
         """How many links were closed for exceeding the send buffer limit."""
         return self.bus.statistics().sendbuf_exceeded
-
-
-def _serves_all(view: ClusterView) -> bool:
-    """Whether this node may run requests as a standalone server does. Its replicas must be of a release that applies
-    them, which a voter list guarantees."""
-    settled = view.state == "ok" and not view.migrating and not view.importing
-    return settled and view.me.slots == ALL_SLOTS and (bool(view.voter_list.ids) or len(view.nodes) == 1)

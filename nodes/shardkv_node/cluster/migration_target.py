@@ -50,7 +50,7 @@ class Imports:
             raise ReplyError("ERR these slots are already being migrated")
         for former in [former for former in self._receiving if former.slots & slots]:
             self._clear_away(former, "The source restarted the migration")
-        self._node.finish_dropping(slots_of(slots))
+        self._node.hidden.finish_dropping(slots_of(slots))
         kept = next(filter(self._engine.keys.databases.holds, slots_of(slots)), None)
         if kept is not None:
             raise ReplyError(
@@ -120,5 +120,5 @@ class Imports:
         """Delete the keys of an import, and fail it with this reason if it is still running."""
         job.end_in_failure(reason)
         self._stop_receiving(job)
-        self._node.drop_slots(slots_of(job.slots & ~self._node.machine.view.me.slots))
+        self._node.hidden.drop(slots_of(job.slots & ~self._node.machine.view.me.slots))
         self._on_change()

@@ -47,7 +47,7 @@ class SlotJobs:
         self._exports.remove(export)
         self._update_node()
 
-    def look(self) -> None:
+    def check_links(self) -> None:
         """Check the connections of the running migrations. Called periodically."""
         self._imports.check()
         for export in self._exports:
@@ -69,7 +69,7 @@ class SlotJobs:
         changes to keys that a request does not name are only reported, so both are needed."""
         self._engine.replication.propagation.set_migration_sink(self._note_write if self._exports else None)
         self._engine.observers.report_to_migration(self._note_change if self._exports else None)
-        self._node.hide()
+        self._node.hidden.update()
         self._engine.sharding.move_slots(any(not job.over for job in self.jobs))
 
     def _is_moving(self, slots: int, *operations: str) -> bool:

@@ -68,7 +68,7 @@ def cluster(engine: Engine, history: History, after: int) -> Iterator[bytes]:
         yield b"null"
         return
     view, seen = port.machine.view, port.machine.liveness()
-    jobs = port.slot_migrations()
+    jobs = port.migrations.slot_migrations()
     ended = [job for job in jobs if job.over][-ENDED:]
     document = {
         "state": view.state,

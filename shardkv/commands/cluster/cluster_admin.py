@@ -125,7 +125,7 @@ def cluster_setslot(ctx: Context, words: list[bytes]) -> Reply:
     port = cluster_port(ctx)
     slot = orders.slot_number(words[2])
     action = words[3].upper()
-    if action != b"STABLE" and any(job.slots >> slot & 1 and not job.over for job in port.slot_migrations()):
+    if action != b"STABLE" and any(job.slots >> slot & 1 and not job.over for job in port.migrations.slot_migrations()):
         raise ReplyError(f"ERR slot {slot} is being migrated; CLUSTER CANCELSLOTMIGRATIONS cancels it")
     if len(words) == 5 and action in (b"IMPORTING", b"MIGRATING", b"NODE"):
         node = _text(words[4])

@@ -38,15 +38,15 @@ def cluster_migration(ctx: Context, words: list[bytes]) -> Reply:
     verb = words[2].upper()
     if verb == b"IMPORT":
         slots = _read_ranges(ctx, words[3:])
-        return port.import_slots(slots, source_of(port.view, slots)).encode()
+        return port.migrations.import_slots(slots, source_of(port.view, slots)).encode()
     which = words[3].upper()
     if verb not in (b"STATUS", b"CANCEL") or which not in (b"ID", b"ALL"):
         raise ReplyError("ERR unknown argument")
     if len(words) != (5 if which == b"ID" else 4):
         raise ctx.command.arity_error()
-    tasks = [task for task in port.migration_tasks() if which == b"ALL" or task.id.encode() == words[4]]
+    tasks = [task for task in port.migrations.migration_tasks() if which == b"ALL" or task.id.encode() == words[4]]
     if verb == b"CANCEL":
-        return sum(port.cancel_migration_task(task.id) for task in tasks if task.end_time < 0)
+        return sum(port.migrations.cancel_migration_task(task.id) for task in tasks if task.end_time < 0)
     return [_status(task) for task in tasks]
 
 
@@ -108,7 +108,7 @@ def trimslots(ctx: Context, words: list[bytes]) -> Reply:
     if port is not None:
         if served := slots & port.view.my_shard_primary.slots:
             raise ReplyError(f"ERR the slot {min(slots_of(served))} is served by this node")
-        arriving = [task.slots for task in port.migration_tasks() if task.end_time < 0]
+        arriving = [task.slots for task in port.migrations.migration_tasks() if task.end_time < 0]
         if any(slots & some for some in (*arriving, *(1 << slot for slot in port.view.importing))):
             raise ReplyError("ERR one of these slots is being imported")
     for database in filter(None, ctx.keys.databases):

@@ -64,7 +64,7 @@ def cluster_migrateslots(ctx: Context, words: list[bytes]) -> Reply:
             raise ReplyError("ERR Slot ranges in migrations overlap")
         claimed |= slots
         groups.append((slots, node))
-    port.migrate_slots(groups)
+    port.migrations.migrate_slots(groups)
     return OK
 
 
@@ -123,7 +123,7 @@ def cluster_getslotmigrations(ctx: Context) -> Reply:
             b"cow_size": 0,
             b"remaining_repl_size": job.remaining,
         }
-        for job in cluster_port(ctx).slot_migrations()
+        for job in cluster_port(ctx).migrations.slot_migrations()
     ]
 
 
@@ -136,7 +136,7 @@ def cluster_getslotmigrations(ctx: Context) -> Reply:
 )
 def cluster_cancelslotmigrations(ctx: Context) -> Reply:
     """Cancels all running slot migrations. The slots stay on the source."""
-    if not cluster_port(ctx).cancel_slot_migrations():
+    if not cluster_port(ctx).migrations.cancel_slot_migrations():
         raise ReplyError("ERR No migrations ongoing")
     return OK
 
@@ -156,17 +156,19 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     port = cluster_port(ctx)
     word, rest = words[2].upper(), words[3:]
     if word == b"BEGIN" and len(rest) == 3:
-        port.begin_import(ctx.session, rest[0].decode("latin-1"), rest[1].decode("latin-1"), _bitmap(rest[2]))
+        port.migrations.begin_import(
+            ctx.session, rest[0].decode("latin-1"), rest[1].decode("latin-1"), _bitmap(rest[2])
+        )
         ctx.session.unlimited = True  # each key is one argument
         return after_persisting(ctx, OK)
     if word == b"EXPORT" and len(rest) == 3:
-        port.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))
+        port.migrations.migrate_slots([(_bitmap(rest[2]), rest[1].decode("latin-1"))], rest[0].decode("latin-1"))
         return OK
     if word == b"SERVING" and not rest:
         return int(is_serving(port.machine))
-    job = port.import_of(ctx.session)
+    job = port.migrations.import_of(ctx.session)
     if word == b"TAKE" and not rest:
-        port.take_slots(ctx.session)
+        port.migrations.take_slots(ctx.session)
         return after_persisting(ctx, OK, taken=job.slots)
     size, adds_data = sum(map(len, rest)), word != b"DEL" and len(rest) > 1
     job.largest_request = max(job.largest_request, size)

@@ -279,5 +279,5 @@ def slot_migration(ctx: Context, step: bytes, word: bytes) -> Simple:
     """1 holds atomic slot migrations from this node before they pause writes; 0 lets them finish."""
     if step.upper() != b"PREVENT-PAUSE" or word not in (b"0", b"1"):
         raise SyntaxFault
-    cluster_port(ctx).prevent_migration_pause(word == b"1")
+    cluster_port(ctx).migrations.prevent_migration_pause(word == b"1")
     return OK

@@ -111,7 +111,7 @@ def _cluster_links(ctx: Context) -> int:
 def _slot_migrations(ctx: Context) -> Fields:
     """Bytes in transit in atomic migrations. A target applies each request as it arrives."""
     sent = received = largest = 0
-    for job in ctx.sharding.cluster.slot_migrations() if ctx.sharding.cluster else ():
+    for job in ctx.sharding.cluster.migrations.slot_migrations() if ctx.sharding.cluster else ():
         largest = max(largest, job.largest_request)
         if not job.over:
             sent += job.unanswered_bytes
