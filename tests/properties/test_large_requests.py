@@ -66,6 +66,16 @@ def test_a_reply_of_megabytes_keeps_its_place_in_a_pipeline(request_):
     assert replies == b"".join(encode(reply, False) for reply in (b"before", elements, b"after"))
 
 
+@pytest.mark.parametrize(("command", "width"), [("SSCAN s", 1), ("HSCAN h", 2), ("ZSCAN z", 2)])
+def test_a_scan_with_a_large_count_returns_each_element_once(command, width):
+    client = EngineClient()
+    client.pipeline(*filling(9000, Random(1))[:4])
+    cursor, first = client(*command.split(), 0, "COUNT", 5000)
+    end, rest = client(*command.split(), cursor, "COUNT", 99_999)
+    assert (end, 4500 < len(first) / width < 6000) == ("0", True)
+    assert sorted((first + rest)[::width]) == sorted(f"m{number}" for number in range(9000))
+
+
 def test_a_handler_that_works_on_many_elements_reaches_the_slow_log(monkeypatch):
     client = FastPathClient()
     client.pipeline(*filling(4200, Random(1)), ["SLOWLOG", "RESET"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final
 
 from ...declaration.flags import CHANGE, READ, Doc, Flags, KeyUse
@@ -14,7 +15,7 @@ from ...resp.replies import NO_REPLY, OK, Pairs, Simple
 from ...state.context import Context
 from ...state.random_replies import draw_many, is_many
 from ...values.hashes import HashValue
-from ..keys.element_scan import scan_options
+from ..keys.element_scan import scan_options, scan_page
 from ..keys.scan import parse_cursor
 from ..server.digest import ZERO, digests, mix, xor
 from .expired_fields import find_hash, forget_if_empty, is_due, peek_hash, read_hash, touch_fields, without_expired
@@ -385,16 +386,16 @@ def hscan(ctx: Context, words: list[bytes]) -> list[Any]:
     if held is None:
         return [b"0", []]
     options = scan_options(words, of_hash=True)
-    after, found = held.scan(cursor, options.count)
-    matches = options.matches
-    some_due = is_due(ctx, held)
-    page: list[bytes] = []
-    for field, text in found.items():
-        if (matches is None or matches(field)) and not (some_due and is_due(ctx, held, field)):
-            page.append(field)
-            if not options.no_values:
-                page.append(text)
-    return [b"%d" % after, page]
+    matches, some_due = options.matches, is_due(ctx, held)
+
+    def select(found: dict[bytes, bytes]) -> Iterator[bytes]:
+        for field, text in found.items():
+            if (matches is None or matches(field)) and not (some_due and is_due(ctx, held, field)):
+                yield field
+                if not options.no_values:
+                    yield text
+
+    return scan_page(held.scan, cursor, options.count, select)
 
 
 @digests(HashValue, 4)

@@ -1,16 +1,20 @@
-"""What HSCAN, SSCAN and ZSCAN share: the cursor and the options."""
+"""What HSCAN, SSCAN and ZSCAN share: the options, and the steps of a large page."""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, TypeVar
 
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...values.globs import glob
 
 _PAGE: Final = 10
+#: A larger COUNT is served in several steps, so that the elements that do not match are freed in between.
+_STEP: Final = 4096
+
+Found = TypeVar("Found")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,3 +51,16 @@ def scan_options(words: list[bytes], *, of_hash: bool = False) -> ScanOptions:
         else:
             raise SyntaxFault
     return ScanOptions(count, matches, no_values)
+
+
+def scan_page(
+    scan: Callable[[int, int], tuple[int, Found]], cursor: int, count: int, select: Callable[[Found], Iterable[bytes]]
+) -> list[bytes | list[bytes]]:
+    """Visit about ``count`` elements, and return the reply. ``select`` turns one step's elements into its words."""
+    page: list[bytes] = []
+    while True:
+        cursor, found = scan(cursor, min(count, _STEP))
+        page += select(found)
+        count -= _STEP
+        if not cursor or count <= 0:
+            return [b"%d" % cursor, page]

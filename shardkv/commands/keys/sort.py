@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from itertools import pairwise, starmap
+from itertools import compress, pairwise, starmap
 from operator import eq, itemgetter
 from typing import Any, Final, TypeAlias
 
@@ -200,13 +200,21 @@ def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[byte
             keys = _weights(texts)
         except NotAFloat:
             raise ReplyError("ERR One or more scores can't be converted into double") from None
-        # Sorting twice by a plain key is several times faster than sorting pairs.
-        places = sorted(range(len(keys)), key=keys.__getitem__)
-        if any(starmap(eq, pairwise(map(keys.__getitem__, places)))):
-            places.sort(key=elements.__getitem__)
-            places.sort(key=keys.__getitem__)
-        return list(map(elements.__getitem__, reversed(places) if options.descending else places))
+        return _order_by_weight(elements, keys)[:: -1 if options.descending else 1]
     return [element for _, element in ranked]
+
+
+def _order_by_weight(elements: list[bytes], weights: list[float]) -> list[bytes]:
+    """Order elements by their weights, and those of equal weight by their bytes. A sort by plain numbers is several
+    times faster than one of pairs, so the bytes are compared only if different elements have the same weight."""
+    places = sorted(range(len(weights)), key=weights.__getitem__)
+    ordered = list(map(elements.__getitem__, places))
+    ties = starmap(eq, pairwise(map(weights.__getitem__, places)))
+    if all(starmap(eq, compress(pairwise(ordered), ties))):
+        return ordered
+    places.sort(key=elements.__getitem__)
+    places.sort(key=weights.__getitem__)
+    return list(map(elements.__getitem__, places))
 
 
 def _window(options: _Options, size: int) -> tuple[int, int]:

@@ -13,7 +13,7 @@ from ...resp.replies import NO_REPLY, SetReply
 from ...state.context import Context
 from ...state.random_replies import draw_many, is_many
 from ...values.sets import SetValue
-from ..keys.element_scan import scan_options
+from ..keys.element_scan import scan_options, scan_page
 from ..keys.popping import count_of
 from ..keys.scan import parse_cursor
 from ..server.digest import digests, xor
@@ -282,9 +282,8 @@ def sscan(ctx: Context, words: list[bytes]) -> list[Any]:
     if held is None:
         return [b"0", []]
     options = scan_options(words)
-    after, found = held.scan(cursor, options.count)
     matches = options.matches
-    return [b"%d" % after, [member for member in found if matches is None or matches(member)]]
+    return scan_page(held.scan, cursor, options.count, lambda found: filter(matches, found) if matches else found)
 
 
 @digests(SetValue, 2)

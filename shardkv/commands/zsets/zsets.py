@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Mapping
 from typing import Any, Final
 
 from ...declaration.flags import CHANGE, READ, Flags, KeyUse
@@ -14,7 +15,7 @@ from ...state.context import Context
 from ...state.random_replies import draw_many, is_many
 from ...values.random_picks import distinct_indexes
 from ...values.zsets import ZSetValue
-from ..keys.element_scan import scan_options
+from ..keys.element_scan import scan_options, scan_page
 from ..keys.scan import parse_cursor
 from ..server.digest import ZERO, digests, mix, xor
 
@@ -335,11 +336,13 @@ def zscan(ctx: Context, words: list[bytes]) -> list[Any]:
         return [b"0", []]
     options = scan_options(words)
     matches = options.matches
-    after, met = held.scan(cursor, options.count)
     # As in Redis, the skiplist encoding returns scores with 17 digits.
     shown = b"%.17g".__mod__ if held.encoding == "skiplist" else format_double
-    page: list[bytes] = []
-    for member, score in met.items():
-        if matches is None or matches(member):
-            page += (member, shown(score))
-    return [b"%d" % after, page]
+
+    def select(found: Mapping[bytes, float]) -> Iterator[bytes]:
+        for member, score in found.items():
+            if matches is None or matches(member):
+                yield member
+                yield shown(score)
+
+    return scan_page(held.scan, cursor, options.count, select)
