@@ -9,7 +9,6 @@ from __future__ import annotations
 import tomllib
 from collections.abc import Sequence
 from dataclasses import dataclass
-from fnmatch import fnmatchcase
 from pathlib import Path
 from typing import Final
 
@@ -36,12 +35,12 @@ class Figure:
 
     def verdict(self, table: str) -> str:
         """Returns "worse" beyond the limit, "missed" between the goal and the limit, and otherwise nothing."""
-        reached = [value for pattern, value in REACHED.get(table, {}).items() if fnmatchcase(self.name, pattern)][:1]
+        reached = REACHED.get(table, {})
         margin = NOISE if self.unit in TIMES else 1
         if self.most is not None and self.value > self.most:
-            return "worse" if self.value > max([self.most, *reached]) * margin else "missed"
+            return "worse" if self.value > max(self.most, reached.get(self.name, self.most)) * margin else "missed"
         if self.least is not None and self.value < self.least:
-            return "worse" if self.value < min([self.least, *reached]) / margin else "missed"
+            return "worse" if self.value < min(self.least, reached.get(self.name, self.least)) / margin else "missed"
         return ""
 
 

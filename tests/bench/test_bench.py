@@ -25,7 +25,7 @@ from tests.bench.figures import Figure
     ],
 )
 def test_a_figure_is_worse_only_beyond_what_was_reached(figure, verdict, monkeypatch) -> None:
-    monkeypatch.setitem(figures.REACHED, "table", {"dear *": 4, "slow": 0.5})
+    monkeypatch.setitem(figures.REACHED, "table", {"dear one": 4, "*": 99, "slow": 0.5})
     assert figure.verdict("table") == verdict
 
 
