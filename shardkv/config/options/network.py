@@ -106,12 +106,6 @@ class Network(Table, title="network"):
 class Clients(Table, title="clients"):
     """Client access and limits."""
 
-    cluster_busy_timeout = Option(
-        Integer(0),
-        15_000,
-        "For how many milliseconds a node may compute one request before its silence counts towards "
-        "cluster-node-timeout. 0 turns that off.",
-    )
     cluster_proxy = Option(
         Flag(),
         False,

@@ -194,6 +194,12 @@ class Cluster(Table, title="cluster"):
         "as 200.",
         scope=EQUAL,
     )
+    cluster_busy_timeout = Option(
+        Integer(0),
+        15_000,
+        "For how many milliseconds a node may compute one request before its silence counts towards "
+        "cluster-node-timeout. 0 turns that off.",
+    )
     cluster_port = Option(PORT, 0, "The cluster bus port. 0: the client port plus 10000.", mutable=IMMUTABLE)
     endpoint_port = Option(
         PORT,
