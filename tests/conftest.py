@@ -10,6 +10,7 @@ from contextlib import ExitStack
 
 import pytest
 from hypothesis import HealthCheck, settings
+from shardkv_node.process.log_queue import WAIT_VARIABLE
 
 from tests.support.oracle import SETTINGS, Additional, Redis, Redis88, Valkey, redis_servers
 from tests.support.processes import Node, OptionValue, start_nodes
@@ -25,6 +26,9 @@ settings.load_profile(os.environ.get("HYPOTHESIS_PROFILE", "dev"))
 # Workers and a second try inherit the seed. Not as SHARDKV_SEED, which also overrides the fixed seeds of some tests.
 _drawn = os.environ.setdefault("SHARDKV_DRAWN_SEED", str(random.SystemRandom().randrange(1 << 32)))
 SEED = int(os.environ.get("SHARDKV_SEED") or _drawn)
+
+# However busy the machine is, a node writes each log line before it goes on. So a test may read the log after a reply.
+os.environ[WAIT_VARIABLE] = "60000"
 
 pytest_plugins = ["tests.support.failures"]
 

@@ -46,7 +46,7 @@ from .process.crashes import Crashes
 from .process.faults import Faults
 from .process.idleness import slow_down_when_idle
 from .process.kernel_settings import KernelSettings
-from .process.logs import Log
+from .process.logs import Log, exit_process, flush_log
 from .process.out_of_memory import OutOfMemoryExit
 from .process.periodic import still_idle
 from .process.pinned_files import pin_installation
@@ -111,7 +111,11 @@ def run(line: cmdline.CommandLine, *, read_file: ReadFiles, read_stdin: Callable
             raise StartFault(message) from error
         return 1
     sigterm.exit_while_starting()  # a forked node has not been through the program's ``main``
-    code = trio.run(node.serve)
+    log.write_in_background()
+    try:
+        code = trio.run(node.serve)
+    finally:
+        flush_log()
     if node.fault is not None and log.path:
         raise StartFault(str(node.fault)) from node.fault
     return code
@@ -457,7 +461,7 @@ class Node:
             is_certain = self.world.stopping.is_set()
             if number == signal.SIGINT and (is_certain or (stopping.waiting and stopping.by_signal)):
                 self.log("warning", "You insist... exiting now.")
-                os._exit(1)
+                exit_process()
             if is_certain:
                 continue  # supervisors may send SIGTERM twice
             self.log("warning", f"Received {signal.Signals(number).name} scheduling shutdown...")

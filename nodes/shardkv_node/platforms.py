@@ -35,7 +35,6 @@ def libc() -> ctypes.PyDLL:
 
 _FULL_SYNC: Final[int | None] = getattr(fcntl, "F_FULLFSYNC", None)
 _UNSUPPORTED: Final = (errno.EINVAL, errno.ENOTSUP, errno.ENOTTY, errno.EOPNOTSUPP)
-_SYNC_FILE_RANGE_WRITE: Final = 2
 
 
 def sync(descriptor: int, *, data_only: bool = False) -> None:
@@ -51,12 +50,6 @@ def sync(descriptor: int, *, data_only: bool = False) -> None:
             if error.errno not in _UNSUPPORTED:
                 raise
     (getattr(os, "fdatasync", os.fsync) if data_only else os.fsync)(descriptor)
-
-
-def start_writeback(descriptor: int) -> None:
-    """Have the kernel begin to write a file to the disk, where it can (Linux). The next ``sync`` reports errors."""
-    if hasattr(libc(), "sync_file_range"):
-        libc().sync_file_range(descriptor, ctypes.c_int64(0), ctypes.c_int64(0), _SYNC_FILE_RANGE_WRITE)
 
 
 def widen_pipe(descriptor: int, size: int) -> None:

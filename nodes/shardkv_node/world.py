@@ -26,7 +26,7 @@ from shardkv.state.session import Session
 from shardkv.state.world import Facts
 
 from . import platforms
-from .clients.listeners import ListenFault
+from .clients.listeners import ListenFault, resolve
 from .clients.script_debugging import Line, debug_in_a_fork
 from .clients.tls import Tls, TlsFault, UnusableCertificate
 from .cluster.migrate_blocking import carry_now
@@ -36,6 +36,7 @@ from .disk.loading import LoadFault
 from .disk.saving_child import Children
 from .disk.secret_file import PRIVATE, SECRETS, keep_secrets, parse_secrets
 from .process import clock, collation, process
+from .process.logs import exit_process
 from .process.shutdown import Shutdown
 
 if TYPE_CHECKING:
@@ -221,6 +222,8 @@ class NodeWorld:
 
     def _move_listeners(self, changed: frozenset[str], undo: ExitStack) -> None:
         """Rebind to the current ``bind`` addresses and ports."""
+        if "bind" in changed:
+            resolve.cache_clear()
         config = self.config
         for listeners, option, port in (
             (self.listeners, "port", config.port),
@@ -417,7 +420,7 @@ class NodeWorld:
     def panic(self, text: str) -> None:
         """End the process at once."""
         self._log("warning", text)
-        os._exit(1)
+        exit_process()
 
     def microseconds(self) -> int:
         """Unix time in microseconds (TIME)."""

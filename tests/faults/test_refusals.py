@@ -56,6 +56,7 @@ ERRORS: Final[dict[str, tuple[int, ...]]] = {
     "kill": (errno.ESRCH, errno.EPERM),
     "chdir": (errno.EACCES, errno.EIO),
     "chmod": (errno.EROFS,),
+    "getaddrinfo": (errno.ENOMEM,),
     "thread": (errno.EAGAIN,),
     "socket": (errno.EMFILE, errno.ENOBUFS, errno.ENOMEM),
     "socket.accept": (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ECONNABORTED, errno.EAGAIN, errno.EPERM),
@@ -90,10 +91,10 @@ class FailingNode(Node):
         """Set the failures to inject; see ``failing_node``."""
         self._plan[:] = json.dumps(plan).encode().ljust(PLAN_BYTES, b"\0") if plan else bytes(PLAN_BYTES)
 
-    def sites_of(self, work: Callable[[], object]) -> list[str]:
-        """The sites of the calls that the node makes for some work."""
+    def sites_of(self, work: Callable[[], object], where: str = "anywhere") -> list[str]:
+        """The sites of the calls that the node makes for some work, anywhere or only in its "event loop"."""
         self._calls.write_bytes(b"")
-        self.order(record=True)
+        self.order(record=where)
         work()
         self.order()
         return list(dict.fromkeys(self._calls.read_text().splitlines()))

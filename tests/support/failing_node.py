@@ -62,6 +62,7 @@ class Surroundings:
             self._plan = mmap.mmap(file.fileno(), PLAN_BYTES, access=mmap.ACCESS_READ)
         self._calls = str(folder / "calls")
         self._raw = b""
+        self._event_loop = os.getpid(), threading.get_ident()
         self._order: dict[str, Any] = {}
         self._open, self._write, self._close = os.open, os.write, os.close
 
@@ -83,8 +84,11 @@ class Surroundings:
         site = site_of(name)
         if site is None:
             return 0
+        if " in process.logs.Log._write:" in site and order.get("record") != "event loop":
+            return 0  # The log never fails, because the tests read from it what else has failed.
         if order.get("record"):
-            self._note(site)
+            if order["record"] != "event loop" or (os.getpid(), threading.get_ident()) == self._event_loop:
+                self._note(site)
             return 0
         if site != order.get("site") and name not in order.get("calls", ()) and not (changes and order.get("changes")):
             return 0
@@ -105,6 +109,7 @@ class Surroundings:
             setattr(os, name, self._guarded(name, getattr(os, name)))
         for name in _SOCKETS:
             setattr(socket.socket, name, self._guarded(f"socket.{name.lstrip('_')}", getattr(socket.socket, name)))
+        socket.getaddrinfo = self._guarded("getaddrinfo", socket.getaddrinfo)
         self._guard_files()
         self._guard_new_sockets()
         self._guard_threads()
@@ -116,6 +121,8 @@ class Surroundings:
             called, changes = name, changing
             if name == "write" and not _is_file(words[0]):
                 called, changes = "pipe.write", False
+            elif name == "getaddrinfo" and len(words) > 5 and words[5] & socket.AI_NUMERICHOST:
+                return call(*words, **more)  # trio only parses an address here, and asks no name server
             elif name == "open":
                 changes = bool(words[1] & (os.O_WRONLY | os.O_RDWR))
             error = self.refuses(called, changes=changes)

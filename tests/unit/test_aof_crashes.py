@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
@@ -11,6 +12,7 @@ from typing import Any, Final, cast
 
 import pytest
 import trio
+import trio.testing
 from shardkv_node.disk.aof import AppendOnly
 from shardkv_node.disk.aof_loading import AofLoader
 from shardkv_node.disk.durable_files import Disk
@@ -21,6 +23,7 @@ from shardkv.config import Config
 from shardkv.errors import ReplyError
 from tests.support.engine_client import EngineClient
 from tests.support.faulty_disk import Crash, FaultyDisk
+from tests.support.processes import wait_for
 
 
 class NoFork:
@@ -439,3 +442,68 @@ def test_after_a_failed_fsync_only_a_later_rewrite_confirms_a_write(tmp_path: Pa
     logged.log.rewrite()
     logged.children.finish()
     assert logged.is_confirmed()
+
+
+# ---- while threads install a new base
+
+
+class SlowManifestDisk(FaultyDisk):
+    """A disk on which replacing a file waits until ``proceed`` is set."""
+
+    def __init__(self) -> None:
+        super().__init__(Random(0))
+        self.reached, self.proceed = threading.Event(), threading.Event()
+        self.proceed.set()
+
+    def replace(self, path: Path, data: bytes) -> None:
+        """See Disk."""
+        if not self.proceed.is_set():
+            self.reached.set()
+            assert self.proceed.wait(30)
+        super().replace(path, data)
+
+
+@pytest.mark.parametrize("is_first_base", [False, True])
+@pytest.mark.parametrize("interruption", ["none", "appendonly no", "reload", "exit"])
+def test_writes_go_on_while_a_base_is_installed_and_are_confirmed_only_in_files_of_the_manifest(
+    tmp_path: Path, is_first_base: bool, interruption: str
+) -> None:
+    disk = SlowManifestDisk()
+    logged = Logged(tmp_path, disk)
+    logged.do("INCR", "a")
+
+    def switch(*, on: bool) -> None:
+        logged.config.assign(Config.appendonly, on)
+        logged.log.options_changed(frozenset({"appendonly"}))
+
+    async def install() -> None:
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(logged.log.run)
+            await trio.testing.wait_all_tasks_blocked()
+            disk.proceed.clear()
+            logged.children.finish()
+            assert await trio.to_thread.run_sync(disk.reached.wait, 30)
+            logged.do("INCR", "a")
+            assert logged.is_confirmed() != is_first_base
+            assert _recovered_elsewhere(tmp_path, tmp_path / "copy").kv("GET", "a") == ("1" if is_first_base else "2")
+            with pytest.raises(ReplyError, match="already in progress"):
+                logged.kv("BGREWRITEAOF")
+            disk.proceed.set()
+            if interruption == "none":
+                await trio.to_thread.run_sync(wait_for, lambda: not logged.log.state.installing)
+                assert logged.is_confirmed()
+            elif interruption == "appendonly no":
+                switch(on=False)
+            elif interruption == "reload":
+                logged.log.reload()
+                assert logged.kv("GET", "a") == "2"
+            nursery.cancel_scope.cancel()
+
+    if is_first_base:
+        switch(on=False)
+        switch(on=True)
+    else:
+        logged.log.rewrite()
+    trio.run(install)
+    assert len(list((tmp_path / "appendonlydir").iterdir())) == 3
+    assert _recovered(tmp_path, True).kv("GET", "a") == "2"

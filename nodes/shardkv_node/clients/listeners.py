@@ -8,7 +8,7 @@ import shutil
 import socket
 import stat
 from collections.abc import Callable, Sequence
-from functools import partial
+from functools import cache, partial
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -51,17 +51,23 @@ def listen_tcp(addresses: Sequence[str], port: int, backlog: int) -> list[socket
     return made
 
 
-def _listen_one(host: str, port: int, backlog: int) -> socket.socket:
+@cache
+def resolve(host: str) -> tuple[socket.AddressFamily, str]:
+    """Return the family and address for a word of ``bind``. The result is cached, because the node reopens ports by
+    itself, and must not wait for a name server then. Raises OSError."""
     if host == "*":
-        family, where = socket.AF_INET, "0.0.0.0"
-    elif host == "::*":
-        family, where = socket.AF_INET6, "::"
-    else:
-        try:
-            family, *_, resolved = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
-        except ValueError as error:
-            raise OSError("not a valid address or host name") from error
-        where = str(resolved[0])
+        return socket.AF_INET, "0.0.0.0"
+    if host == "::*":
+        return socket.AF_INET6, "::"
+    try:
+        family, *_, resolved = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)[0]
+    except ValueError as error:
+        raise OSError("not a valid address or host name") from error
+    return family, str(resolved[0])
+
+
+def _listen_one(host: str, port: int, backlog: int) -> socket.socket:
+    family, where = resolve(host)
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -17,6 +17,7 @@ import trio
 
 from ..disk.durable_files import close
 from ..disk.saving_child import close_all_but, exit_code, fork, reset_signals, send_signal
+from ..process.logs import exit_process
 
 if TYPE_CHECKING:
     from shardkv.scripting.debugger import Conversation
@@ -95,7 +96,7 @@ def _be_child(
     except BaseException as error:  # whatever it is, this process must not run on as a second node
         log("warning", f"The debugging session has failed: {type(error).__name__}: {error}")
     finally:
-        os._exit(0)
+        exit_process(0)
 
 
 async def _reap(pid: int, read_end: int) -> None:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import errno
 import gc
-import os
 from collections.abc import Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
@@ -24,6 +23,7 @@ from shardkv.persist.loading import LoadProgress
 from shardkv.state.replication.propagation import Sink
 
 from ..process import clock
+from ..process.logs import exit_process
 from ..process.periodic import repeat
 from .aof_files import AofFolder, preload_source
 from .aof_loading import AofLoader
@@ -41,11 +41,6 @@ if TYPE_CHECKING:
 
 #: Seconds between checks for background work.
 LOOK_SECONDS: Final = 0.1
-
-
-def exit_process() -> None:
-    """Exit immediately, so that no pending reply is sent."""
-    os._exit(1)
 
 
 class AppendOnly:
@@ -209,6 +204,8 @@ class AppendOnly:
     def options_changed(self, names: frozenset[str]) -> None:
         """CONFIG SET has changed options. Raises ReplyError."""
         config, state = self._config, self.state
+        if names & {"appendonly", "dir", "aof-disable-auto-gc"}:
+            self._rewriter.installer.finish()
         if "appendonly" in names and config.appendonly != state.enabled:
             if config.appendonly:
                 self._switch_on()
@@ -233,11 +230,9 @@ class AppendOnly:
 
     def _switch_on(self) -> None:
         """Enable the AOF. It is valid once its first base is written. Raises ReplyError."""
-        state = self.state
-        state.enabled = state.awaiting_base = True
-        running = self._children.running
+        state, running = self.state, self._children.running
         if running is not None and running.kind != REWRITING_CHILD:
-            state.scheduled = True
+            state.enabled = state.awaiting_base = state.scheduled = True
             self._log(
                 "warning",
                 "AOF was enabled but there is already another background operation. An AOF background was scheduled to "
@@ -251,7 +246,8 @@ class AppendOnly:
                 "AOF was enabled but there is already an AOF rewriting in background. Stopping background AOF and "
                 "starting a rewrite now.",
             )
-            self._children.end()
+            self._rewriter.abort()
+        state.enabled = state.awaiting_base = True
         try:
             self.rewrite()
         except OSError as error:
@@ -264,22 +260,24 @@ class AppendOnly:
             )
             raise set_failed("appendonly", "Unable to turn on AOF. Check server logs.") from error
 
-    def _switch_off(self) -> None:
-        """Flush, fsync and disable the AOF."""
+    def _switch_off(self, *, wait: bool = True) -> None:
+        """Flush, fsync and disable the AOF. Without ``wait``, a thread does the fsync."""
         self._stop_recording()
         self._rewriter.abort()
         state = self.state
         if state.awaiting_base:
             self._rewriter.discard_temporary()
-        else:
+        elif wait:
             self.writer.close()
+        else:
+            self.writer.retire()
         state.enabled = state.awaiting_base = state.scheduled = False
 
     def restart_after_sync(self) -> None:
         """Restart the AOF as soon as a child can be forked: a full sync has replaced all data."""
         self.backup.fail("a full sync replaced the data")
         if self.state.enabled:
-            self._switch_off()
+            self._switch_off(wait=False)
             self.state.enabled = self.state.awaiting_base = self.state.scheduled = True
 
     # ---- in the background
@@ -287,6 +285,7 @@ class AppendOnly:
     async def run(self) -> None:
         """Run fsyncs and rewrites when they are due, until cancelled."""
         async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._rewriter.installer.run)
             nursery.start_soon(self.backup.run)
             await repeat(LOOK_SECONDS, lambda: self._run_due(nursery))
 
@@ -295,9 +294,9 @@ class AppendOnly:
             self.writer.note_offset()
             self.writer.commit()
             self.writer.confirm_if_clean()
-            if self.writer.needs_sync:
-                nursery.start_soon(self.writer.sync_in_background)
-        self._rewriter.start_if_due()
+        if self.writer.needs_sync:
+            nursery.start_soon(self.writer.sync_in_background)
+        self._rewriter.start_if_due(nursery)
 
     # ---- commands and shutdown
 
@@ -311,6 +310,7 @@ class AppendOnly:
         if engine.readiness.loading:
             raise LoadFault("The AOF cannot be loaded while the data set is loading")
         now = engine.time.now
+        self._rewriter.installer.finish()
         if self.writer.is_open:
             self.writer.sync_now()
         sinks, engine.replication.propagation.sinks[:] = engine.replication.propagation.sinks[:], []
@@ -349,7 +349,7 @@ class AppendOnly:
             if state.awaiting_base:
                 self._log("warning", "Writing initial AOF. Exit anyway.")
             self._log("warning", "There is a child rewriting the AOF. Killing it!")
-            self._children.end()
+        self._rewriter.abort()
         if state.enabled and self.writer.is_open:
             self._log("notice", "Calling fsync() on the AOF file.")
             self.writer.sync_now()

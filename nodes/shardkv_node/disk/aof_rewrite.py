@@ -2,6 +2,8 @@
 
 Ordering makes this crash-safe: a file exists before the manifest lists it, and is deleted only after a manifest without
 it is on disk.
+
+Threads install the new base. Whoever else uses the folder or switches the AOF must call ``installer.finish`` first.
 """
 
 from __future__ import annotations
@@ -13,6 +15,8 @@ from functools import partial
 from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+import trio
 
 from shardkv.engine.engine import Engine
 from shardkv.persist.aof.checksums import Checksum, RunningChecksum
@@ -26,6 +30,7 @@ from shardkv.state.sharding.revisions import replicated
 from ..process import clock
 from .aof_files import AofFolder
 from .aof_writer import AofWriter
+from .background import StepRunner, Steps
 from .durable_files import Disk
 from .loading import LoadFault
 from .saving_child import Children, Outcome, Report
@@ -67,21 +72,18 @@ class AofRewriter:
         self._log = log
         self._record = record
         self._stop_recording = stop_recording
+        self._is_preparing = False  #: a rewrite is due, and waits for an fsync of the current file
+        self.installer = StepRunner()
         self.folder = self._make_folder()
 
     def _make_folder(self) -> AofFolder:
         config = self._config
         return AofFolder(Path(config.dir, config.appenddirname), config.appendfilename, self._disk, self._log)
 
-    def start_if_due(self) -> None:
+    def start_if_due(self, nursery: trio.Nursery) -> None:
         """Start a rewrite if one is scheduled or the AOF has grown enough, unless rewrites are backing off."""
-        state, config = self._state, self._config
-        if self._children.running is not None:
-            return
-        if state.enabled and self._writer.synced.has_gap and not state.sync_fault:
-            state.scheduled = True  # also after a rewrite that has failed to close the gap
-        growth = state.grown(config.auto_aof_rewrite_percentage, config.auto_aof_rewrite_min_size)
-        if not state.scheduled and growth is None:
+        state = self._state
+        if self._is_preparing or not self._is_wanted():
             return
         was_waiting = state.minutes_to_wait
         if state.limited(clock.unix_ms() // 1000):
@@ -92,8 +94,28 @@ class AofRewriter:
                     f"{state.minutes_to_wait} minutes",
                 )
             return
-        if not state.scheduled:
-            self._log("notice", f"Starting automatic rewriting of AOF on {growth}% growth")
+        self._is_preparing = True
+        nursery.start_soon(self._sync_and_start)
+
+    def _is_wanted(self) -> bool:
+        state = self._state
+        if self._children.running is not None or state.installing:
+            return False
+        if state.enabled and self._writer.synced.has_gap and not state.sync_fault:
+            state.scheduled = True  # also after a rewrite that has failed to close the gap
+        return state.scheduled or self._growth() is not None
+
+    def _growth(self) -> int | None:
+        return self._state.grown(self._config.auto_aof_rewrite_percentage, self._config.auto_aof_rewrite_min_size)
+
+    async def _sync_and_start(self) -> None:
+        await self._writer.sync_ahead()
+        await trio.lowlevel.checkpoint_if_cancelled()
+        self._is_preparing = False
+        if not self._is_wanted():
+            return
+        if not self._state.scheduled:
+            self._log("notice", f"Starting automatic rewriting of AOF on {self._growth()}% growth")
         try:
             self.start()
         except OSError:
@@ -101,6 +123,7 @@ class AofRewriter:
 
     def start(self) -> None:
         """Start a rewrite in a child. Logs and raises OSError."""
+        self.installer.finish()
         self._state.began()
         preamble = self._config.aof_use_rdb_preamble
         try:
@@ -113,7 +136,7 @@ class AofRewriter:
             child = self._children.start(
                 REWRITING_CHILD,
                 partial(self._write_in_child, base),
-                partial(self._ended, preamble, self._writer.synced.end_period()),
+                partial(self._on_child_exit, preamble, self._writer.synced.end_period()),
                 total=base.total,
             )
         except OSError as error:
@@ -211,15 +234,19 @@ class AofRewriter:
     def _write_in_child(self, base: Snapshot | CommandSnapshot, report: Report) -> None:
         report.result = self.write_base(self._temporary_base(os.getpid()), base, report)
 
-    def _ended(self, preamble: bool, point: SyncPoint, outcome: Outcome) -> None:
-        """When the child exits, install its output as the base, or discard it."""
+    def _on_child_exit(self, preamble: bool, point: SyncPoint, outcome: Outcome) -> None:
+        self.installer.start(self._conclude(preamble, point, outcome))
+
+    def _conclude(self, preamble: bool, point: SyncPoint, outcome: Outcome) -> Steps:
+        """Install the child's output as the base, or discard it."""
         state = self._state
+        state.installing = True
         temporary = self._temporary_base(outcome.pid)
         ok, reason = outcome.ok, outcome.reason
         if ok:
             self._log("notice", "Background AOF rewrite terminated with success")
             try:
-                self._install(temporary, preamble)
+                yield from self._install(temporary, preamble)
             except OSError as error:
                 ok, reason = False, error.strerror or str(error)
         if ok:
@@ -236,11 +263,12 @@ class AofRewriter:
             self._log("warning", f"Background AOF rewrite terminated with error: {reason}")
         state.ended(outcome.seconds, outcome.copied, ok=ok, aborted=outcome.aborted)
         if ok:
-            self.drop_history()
+            yield self.drop_history
             self._log("notice", "Background AOF rewrite finished successfully")
+        state.installing = False
         self._unlock_if_off()
 
-    def _install(self, temporary: Path, preamble: bool) -> None:
+    def _install(self, temporary: Path, preamble: bool) -> Steps:
         """Install the child's output as the base. On OSError the AOF is unchanged."""
         folder, state = self.folder, self._state
         manifest = folder.manifest
@@ -250,26 +278,23 @@ class AofRewriter:
         assert manifest.base is not None
         base = folder.path(manifest.base)
         with clock.measured(self._held_up, "aof-rename"):
-            self._disk.rename(temporary, base)
+            yield partial(self._disk.rename, temporary, base)
         self._log(
             "notice", f"Successfully renamed the temporary AOF base file {temporary.name} into {manifest.base.name}"
         )
         try:
             if state.awaiting_base:
-                self._name_increment(manifest)
-            if manifest.current is None:
-                folder.keep_base_only(manifest)
-            else:
-                folder.store(manifest)
+                yield from self._name_increment(manifest)
+            yield partial(folder.keep_base_only if manifest.current is None else folder.store, manifest)
         except OSError:
             self.folder.delete(base)
             raise
 
-    def _name_increment(self, manifest: Manifest) -> None:
+    def _name_increment(self, manifest: Manifest) -> Steps:
         assert manifest.current is not None
         temporary = manifest.temporary_increment
         with clock.measured(self._held_up, "aof-rename"):
-            self._disk.rename(self.folder.path(temporary), self.folder.path(manifest.current))
+            yield partial(self._disk.rename, self.folder.path(temporary), self.folder.path(manifest.current))
         self._log(
             "notice", f"Successfully renamed the temporary AOF incr file {temporary} into {manifest.current.name}"
         )
@@ -280,10 +305,11 @@ class AofRewriter:
             self.folder.drop_history()
 
     def abort(self) -> None:
-        """Stop the running rewrite, if there is one, and wait for its child."""
+        """Stop the running rewrite, if there is one, and wait for its child or its threads."""
         running = self._children.running
         if running is not None and running.kind == REWRITING_CHILD:
             self._children.end()
+        self.installer.finish()
 
     def discard_temporary(self) -> None:
         """Delete the incremental file of an AOF that never got its first base."""

@@ -6,7 +6,7 @@ import errno
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import trio
 
@@ -19,10 +19,14 @@ from shardkv.persist.aof.state import AofState
 from shardkv.persist.aof.synced import SyncedWrites, SyncPoint
 
 from ..process import clock
+from .background import POLL_SECONDS
 from .durable_files import Disk
 
 if TYPE_CHECKING:
     from shardkv.config import Config
+
+#: The most fsyncs of ``sync_ahead``. Each covers only what was written during the one before, so they get shorter.
+_SYNCS_AHEAD: Final = 3
 
 
 class AofWriter:
@@ -101,6 +105,14 @@ class AofWriter:
         self.sync_now()
         self._disk.close(self.descriptor)
         self.descriptor = None
+        self._forget()
+
+    def retire(self) -> None:
+        """Flush the file, and leave its fsync and its closing to ``sync_in_background``."""
+        self.commit(force=True)
+        if self.descriptor is not None:
+            self._retired.append(self.descriptor)
+            self.descriptor = None
         self._forget()
 
     def abandon(self) -> None:
@@ -278,23 +290,34 @@ class AofWriter:
     @property
     def needs_sync(self) -> bool:
         """Whether ``sync_in_background`` has work, and is not at it."""
-        return not self.state.syncing and (bool(self._retired) or self._sync_is_due(clock.stopwatch()))
+        return not self.state.syncing and (
+            bool(self._retired) or (self.is_open and self._sync_is_due(clock.stopwatch()))
+        )
 
     def _sync_is_due(self, now: float) -> bool:
         due = self.flushing.sync(self._config.appendfsync, now, paused=self._paused) is not Sync.NO
         # After an error writes are refused, so there may be no new data. Retry anyway to clear the error.
         return due or bool(self.state.sync_fault)
 
-    async def sync_in_background(self) -> None:
-        """Fsync in a thread if that is due, and close retired files."""
+    async def sync_ahead(self) -> None:
+        """Fsync in a thread until so little is left that ``sync_now`` will be quick."""
+        for _ in range(_SYNCS_AHEAD):
+            while self.state.syncing:  # noqa: ASYNC110  # an event would burden every fsync for this rare wait
+                await trio.sleep(POLL_SECONDS)
+            if self.flushing.synced == self.flushing.size and not self.unwritten:
+                return
+            await self.sync_in_background(force=True)
+
+    async def sync_in_background(self, *, force: bool = False) -> None:
+        """Fsync in a thread if that is due or forced, and close retired files."""
         retired, self._retired = self._retired, []
         for left in retired:
-            fault = await _in_thread(self._retire, left)
+            fault = await _in_thread(self._sync_and_close, left)
             if fault:
                 self._record_sync(fault, None)
         self.commit()
         flushing, descriptor, now = self.flushing, self.descriptor, clock.stopwatch()
-        if descriptor is None or self.state.syncing or not self._sync_is_due(now):
+        if descriptor is None or self.state.syncing or not (force or self._sync_is_due(now)):
             return
         point = self._end_period()
         flushing.began(now)
@@ -311,10 +334,7 @@ class AofWriter:
             own = os.dup(descriptor)  # the file may be closed meanwhile and its descriptor reused
         except OSError:
             return self._try_sync(descriptor)  # out of descriptors: fsync synchronously
-        try:
-            return await _in_thread(self._try_sync, own)
-        finally:
-            self._disk.close(own)
+        return await _in_thread(self._sync_and_close, own)
 
     def _try_sync(self, descriptor: int) -> str:
         try:
@@ -340,7 +360,7 @@ class AofWriter:
         state.sync_fault = fault
         self._changed()
 
-    def _retire(self, descriptor: int) -> str:
+    def _sync_and_close(self, descriptor: int) -> str:
         fault = self._try_sync(descriptor)
         self._disk.close(descriptor)
         return fault

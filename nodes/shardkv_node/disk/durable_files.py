@@ -11,14 +11,20 @@ import errno
 import fcntl
 import os
 import secrets
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 from types import TracebackType
 from typing import Final, Self
 
 from .. import platforms
+from .background import start_thread
 
 #: Errors of file systems without directory fsync, such as some shared ones. Renames there are durable without it.
 _NO_FOLDER_SYNC: Final = (errno.EINVAL, errno.EBADF, errno.ENOTSUP)
+#: The blocks of a file of at least this size are freed by a thread.
+_LARGE_FILE_BYTES: Final = 1 << 20
 
 _undeleted: set[Path] = set()
 """Temporary files whose deletion failed."""
@@ -52,6 +58,14 @@ class TempFile:
     def sync(self) -> None:
         """Fsync the file. Raises OSError."""
         platforms.sync(self.descriptor)
+
+    def rename(self, target: Path) -> None:
+        """Rename the fsynced file to ``target`` without waiting for the disk. A power cut can undo that until the
+        folder is synced. Raises OSError."""
+        self.close()
+        with _freeing_in_background(target):
+            os.replace(self.path, target)
+        self._there = False
 
     def replace(self, target: Path) -> None:
         """Durably rename the fsynced file to ``target``. Raises OSError, or ``Unsynced`` if the rename itself
@@ -104,6 +118,27 @@ def close(descriptor: int) -> None:
         pass
 
 
+@contextmanager
+def _freeing_in_background(path: Path) -> Iterator[None]:
+    """Keep a large file open while it loses its name, and then close it in a thread. It is the last close that frees
+    the blocks, which can take seconds."""
+    descriptor = None
+    with suppress(OSError):
+        if path.stat().st_size >= _LARGE_FILE_BYTES:
+            descriptor = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        yield
+    finally:
+        if descriptor is not None:
+            start_thread(partial(close, descriptor))
+
+
+def delete(path: Path) -> None:
+    """Delete a file, if it is there, in a time that does not depend on its size. Raises OSError."""
+    with _freeing_in_background(path):
+        path.unlink(missing_ok=True)
+
+
 def discard(path: Path) -> None:
     """Delete a temporary file if it exists. Never raises: a failed deletion is retried after the next file is
     written."""
@@ -115,7 +150,7 @@ def delete_leftovers() -> None:
     """Try again to delete what could not be discarded."""
     for path in list(_undeleted):
         try:
-            path.unlink(missing_ok=True)
+            delete(path)
         except OSError:
             continue
         _undeleted.discard(path)
@@ -185,7 +220,7 @@ class Disk:
 
     def delete(self, path: Path) -> None:
         """Delete a file, if it is there."""
-        path.unlink(missing_ok=True)
+        delete(path)
 
     def replace(self, path: Path, data: bytes) -> None:
         """Replace a file's content atomically."""

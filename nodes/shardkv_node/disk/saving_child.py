@@ -24,6 +24,7 @@ from shardkv.state.world import ChildFacts
 
 from ..platforms import private_dirty_bytes
 from ..process import clock
+from ..process.logs import exit_process
 from .durable_files import close
 
 #: Seconds between the child's progress reports.
@@ -311,7 +312,7 @@ def _child_main(work: Callable[[Report], None], report: Report, keep: set[int]) 
     except BaseException as error:  # whatever it is, this process must not run on as a second node
         report.failed(f"{type(error).__name__}: {error}")
     finally:
-        os._exit(code)
+        exit_process(code)
 
 
 def reset_signals() -> None:

@@ -29,6 +29,7 @@ from shardkv.state.versions import REDIS_VERSION
 
 from .. import platforms
 from ..process import clock, process
+from ..process.logs import exit_process
 from ..process.periodic import repeat
 from .durable_files import delete_leftovers, discard
 from .loading import (
@@ -231,7 +232,7 @@ class Snapshots:
         except process.ForcedExit:
             discard(temporary_path(self.path, os.getpid()))  # a signal can also arrive outside the file's ``with``
             self._log("warning", "You insist... exiting now.")
-            os._exit(1)
+            exit_process()
         except OSError:
             if not order.force:
                 self._log("warning", "Error trying to save the DB, can't exit.")

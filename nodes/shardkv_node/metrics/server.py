@@ -7,6 +7,7 @@ clients.
 
 from __future__ import annotations
 
+import logging
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -79,6 +80,8 @@ class MetricsServer:
         await (await self._shown()).record(lambda: bool(self._listeners))
 
     async def _accept(self, listener: trio.SocketListener, scope: trio.CancelScope) -> None:
+        # While descriptors are short, trio would write ten tracebacks a second to standard error, which can block.
+        logging.getLogger("trio.serve_listeners").disabled = True
         with scope, self._faults.contained("Accepting HTTP connections"):
             await trio.serve_listeners(self._serve, [listener], handler_nursery=self._nursery)
 

@@ -5,6 +5,7 @@ from libc.string cimport memcpy
 cdef extern from *:
     """
     #include <fcntl.h>
+    #include <signal.h>
     #include <unistd.h>
 
     /* After a larger block was refused, there may be enough memory to raise and handle MemoryError. */
@@ -14,8 +15,12 @@ cdef extern from *:
     static pid_t node;
     static char log_path[TEXT_MAX], log_line[TEXT_MAX];
 
+    static void exit_on_alarm(int number) { (void)number; _exit(1); }
+
     static void *checked(void *block, size_t size) {
         if (block || size > SMALL_MAX || getpid() != node) return block;  /* a child only fails its own work */
+        signal(SIGALRM, exit_on_alarm);
+        alarm(1);  /* The log may be blocked. */
         int log = log_path[0] ? open(log_path, O_WRONLY | O_APPEND | O_CREAT, 0644) : STDOUT_FILENO;
         (void)!write(log, log_line, strlen(log_line));
         _exit(1);

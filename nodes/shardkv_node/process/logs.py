@@ -1,4 +1,4 @@
-"""The log's destinations. ``log_lines`` has the formats.
+"""The log's destinations. ``log_lines`` has the formats, and ``log_queue`` the thread that writes.
 
 The file is opened for each line, as Redis does, so that it can be rotated under the node; without ``logfile`` lines go
 to standard output.
@@ -10,10 +10,13 @@ import os
 import sys
 import syslog
 from collections.abc import Callable
-from typing import Final
+from contextlib import suppress
+from functools import partial
+from typing import Final, NoReturn
 
 from .clock import log_stamp
 from .log_lines import FORMATS, Record, plain_lines
+from .log_queue import LogQueue
 
 LEVELS: Final = ("debug", "verbose", "notice", "warning")
 _PRIORITIES: Final = {
@@ -22,6 +25,25 @@ _PRIORITIES: Final = {
     "notice": syslog.LOG_NOTICE,
     "warning": syslog.LOG_WARNING,
 }
+#: The seconds for which a process that exits waits for its last lines.
+_EXIT_SECONDS: Final = 1.0
+
+_queues: list[LogQueue] = []
+
+
+def flush_log() -> None:
+    """Give the queued lines a moment to be written before the process ends."""
+    for queue in _queues:
+        if queue.pid == os.getpid():
+            queue.flush(_EXIT_SECONDS)
+
+
+def exit_process(code: int = 1) -> NoReturn:
+    """Flush the log and end the process without any cleanup, so that no pending reply is sent."""
+    try:
+        flush_log()
+    finally:
+        os._exit(code)
 
 
 class Log:
@@ -38,7 +60,13 @@ class Log:
         self._to_syslog = False
         self._serving: int | None = None
         self._is_replica: Callable[[], bool] = lambda: False
+        self._queue: LogQueue | None = None
         self.level = level
+
+    def write_in_background(self) -> None:
+        """Write in a thread from now on. The process must then end with ``flush_log`` or ``exit_process``."""
+        self._queue = LogQueue(self._report_dropped)
+        _queues.append(self._queue)
 
     @property
     def level(self) -> str:
@@ -65,7 +93,23 @@ class Log:
         """Log an event if its level is enabled. In the legacy format each line of ``text`` becomes a log line."""
         if LEVELS.index(level) < self._from:
             return
-        self._write(self.formatted(level, text))
+        formatted = self.formatted(level, text)
+        self._submit(partial(self._write_event, level, text, formatted), len(formatted))
+
+    def _submit(self, write: Callable[[], None], size: int) -> None:
+        if self._queue is None:
+            write()
+            return
+        if self._queue.pid != os.getpid():
+            self.write_in_background()  # A forked child inherits no thread, and must not repeat its parent's lines.
+        self._queue.put(write, size)
+
+    def _report_dropped(self, count: int) -> None:
+        text = f"{count} log lines were dropped, because the log could not be written fast enough"
+        self._write_event("warning", text, self.formatted("warning", text))
+
+    def _write_event(self, level: str, text: str, formatted: str) -> None:
+        self._write(formatted)
         if self._to_syslog:
             for line in plain_lines(text):
                 syslog.syslog(_PRIORITIES[level], line.encode("utf-8", "backslashreplace").decode().replace("\0", "?"))
@@ -77,7 +121,7 @@ class Log:
     def banner(self, text: str, in_short: str) -> None:
         """Write text verbatim. Structured formats log ``in_short`` instead."""
         if self.format == "legacy":
-            self._write(text)
+            self._submit(partial(self._write, text), len(text))
         else:
             self("notice", in_short)
 
@@ -92,24 +136,19 @@ class Log:
     def probe(self) -> None:
         """Raise OSError if the file cannot be written to."""
         if self.path:
-            os.close(os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644))
+            os.close(self._open_file())
+
+    def _open_file(self) -> int:
+        return os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
 
     def _write(self, text: str) -> None:
         data = text.encode("utf-8", "backslashreplace")
-        if not self.path:
+        with suppress(OSError, ValueError):  # A closed output or a full disk must not stop the node.
+            # Python's buffer is bypassed, because the interpreter cannot exit while a blocked thread holds its lock.
+            handle = self._open_file() if self.path else sys.stdout.fileno()
             try:
-                sys.stdout.buffer.write(data)
-                sys.stdout.buffer.flush()
-            except (OSError, ValueError):
-                pass  # standard output is closed; keep running
-            return
-        try:
-            handle = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644)
-        except OSError:
-            return  # a full or vanished disk must not stop the node
-        try:
-            os.write(handle, data)
-        except OSError:
-            pass
-        finally:
-            os.close(handle)
+                while data:
+                    data = data[os.write(handle, data) :]
+            finally:
+                if self.path:
+                    os.close(handle)

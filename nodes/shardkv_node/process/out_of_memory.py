@@ -8,6 +8,7 @@ writes it and exits. Other refusals, and all of them without the compiled hook, 
 from __future__ import annotations
 
 import os
+import signal
 from typing import Final, NoReturn
 
 from shardkv.extensions import is_compiled
@@ -49,6 +50,7 @@ class OutOfMemoryExit:
 
     def _exit(self) -> NoReturn:
         try:
+            signal.alarm(1)  # The signal ends the process if the log is blocked.
             os.write(
                 os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o644) if self._path else 1, self._line
             )

@@ -410,15 +410,17 @@ class ReplicaClient:
         replication.replaced(sync.replication_id, sync.offset, selected, written)
         self._todo.extendleft(reversed(link.loaded(clock.stopwatch(), sync.offset)))
 
-    async def _run_steps(self, link: ReplicaLink, steps: Iterator[None]) -> None:
+    async def _run_steps(self, link: ReplicaLink, steps: Iterator[float | None]) -> None:
         """Run long steps, serving clients and the link between them. Raises IntakeFault."""
-        for _ in steps:
+        for pause in steps:
             self._engine.time.begin(clock.unix_ms())
             for effect in link.tick(clock.stopwatch(), 0, None):
                 if isinstance(effect, Send):
                     self.send_to_primary(effect.data)
             self._reactor.flush_woken()
-            await trio.lowlevel.checkpoint()
+            if pause:
+                await trio.sleep(pause)
+            await trio.lowlevel.checkpoint()  # Unlike a sleep, this notices a cancellation at the last moment.
 
     def _end_intake(self) -> None:
         if self._intake is not None:

@@ -10,7 +10,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO, Final
 
@@ -22,13 +24,14 @@ from shardkv.persist.rdb.loader import RdbLoader
 from shardkv.persist.rdb.proof import RdbProof
 
 from .. import platforms
-from ..disk.durable_files import TempFile
+from ..disk.background import POLL_SECONDS, start_thread
+from ..disk.durable_files import TempFile, close, sync_folder
 from ..disk.loading import database_finder, feed_steps, log_repairs, restore_definitions, size_of
 from ..disk.snapshots import number
 from ..process import clock
 
-#: Bytes of a file that is kept, after which the kernel is asked to write them. The final fsync then has little to do.
-_WRITEBACK_BYTES: Final = 8 << 20
+#: A thread syncs a file that will be kept whenever so many bytes were added, so the final fsync has little to do.
+_SYNC_BYTES: Final = 8 << 20
 
 
 class IntakeFault(Exception):
@@ -56,7 +59,8 @@ class Intake:
         self._is_loading = False  #: clients get LOADING
         self._file: TempFile | None = None
         self._path: Path | None = None  #: where the file is kept as the node's own snapshot
-        self._unwritten = 0
+        self._unsynced_bytes = 0
+        self._running_sync: Future[object] | None = None
         if not is_diskless:
             if config.dbfilename and (config.save or config.appendonly or not config.rdb_del_sync_files):
                 self._path = Path(config.dir, config.dbfilename)
@@ -113,16 +117,38 @@ class Intake:
         with self._reporting("written to"):
             if self._file is not None:
                 self._file.write(data)
-                self._unwritten += len(data)
-                if self._path is not None and self._unwritten >= _WRITEBACK_BYTES:
-                    self._unwritten = 0
-                    platforms.start_writeback(self._file.descriptor)
+                self._unsynced_bytes += len(data)
+                if self._unsynced_bytes >= _SYNC_BYTES:
+                    self._advance_sync()
             if not self._parser.done:
                 self._parser.feed(data)
         self._progress.loaded = self.loader.offset
 
-    def prove(self) -> Iterator[None]:
-        """Verify in steps that the complete snapshot can replace the data. On IntakeFault nothing has changed."""
+    def _advance_sync(self) -> bool:
+        """Start an fsync in a thread, if none is running and the file needs one. Returns whether one is running."""
+        if self._running_sync is not None and not self._running_sync.done():
+            return True
+        ended, self._running_sync = self._running_sync, None
+        with self._giving_up_file_on_error():
+            if ended is not None:
+                ended.result()
+            if self._unsynced_bytes and self._file is not None and self._path is not None:
+                self._unsynced_bytes = 0
+                self._running_sync = start_thread(partial(_sync_and_close, os.dup(self._file.descriptor)))
+        return self._running_sync is not None
+
+    @contextmanager
+    def _giving_up_file_on_error(self) -> Iterator[None]:
+        """After an OSError the file does not become the node's snapshot, but its data is still loaded."""
+        try:
+            yield
+        except OSError as error:
+            self._log("warning", f"The primary's snapshot cannot be saved as {self._path}: {error.strerror}")
+            self._path = None
+
+    def prove(self) -> Iterator[float | None]:
+        """Verify in steps that the complete snapshot can replace the data, and sync its file. A step that waits for the
+        disk yields the seconds to sleep. On IntakeFault nothing has changed."""
         engine, parser = self._engine, self._parser
         with self._reporting("read from"):
             parser.finish()
@@ -132,6 +158,8 @@ class Intake:
                     yield from (None for _ in feed_steps(file, parser))
             if (selected := number(self.loader.remarks.get(b"repl-stream-db")) or 0) >= len(engine.keys.databases):
                 raise RdbFault(parser.offset, missing_database(engine.config, selected))
+            while self._advance_sync():
+                yield POLL_SECONDS
             restore_definitions(engine, parser)
 
     def _open_file(self) -> BinaryIO:
@@ -174,11 +202,13 @@ class Intake:
         """Keep the file as the node's snapshot, if it needs one. On failure the data is still in memory."""
         if self._file is None or self._path is None:
             return
-        try:
-            self._file.sync()
-            self._file.replace(self._path)
-        except OSError as error:
-            self._log("warning", f"The primary's snapshot cannot be saved as {self._path}: {error.strerror}")
+        with self._giving_up_file_on_error():
+            self._file.rename(self._path)
+            start_thread(partial(self._sync_folder, self._path.parent))
+
+    def _sync_folder(self, folder: Path) -> None:
+        with self._giving_up_file_on_error():
+            sync_folder(folder)
 
     def close(self) -> None:
         """Clean up after success or failure."""
@@ -189,3 +219,10 @@ class Intake:
         self._engine.readiness.loading_aside = False
         if self._is_loading:
             self._engine.end_loading()
+
+
+def _sync_and_close(descriptor: int) -> None:
+    try:
+        platforms.sync(descriptor)
+    finally:
+        close(descriptor)

@@ -23,7 +23,8 @@ from shardkv.replication.primary import Replica, Snapshot
 
 from .. import platforms
 from ..clients.reactor import Reactor
-from ..disk.durable_files import close, discard
+from ..disk.background import start_thread
+from ..disk.durable_files import close, delete, discard
 from ..disk.saving_child import Outcome, Report
 from ..disk.snapshot_files import temporary_path, write_descriptor, write_file
 from ..disk.snapshots import Snapshots, paced
@@ -169,7 +170,7 @@ class SnapshotSender:
                 start_unless_stopping(self.nursery, self._send_file, replica, file)
         if remove or self._deletes_files():
             try:
-                path.unlink(missing_ok=True)
+                delete(path)
             except OSError as error:
                 self._log("warning", f"Could not remove {path}: {error.strerror}")
 
@@ -178,22 +179,27 @@ class SnapshotSender:
         return config.rdb_del_sync_files and not config.save and not config.appendonly
 
     async def _send_file(self, replica: Replica, file: BinaryIO) -> None:
-        with file as opened:
-            transfer = await self._open(replica)
-            if transfer is None:
-                return
-            timeout = self._engine.config.repl_timeout
-            try:
-                size = os.fstat(opened.fileno()).st_size
-                await transfer.send(b"$%d\r\n" % size, timeout)
-                while data := opened.read(PORTION):
-                    self._engine.statistics.stats.replication_bytes_out += await transfer.send(data, timeout)
-                    await trio.lowlevel.checkpoint()
-            except OSError as error:
-                self._close(transfer)
-                self._fail(replica, error)
-                return
-            self._finish(transfer, to_file=True)
+        try:
+            await self._send_content(replica, file)
+        finally:
+            start_thread(file.close)  # Closing a deleted file frees its blocks.
+
+    async def _send_content(self, replica: Replica, file: BinaryIO) -> None:
+        transfer = await self._open(replica)
+        if transfer is None:
+            return
+        timeout = self._engine.config.repl_timeout
+        try:
+            size = os.fstat(file.fileno()).st_size
+            await transfer.send(b"$%d\r\n" % size, timeout)
+            while data := file.read(PORTION):
+                self._engine.statistics.stats.replication_bytes_out += await transfer.send(data, timeout)
+                await trio.lowlevel.checkpoint()
+        except OSError as error:
+            self._close(transfer)
+            self._fail(replica, error)
+            return
+        self._finish(transfer, to_file=True)
 
     # ---- through a pipe
 
@@ -274,7 +280,9 @@ class SnapshotSender:
         """The replica's socket, once its pending output is sent; None if the replica is gone or must be dropped."""
         session = self._engine.clients.sessions.get(replica.id)
         # The reactor has no notification for a drained socket, so poll.
-        while session is not None and not session.closed and (session.out or session.unsent):  # noqa: ASYNC110  # so
+        while (  # noqa: ASYNC110  # the reactor has no event for an emptied output buffer
+            session is not None and not session.closed and (session.out or session.unsent)
+        ):
             await trio.sleep(_SHORT)
         try:
             sock = None if session is None or session.closed else self._reactor.duplicate(session)

@@ -23,7 +23,7 @@ from .debug import debug
 def bgrewriteaof(ctx: Context) -> Simple:
     """Rewrites the append-only file (AOF) in the background to compact it."""
     active = ctx.world.saving_child
-    if active == REWRITING_CHILD:
+    if active == REWRITING_CHILD or ctx.readiness.aof.installing:
         raise ReplyError("ERR Background append only file rewriting already in progress")
     if active is not None or ctx.inside:
         # The new base file must not contain a partial transaction.

@@ -22,6 +22,7 @@ class AofState:
     enabled: bool = False  #: writes are recorded
     awaiting_base: bool = False  #: just enabled; valid once its first base is written
     scheduled: bool = False  #: start a rewrite as soon as no other child is active
+    installing: bool = False  #: the child of a rewrite has ended, and threads are putting its file in place
     last_seconds: int = -1  #: the duration of the last rewrite
     rewrites: int = 0
     rewrite_ok: bool = True

@@ -53,7 +53,7 @@ def _log(ctx: Context, facts: Facts) -> Fields:
     return [
         ("backup_in_progress", int(state.backup is not None and state.backup.status.in_progress)),
         ("aof_enabled", int(state.enabled)),
-        ("aof_rewrite_in_progress", int(rewriting)),
+        ("aof_rewrite_in_progress", int(rewriting or state.installing)),
         ("aof_rewrite_scheduled", int(state.scheduled)),
         ("aof_last_rewrite_time_sec", state.last_seconds),
         ("aof_current_rewrite_time_sec", int(child["seconds"]) if child and rewriting else -1),
