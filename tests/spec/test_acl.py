@@ -32,7 +32,7 @@ def test_the_default_user_may_do_everything_without_a_password(kv: EngineClient)
     assert kv.session.plain
 
 
-def test_a_new_user_may_do_nothing(kv: EngineClient) -> None:
+def test_acl_setuser_creates_a_user_without_permissions(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada")
     assert kv("ACL", "LIST") == [
         "user ada off sanitize-payload resetchannels -@all",
@@ -41,7 +41,7 @@ def test_a_new_user_may_do_nothing(kv: EngineClient) -> None:
     assert kv("ACL", "USERS") == ["ada", "default"]
 
 
-def test_getuser_reports_all_rules_in_their_own_words(kv: EngineClient) -> None:
+def test_acl_getuser_reports_all_rules_and_selectors(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "on", ">pw", "+@read", "-get", "~a*", "%R~b", "&news", "(+set %W~c)")
     digest = hashlib.sha256(b"pw").hexdigest()
     selector = ["commands", "-@all +set", "keys", "%W~c", "channels", ""]
@@ -52,7 +52,7 @@ def test_getuser_reports_all_rules_in_their_own_words(kv: EngineClient) -> None:
     assert kv("ACL", "GETUSER", "nobody") is None
 
 
-def test_a_rule_that_is_none_changes_nothing(kv: EngineClient) -> None:
+def test_acl_setuser_with_an_invalid_rule_changes_nothing(kv: EngineClient) -> None:
     with refused(f"{SETUSER}'foo': Syntax error"):
         kv("ACL", "SETUSER", "ada", "on", "foo")
     assert kv("ACL", "GETUSER", "ada") is None
@@ -77,19 +77,19 @@ def test_a_rule_that_is_none_changes_nothing(kv: EngineClient) -> None:
         ("(on)", "Syntax error"),
     ],
 )
-def test_a_bad_rule_is_refused_with_its_reason(kv: EngineClient, rule: str, reason: str) -> None:
+def test_acl_setuser_says_why_a_rule_is_invalid(kv: EngineClient, rule: str, reason: str) -> None:
     with refused(f"{SETUSER}'{rule}': {reason}"):
         kv("ACL", "SETUSER", "ada", rule)
 
 
-def test_parentheses_may_span_words_and_must_be_closed(kv: EngineClient) -> None:
+def test_acl_setuser_joins_a_selector_across_arguments_and_requires_its_closing_parenthesis(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "(+get", "~a*)")
     assert kv("ACL", "LIST")[0] == "user ada off sanitize-payload resetchannels -@all (~a* resetchannels -@all +get)"
     with refused("ERR Unmatched parenthesis in acl selector starting at '(+get'."):
         kv("ACL", "SETUSER", "ada", "(+get", "~a*")
 
 
-def test_a_pattern_after_all_keys_is_refused(kv: EngineClient) -> None:
+def test_acl_setuser_refuses_a_pattern_after_allkeys(kv: EngineClient) -> None:
     with refused(
         f"{SETUSER}'~a': Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have "
         "any effect. Try 'resetkeys' to start with an empty list of patterns"
@@ -97,24 +97,24 @@ def test_a_pattern_after_all_keys_is_refused(kv: EngineClient) -> None:
         kv("ACL", "SETUSER", "ada", "allkeys", "~a")
 
 
-def test_a_rule_takes_the_place_of_those_it_covers(kv: EngineClient) -> None:
+def test_acl_setuser_drops_the_rules_that_a_later_rule_covers(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "+config|get", "+get", "-config", "+get")
     assert kv("ACL", "LIST")[0] == "user ada off sanitize-payload resetchannels -@all -config +get"
 
 
-def test_the_name_of_a_user_has_no_blanks(kv: EngineClient) -> None:
+def test_acl_setuser_refuses_a_name_with_spaces(kv: EngineClient) -> None:
     with refused("ERR Usernames can't contain spaces or null characters"):
         kv("ACL", "SETUSER", "a b", "on")
 
 
-def test_the_default_user_cannot_be_deleted(kv: EngineClient) -> None:
+def test_acl_deluser_refuses_the_default_user(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada")
     with refused("ERR The 'default' user cannot be removed"):
         kv("ACL", "DELUSER", "ada", "default")
     assert kv("ACL", "DELUSER", "ada", "nobody") == 1
 
 
-def test_deleting_a_user_closes_their_connections(kv: EngineClient) -> None:
+def test_acl_deluser_closes_the_users_connections(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~*")
     kv("ACL", "DELUSER", "ada")
     assert ada.session.closed
@@ -131,7 +131,7 @@ def test_acl_pubsub_default_decides_on_the_channels_of_new_users() -> None:
 # ---- authentication
 
 
-def test_a_user_comes_in_by_any_of_their_passwords(kv: EngineClient) -> None:
+def test_auth_accepts_each_password_of_a_user(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "on", ">one", ">two", "+@all")
     assert kv("AUTH", "ada", "two") == "OK"
     assert kv("ACL", "WHOAMI") == "ada"
@@ -140,13 +140,13 @@ def test_a_user_comes_in_by_any_of_their_passwords(kv: EngineClient) -> None:
     assert kv("ACL", "WHOAMI") == "ada"
 
 
-def test_a_disabled_user_does_not_come_in(kv: EngineClient) -> None:
+def test_auth_refuses_a_disabled_user(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "nopass")
     with refused(WRONG):
         kv("AUTH", "ada", "x")
 
 
-def test_a_user_without_password_and_without_nopass_does_not_come_in(kv: EngineClient) -> None:
+def test_auth_refuses_a_user_with_neither_a_password_nor_nopass(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "on")
     with refused(WRONG):
         kv("AUTH", "ada", "")
@@ -170,7 +170,7 @@ def test_an_unauthenticated_client_is_admitted_when_the_password_is_removed(kv: 
     assert stranger("PING") == "PONG"
 
 
-def test_hello_lets_a_user_in(kv: EngineClient) -> None:
+def test_hello_auth_authenticates_a_user(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "on", ">pw", "+@all")
     with refused(WRONG):
         kv("HELLO", 3, "AUTH", "ada", "no")
@@ -187,7 +187,7 @@ def test_reset_makes_a_client_the_default_user_again(kv: EngineClient) -> None:
 # ---- commands
 
 
-def test_a_command_that_is_not_allowed_is_refused_by_its_full_name(kv: EngineClient) -> None:
+def test_noperm_gives_the_full_name_of_the_denied_command(kv: EngineClient) -> None:
     ada = as_user(kv, "+get", "+config|get", "~*")
     assert ada("GET", "a") is None
     with refused("NOPERM User ada has no permissions to run the 'set' command"):
@@ -196,7 +196,7 @@ def test_a_command_that_is_not_allowed_is_refused_by_its_full_name(kv: EngineCli
         ada("CONFIG", "SET", "maxmemory", "0")
 
 
-def test_a_command_may_be_allowed_with_one_first_word_only(kv: EngineClient) -> None:
+def test_acl_can_allow_select_with_one_argument_only(kv: EngineClient) -> None:
     ada = as_user(kv, "+select|1")
     assert ada("SELECT", 1) == "OK"
     with refused("NOPERM User ada has no permissions to run the 'select' command"):
@@ -223,7 +223,7 @@ def test_acl_setuser_takes_effect_at_once(kv: EngineClient) -> None:
 # ---- keys
 
 
-def test_keys_must_match_a_pattern(kv: EngineClient) -> None:
+def test_acl_denies_keys_that_match_no_pattern(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~a:*")
     assert ada("SET", "a:1", "x") == "OK"
     for request in (("GET", "b"), ("SET", "b", "x"), ("MGET", "a:1", "b"), ("EXISTS", "b"), ("COPY", "a:1", "b")):
@@ -231,7 +231,7 @@ def test_keys_must_match_a_pattern(kv: EngineClient) -> None:
             ada(*request)
 
 
-def test_reading_and_writing_are_allowed_apart(kv: EngineClient) -> None:
+def test_acl_grants_reading_and_writing_of_keys_separately(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "%R~r:*", "%W~w:*")
     assert ada("GET", "r:1") is None
     assert ada("SET", "w:1", "x") == "OK"
@@ -247,7 +247,7 @@ def test_reading_and_writing_are_allowed_apart(kv: EngineClient) -> None:
             ada(*request)
 
 
-def test_a_selector_allows_command_and_keys_together(kv: EngineClient) -> None:
+def test_one_acl_selector_must_allow_both_the_command_and_its_keys(kv: EngineClient) -> None:
     ada = as_user(kv, "+get", "~a", "(+set ~b)")
     assert ada("GET", "a") is None
     assert ada("SET", "b", "x") == "OK"
@@ -269,7 +269,7 @@ def test_sort_follows_patterns_only_for_users_that_may_read_every_key(kv: Engine
     assert everything("SORT", "a:list", "BY", "w:*", "GET", "#") == ["1", "2"]
 
 
-def test_where_a_result_is_stored_is_a_key_like_any_other(kv: EngineClient) -> None:
+def test_acl_checks_the_destination_key_of_commands_that_store(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~a:*")
     for request in (
         ("SORT", "a:1", "STORE", "b"),
@@ -288,7 +288,7 @@ def test_where_a_result_is_stored_is_a_key_like_any_other(kv: EngineClient) -> N
 # ---- channels
 
 
-def test_channels_must_match_a_pattern(kv: EngineClient) -> None:
+def test_acl_denies_channels_that_match_no_pattern(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "&news:*")
     assert ada("PUBLISH", "news:1", "x") == 0
     for request in (
@@ -301,14 +301,14 @@ def test_channels_must_match_a_pattern(kv: EngineClient) -> None:
             ada(*request)
 
 
-def test_a_pattern_to_listen_by_must_be_one_that_is_allowed(kv: EngineClient) -> None:
+def test_psubscribe_needs_a_pattern_that_acl_allows(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "&news:*")
     with refused(NO_CHANNEL):
         ada("PSUBSCRIBE", "news:1*")
     assert ada("PSUBSCRIBE", "news:*") == ["psubscribe", "news:*", 1]
 
 
-def test_subscribers_that_lose_a_channel_are_closed(kv: EngineClient) -> None:
+def test_acl_setuser_disconnects_subscribers_that_lose_a_channel(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "&news:*", "&x")
     ada("SUBSCRIBE", "news:1")
     kv("ACL", "SETUSER", "ada", "resetchannels", "&news:*")
@@ -317,7 +317,7 @@ def test_subscribers_that_lose_a_channel_are_closed(kv: EngineClient) -> None:
     assert ada.session.closed
 
 
-def test_leaving_a_channel_needs_no_right(kv: EngineClient) -> None:
+def test_unsubscribe_needs_no_channel_permission(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all")
     assert ada("UNSUBSCRIBE", "any") == ["unsubscribe", "any", 0]
 
@@ -325,7 +325,7 @@ def test_leaving_a_channel_needs_no_right(kv: EngineClient) -> None:
 # ---- transactions and waits
 
 
-def test_a_refused_command_spoils_the_transaction(kv: EngineClient) -> None:
+def test_a_denied_command_in_multi_aborts_exec(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "~a")
     ada("MULTI")
     with refused(NO_KEY):
@@ -360,7 +360,7 @@ def test_an_unblocked_command_checks_permissions_again(kv: EngineClient) -> None
 # ---- dry runs, categories, passwords
 
 
-def test_dryrun_reports_what_a_request_would_meet(kv: EngineClient) -> None:
+def test_acl_dryrun_reports_whether_a_request_would_be_denied(kv: EngineClient) -> None:
     kv("ACL", "SETUSER", "ada", "+@all", "-set", "~a", "&c")
     assert kv("ACL", "DRYRUN", "ada", "GET", "a") == "OK"
     assert kv("ACL", "DRYRUN", "ada", "SET", "a", "x") == "User ada has no permissions to run the 'set' command"
@@ -374,14 +374,14 @@ def test_dryrun_reports_what_a_request_would_meet(kv: EngineClient) -> None:
         kv("ACL", "DRYRUN", "ada", "get")
 
 
-def test_cat_lists_categories_and_their_commands(kv: EngineClient) -> None:
+def test_acl_cat_lists_categories_and_their_commands(kv: EngineClient) -> None:
     assert kv("ACL", "CAT")[:3] == ["keyspace", "read", "write"]
     assert "config|get" in kv("ACL", "CAT", "DANGEROUS")
     with refused("ERR Unknown category 'foo'"):
         kv("ACL", "CAT", "foo")
 
 
-def test_genpass_gives_as_many_digits_as_asked_for(kv: EngineClient) -> None:
+def test_acl_genpass_gives_as_many_digits_as_asked_for(kv: EngineClient) -> None:
     assert len(kv("ACL", "GENPASS")) == 64
     assert len(kv("ACL", "GENPASS", 5)) == 2
     with refused(
@@ -398,7 +398,7 @@ def log_of(kv: EngineClient, *words: object) -> list[dict[str, object]]:
     return [dict(zip(entry[::2], entry[1::2], strict=True)) for entry in entries]
 
 
-def test_refusals_are_logged_newest_first(kv: EngineClient) -> None:
+def test_acl_log_lists_denials_newest_first(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all", "-set", "~a", "&c")
     for request in (("SET", "a", "x"), ("GET", "b"), ("PUBLISH", "d", "x")):
         with pytest.raises(Exception, match="NOPERM"):
@@ -418,7 +418,7 @@ def test_refusals_are_logged_newest_first(kv: EngineClient) -> None:
     assert "acl_access_denied_auth:1\r\nacl_access_denied_cmd:1\r\nacl_access_denied_key:1\r\n" in kv("INFO", "stats")
 
 
-def test_equal_refusals_within_a_minute_are_counted_together(kv: EngineClient) -> None:
+def test_acl_log_merges_equal_denials_within_a_minute(kv: EngineClient) -> None:
     for wait in (0, 59_000, 61_000):
         kv.wait(wait)
         with refused(WRONG):
@@ -426,7 +426,7 @@ def test_equal_refusals_within_a_minute_are_counted_together(kv: EngineClient) -
     assert [entry["count"] for entry in log_of(kv)] == [1, 2]
 
 
-def test_the_log_forgets_the_oldest(kv: EngineClient) -> None:
+def test_acl_log_drops_its_oldest_entries(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "acllog-max-len", 2)
     for name in ("a", "b", "c"):
         with refused(WRONG):
@@ -445,7 +445,7 @@ def filed() -> EngineClient:
     return EngineClient(config=config)
 
 
-def test_without_a_file_nothing_is_loaded_or_saved(kv: EngineClient) -> None:
+def test_acl_load_and_save_fail_without_an_aclfile(kv: EngineClient) -> None:
     for verb in ("LOAD", "SAVE"):
         with pytest.raises(Exception, match="ERR This Redis instance is not configured to use an ACL file"):
             kv("ACL", verb)
@@ -460,7 +460,7 @@ def test_acl_load_restores_the_users_of_acl_save(filed: EngineClient) -> None:
     assert filed("ACL", "LIST") == before
 
 
-def test_a_file_with_faults_changes_nothing(filed: EngineClient) -> None:
+def test_acl_load_of_an_invalid_file_changes_nothing(filed: EngineClient) -> None:
     filed.world.users_file = "user a on\nuser a off\nuser b foo bar +baz ~* ~b\nuser"
     with refused(
         "ERR WARNING: Duplicate user 'a' found on line 2. users.acl:3: Syntax error. "
@@ -472,7 +472,7 @@ def test_a_file_with_faults_changes_nothing(filed: EngineClient) -> None:
     assert filed("ACL", "USERS") == ["default"]
 
 
-def test_loading_closes_clients_whose_user_is_gone(filed: EngineClient) -> None:
+def test_acl_load_disconnects_clients_whose_user_is_gone(filed: EngineClient) -> None:
     ada, bob = as_user(filed, "+@all"), as_user(filed, "+@all", name="bob")
     filed.world.users_file = "user bob on nopass +get ~*\n"
     filed("ACL", "LOAD")
@@ -482,7 +482,7 @@ def test_loading_closes_clients_whose_user_is_gone(filed: EngineClient) -> None:
         bob("ACL", "WHOAMI")
 
 
-def test_client_kill_and_list_know_the_user(kv: EngineClient) -> None:
+def test_client_list_shows_the_user_and_client_kill_filters_by_it(kv: EngineClient) -> None:
     ada = as_user(kv, "+@all")
     assert " user=ada " in kv("CLIENT", "LIST", "ID", ada.session.id)
     assert kv("CLIENT", "KILL", "USER", "ada") == 1

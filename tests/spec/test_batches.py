@@ -36,7 +36,7 @@ def test_lmovem_moves_in_the_order_asked_for(
         assert side("TTL", "a") == (100 if source else -2)
 
 
-def test_blmovem_exactly_waits_for_enough(kv: EngineClient) -> None:
+def test_blmovem_exactly_blocks_until_there_are_enough_elements(kv: EngineClient) -> None:
     worker, ends = kv.other(), ("a", "b", "LEFT", "RIGHT")
     assert kv("LMOVEM", *ends, "COUNT", 2, "BULK") is None
     worker.send("BLMOVEM", *ends, 0, "EXACTLY", 2, "BULK")
@@ -50,7 +50,7 @@ def test_blmovem_exactly_waits_for_enough(kv: EngineClient) -> None:
         kv("LMOVEM", *ends, "COUNT", 0, "OBO")
 
 
-def test_sizes_of_unions_and_differences(kv: EngineClient) -> None:
+def test_sunioncard_and_sdiffcard_count_the_members_of_the_result(kv: EngineClient) -> None:
     kv("SADD", "a", *range(6000))
     kv("SADD", "b", *range(4000, 10_000))
     assert [kv("SUNIONCARD", 3, "a", "b", "no", "LIMIT", n) for n in (0, 5, 7000, 10**6)] == [10_000, 5, 7000, 10_000]
@@ -94,7 +94,7 @@ def test_himport_replaces_keys_with_the_fields_of_its_connection(kv: EngineClien
         ("MAXSIZE 124", [3, 1]),
     ],
 )
-def test_maxcount_and_maxsize_limit_the_whole_reply(kv: EngineClient, limits: str, counts: list[int]) -> None:
+def test_xread_maxcount_and_maxsize_limit_the_whole_reply(kv: EngineClient, limits: str, counts: list[int]) -> None:
     for name in "ab":
         kv("XGROUP", "CREATE", name, "g", 0, "MKSTREAM")
         for number in (1, 2, 3):

@@ -10,7 +10,7 @@ WRONGTYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 NO_OFFSET = "ERR bit offset is not an integer or out of range"
 
 
-def test_bit_0_is_the_highest_of_the_first_byte(kv: EngineClient) -> None:
+def test_setbit_counts_from_the_highest_bit_of_the_first_byte(kv: EngineClient) -> None:
     assert kv("SETBIT", "k", 0, 1) == 0
     assert kv("GET", "k") == b"\x80"
 
@@ -27,12 +27,12 @@ def test_setbit_fills_the_gap_with_zeros(kv: EngineClient) -> None:
     assert kv("GET", "k") == "a\0\0\1"
 
 
-def test_behind_the_end_all_bits_are_zero(kv: EngineClient) -> None:
+def test_getbit_returns_zero_beyond_the_end(kv: EngineClient) -> None:
     assert kv("GETBIT", "nobody", 1000) == 0
     assert kv("EXISTS", "nobody") == 0
 
 
-def test_a_bit_that_stays_as_it_is_is_no_change(kv: EngineClient) -> None:
+def test_setbit_to_the_same_value_counts_as_no_change(kv: EngineClient) -> None:
     kv("SETBIT", "k", 3, 1)
     events, sent = kv.events(), kv.propagated()
     kv("SETBIT", "k", 3, 1)
@@ -42,14 +42,14 @@ def test_a_bit_that_stays_as_it_is_is_no_change(kv: EngineClient) -> None:
     assert sent == [[b"SETBIT", b"k", b"9", b"0"]]
 
 
-def test_setbit_on_integer_encoded_key(kv: EngineClient) -> None:
+def test_setbit_and_bitcount_work_on_an_integer_encoded_string(kv: EngineClient) -> None:
     kv("INCR", "n")
     assert kv("BITCOUNT", "n") == 3
     kv("SETBIT", "n", 6, 1)
     assert kv("GET", "n") == "3"
 
 
-def test_an_offset_ends_where_the_longest_string_does(kv: EngineClient) -> None:
+def test_setbit_and_getbit_refuse_an_offset_beyond_the_longest_string(kv: EngineClient) -> None:
     with refused(NO_OFFSET):
         kv("SETBIT", "k", 2**32, 1)
     with refused(NO_OFFSET):
@@ -65,7 +65,7 @@ def test_bitcount_counts_a_range_of_bytes_or_of_bits(kv: EngineClient) -> None:
     assert kv("BITCOUNT", "k", 5, 30, "BIT") == 17
 
 
-def test_bitcount_judges_its_words_before_it_looks_for_the_key(kv: EngineClient) -> None:
+def test_bitcount_validates_its_arguments_even_for_a_missing_key(kv: EngineClient) -> None:
     with refused("ERR syntax error"):
         kv("BITCOUNT", "nobody", 0)
     with refused("ERR value is not an integer or out of range"):
@@ -79,7 +79,7 @@ def test_bitpos_without_an_end_finds_a_zero_behind_the_string(kv: EngineClient) 
     assert kv("BITPOS", "k", 0, 0, -1) == -1
 
 
-def test_bitpos_of_a_key_that_is_not_there(kv: EngineClient) -> None:
+def test_bitpos_treats_a_missing_key_as_zeros(kv: EngineClient) -> None:
     assert kv("BITPOS", "nobody", 0) == 0
     assert kv("BITPOS", "nobody", 1) == -1
 
@@ -93,7 +93,7 @@ def test_bitop_pads_shorter_strings_with_zeros(kv: EngineClient) -> None:
     assert kv("GET", "d") == "\0bc"
 
 
-def test_bitop_of_nothing_deletes_the_target(kv: EngineClient) -> None:
+def test_bitop_of_missing_keys_deletes_the_destination(kv: EngineClient) -> None:
     kv("SET", "d", "x")
     assert kv("BITOP", "OR", "d", "nobody") == 0
     assert kv("EXISTS", "d") == 0
@@ -102,7 +102,7 @@ def test_bitop_of_nothing_deletes_the_target(kv: EngineClient) -> None:
 @pytest.mark.parametrize(
     ("operation", "expected"), [("DIFF", 0b0100), ("DIFF1", 0b0001), ("ANDOR", 0b1010), ("ONE", 0b0101)]
 )
-def test_bitop_of_redis_8_2(kv: EngineClient, operation: str, expected: int) -> None:
+def test_bitop_supports_the_operators_of_redis_8_2(kv: EngineClient, operation: str, expected: int) -> None:
     kv("SET", "x", b"\x0e")
     kv("SET", "y", b"\x0a")
     kv("SET", "z", b"\x03")
@@ -117,7 +117,7 @@ def test_bitop_refuses_what_it_cannot_combine(kv: EngineClient) -> None:
         kv("BITOP", "DIFF", "d", "a")
 
 
-def test_bitfield_counts_in_fields_with_a_hash_sign(kv: EngineClient) -> None:
+def test_bitfield_multiplies_an_offset_with_a_hash_sign_by_the_width(kv: EngineClient) -> None:
     assert kv("BITFIELD", "k", "SET", "u8", "#2", 200, "GET", "u8", 16) == [0, 200]
     assert kv("STRLEN", "k") == 3
 
@@ -128,7 +128,7 @@ def test_bitfield_overflows_as_requested(kv: EngineClient, overflow: str, expect
     assert kv("BITFIELD", "k", "OVERFLOW", overflow, "INCRBY", "i8", 0, 1) == [expected]
 
 
-def test_bitfield_that_only_fails_still_makes_the_string(kv: EngineClient) -> None:
+def test_bitfield_creates_the_string_even_if_every_operation_fails(kv: EngineClient) -> None:
     sent = kv.propagated()
     assert kv("BITFIELD", "k", "OVERFLOW", "FAIL", "INCRBY", "u2", 0, 9) == [None]
     assert kv("STRLEN", "k") == 1
@@ -141,7 +141,7 @@ def test_bitfield_ro_only_reads(kv: EngineClient) -> None:
         kv("BITFIELD_RO", "k", "SET", "u8", 0, 1)
 
 
-def test_bits_are_of_strings_only(kv: EngineClient) -> None:
+def test_bit_commands_refuse_a_key_of_another_type(kv: EngineClient) -> None:
     kv("RPUSH", "l", "x")
     for words in (("SETBIT", "l", 0, 1), ("GETBIT", "l", 0), ("BITCOUNT", "l"), ("BITFIELD", "l", "GET", "u8", 0)):
         with refused(WRONGTYPE):
@@ -151,5 +151,5 @@ def test_bits_are_of_strings_only(kv: EngineClient) -> None:
 @pytest.mark.parametrize(
     ("number", "kept"), [(-300, -128), (-(2**63) + 128, -128), (-(2**63) + 127, 127), (-(2**63), 127)]
 )
-def test_the_lowest_numbers_count_as_too_high_when_set(kv: EngineClient, number: int, kept: int) -> None:
+def test_bitfield_set_saturates_the_lowest_numbers_to_the_maximum(kv: EngineClient, number: int, kept: int) -> None:
     assert kv("BITFIELD", "bits", "OVERFLOW", "SAT", "SET", "i8", 0, number, "GET", "i8", 0) == [0, kept]

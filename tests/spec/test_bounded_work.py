@@ -49,7 +49,7 @@ def test_argrep_pauses_and_sees_the_array_as_it_was(
         ("VADD k VALUES 1 1 a", "VRANDMEMBER k N", {"a"}),
     ],
 )
-def test_many_random_elements_come_in_slices_up_to_a_limit(
+def test_random_member_commands_reply_in_slices_up_to_a_limit(
     kv: EngineClient, monkeypatch: pytest.MonkeyPatch, setup: str, words: str, rows: set[object], resp3: bool
 ) -> None:
     kv.raw("HELLO", 2 + resp3)
@@ -80,7 +80,7 @@ def test_long_filters_and_patterns_are_refused(kv: EngineClient) -> None:
         kv("CONFIG", "GET", "*" * 1000, "?" * 25)
 
 
-def test_claiming_one_entry_looks_up_few(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_xreadgroup_claim_of_one_entry_looks_up_few_entries(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
     kv.pipeline(*(["XADD", "s", f"{id}-1", "f", "v"] for id in range(1, 500)), ["XGROUP", "CREATE", "s", "g", 0])
     kv("XREADGROUP", "GROUP", "g", "dead", "STREAMS", "s", ">")
     kv.wait(10)
@@ -98,7 +98,7 @@ def parsed(id: str) -> int:
     return milliseconds << 64 | sequence
 
 
-def test_claims_follow_the_delivery_times_whatever_changes_them(kv: EngineClient, seed: int) -> None:
+def test_xreadgroup_claim_follows_every_change_of_the_delivery_times(kv: EngineClient, seed: int) -> None:
     rng, ids = Random(seed), ["1-1"]
     kv("XGROUP", "CREATE", "s", "g", 0, "MKSTREAM")
     forms = ["XADD s * f v", "XREADGROUP GROUP g a COUNT 2 STREAMS s >"] * 3
@@ -120,7 +120,7 @@ def test_claims_follow_the_delivery_times_whatever_changes_them(kv: EngineClient
             assert [parsed(entry[0]) for entry in (found[0][1] if found else [])] == (order + new)[:3]
 
 
-def test_a_busy_script_serves_others_by_time_and_not_by_call(kv: EngineClient) -> None:
+def test_a_busy_script_answers_other_clients_at_intervals_and_not_at_each_call(kv: EngineClient) -> None:
     turns = []
     kv.world.meanwhile = lambda: turns.append(kv.other().raw("PING"))
     kv("CONFIG", "SET", "busy-reply-threshold", 1)
@@ -130,7 +130,7 @@ def test_a_busy_script_serves_others_by_time_and_not_by_call(kv: EngineClient) -
 
 
 @pytest.mark.parametrize("option", ["TRUTH", "NOTHREAD"])
-def test_a_long_filter_pauses_and_finds_what_a_short_one_finds(
+def test_vsim_with_a_long_filter_pauses_and_gives_the_same_result(
     kv: EngineClient, other: EngineClient, monkeypatch: pytest.MonkeyPatch, option: str
 ) -> None:
     kv.pipeline(*(["VADD", "v", "VALUES", 2, n, 300, n, "NOQUANT", "SETATTR", f'{{"n":{n}}}'] for n in range(600)))

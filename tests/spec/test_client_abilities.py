@@ -25,7 +25,7 @@ def able(kv: EngineClient) -> EngineClient:
 @pytest.mark.parametrize(
     "words", ["GET a", "SET a 2", "KEYS *", "BLPOP a 1", "OBJECT ENCODING a", "EVAL_RO return(1) 0"]
 )
-def test_a_replica_sends_to_its_primary_what_touches_keys(able: EngineClient, words: str) -> None:
+def test_a_replica_redirects_commands_with_keys_after_client_capa_redirect(able: EngineClient, words: str) -> None:
     with refused(PRIMARY):
         able(*words.split())
 
@@ -35,7 +35,7 @@ def test_a_replica_does_not_redirect_commands_without_keys(able: EngineClient) -
     assert able("EVAL", "return 1", 0) == 1
 
 
-def test_after_readonly_it_sends_writes_only(able: EngineClient) -> None:
+def test_a_replica_redirects_only_writes_after_readonly(able: EngineClient) -> None:
     assert able("READONLY") == "OK"
     assert able("GET", "a") == "1"
     with refused(PRIMARY):
@@ -45,14 +45,14 @@ def test_after_readonly_it_sends_writes_only(able: EngineClient) -> None:
         able("GET", "a")
 
 
-def test_reset_takes_readonly_back_but_not_the_ability(able: EngineClient) -> None:
+def test_reset_clears_readonly_but_keeps_client_capa_redirect(able: EngineClient) -> None:
     able("READONLY")
     able("RESET")
     with refused(PRIMARY):
         able("GET", "a")
 
 
-def test_a_transaction_that_was_queued_before_is_discarded(kv: EngineClient) -> None:
+def test_exec_is_redirected_and_discarded_if_the_node_has_become_a_replica(kv: EngineClient) -> None:
     kv("CLIENT", "CAPA", "redirect")
     kv("MULTI")
     kv("SET", "a", 1)
@@ -65,7 +65,7 @@ def test_a_transaction_that_was_queued_before_is_discarded(kv: EngineClient) -> 
     assert other("GET", "a") is None  # it has not said that it can be redirected
 
 
-def test_while_a_node_hands_its_place_over_they_wait_for_how_that_ends(able: EngineClient) -> None:
+def test_a_client_with_capa_redirect_waits_for_the_end_of_a_failover(able: EngineClient) -> None:
     engine = able.engine
     engine.readiness.pause(FOREVER, True, Reason.FAILOVER)
     engine.replication.failover.in_progress = True
@@ -104,7 +104,7 @@ def test_only_an_importing_client_sees_expired_keys(kv: EngineClient, source: En
     assert kv("INCR", "n") == 1  # another client's write deletes it
 
 
-def test_a_time_that_has_passed_is_kept(kv: EngineClient, source: EngineClient) -> None:
+def test_import_mode_keeps_keys_whose_expiry_has_passed(kv: EngineClient, source: EngineClient) -> None:
     source("SET", "a", 1, "PXAT", 5)
     source("SET", "b", 1)
     source("EXPIRE", "b", -1)
@@ -115,7 +115,7 @@ def test_a_time_that_has_passed_is_kept(kv: EngineClient, source: EngineClient) 
     assert kv("DBSIZE") == 0
 
 
-def test_nothing_is_evicted_meanwhile(kv: EngineClient, source: EngineClient) -> None:
+def test_import_mode_evicts_no_keys(kv: EngineClient, source: EngineClient) -> None:
     kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", "100mb")
     for number in range(100):
         kv("SET", number, "x" * 10_000)
@@ -129,7 +129,7 @@ def test_nothing_is_evicted_meanwhile(kv: EngineClient, source: EngineClient) ->
     assert kv("DBSIZE") < 100
 
 
-def test_import_source_needs_import_mode(kv: EngineClient) -> None:
+def test_client_import_source_needs_import_mode(kv: EngineClient) -> None:
     for word in ("ON", "what"):
         with refused("ERR Server is not in import mode"):
             kv("CLIENT", "IMPORT-SOURCE", word)

@@ -14,11 +14,11 @@ def fields(line: str) -> dict[str, str]:
     return dict(field.split("=", 1) for field in line.split(" "))
 
 
-def test_every_connection_has_its_own_id(kv: EngineClient, other: EngineClient) -> None:
+def test_client_id_differs_for_each_connection(kv: EngineClient, other: EngineClient) -> None:
     assert other("CLIENT", "ID") > kv("CLIENT", "ID")
 
 
-def test_a_name_is_kept_until_it_is_emptied(kv: EngineClient) -> None:
+def test_client_setname_sets_the_name_and_an_empty_one_clears_it(kv: EngineClient) -> None:
     assert kv("CLIENT", "GETNAME") is None
     assert kv("CLIENT", "SETNAME", "worker-1") == "OK"
     assert kv("CLIENT", "GETNAME") == "worker-1"
@@ -27,12 +27,12 @@ def test_a_name_is_kept_until_it_is_emptied(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("name", ["two words", "line\nend", "é", "\x7f"])
-def test_a_name_is_one_printable_word(kv: EngineClient, name: str) -> None:
+def test_client_setname_refuses_spaces_and_unprintable_characters(kv: EngineClient, name: str) -> None:
     with refused("ERR Client names cannot contain spaces, newlines or special characters."):
         kv("CLIENT", "SETNAME", name)
 
 
-def test_a_library_reports_its_name_and_version(kv: EngineClient) -> None:
+def test_client_setinfo_sets_the_library_name_and_version(kv: EngineClient) -> None:
     assert kv("CLIENT", "SETINFO", "LIB-NAME", "redis-py") == "OK"
     assert kv("CLIENT", "SETINFO", "lib-ver", "8.0.0") == "OK"
     shown = fields(kv("CLIENT", "INFO").rstrip("\n"))
@@ -101,7 +101,7 @@ def test_client_list_has_a_line_for_every_connection(kv: EngineClient, other: En
     assert (fields(second)["multi"], fields(second)["flags"], fields(second)["multi-mem"]) == ("1", "x", "5")
 
 
-def test_client_list_by_id_and_by_type(kv: EngineClient, other: EngineClient) -> None:
+def test_client_list_filters_by_id_and_by_type(kv: EngineClient, other: EngineClient) -> None:
     other.session.channels[b"news"] = None
     assert [fields(line)["id"] for line in kv("CLIENT", "LIST", "ID", 2, 99, 1).splitlines()] == ["2", "1"]
     assert [fields(line)["id"] for line in kv("CLIENT", "LIST", "TYPE", "pubsub").splitlines()] == ["2"]
@@ -115,7 +115,7 @@ def test_client_list_by_id_and_by_type(kv: EngineClient, other: EngineClient) ->
 # ---- KILL
 
 
-def test_a_connection_is_killed_by_its_address(kv: EngineClient, other: EngineClient) -> None:
+def test_client_kill_closes_the_connection_with_an_address(kv: EngineClient, other: EngineClient) -> None:
     other.session.address = "10.0.0.1:5000"
     assert kv("CLIENT", "KILL", "10.0.0.1:5000") == "OK"
     assert other.session.closed
@@ -123,7 +123,7 @@ def test_a_connection_is_killed_by_its_address(kv: EngineClient, other: EngineCl
         kv("CLIENT", "KILL", "10.0.0.1:5000")
 
 
-def test_filters_all_have_to_fit_and_the_killed_are_counted(kv: EngineClient) -> None:
+def test_client_kill_counts_the_clients_that_match_all_filters(kv: EngineClient) -> None:
     clients = [kv.other() for _ in range(3)]
     clients[0].session.address = clients[1].session.address = "10.0.0.1:5000"
     assert kv("CLIENT", "KILL", "ADDR", "10.0.0.1:5000", "ID", clients[1].session.id) == 1
@@ -132,12 +132,12 @@ def test_filters_all_have_to_fit_and_the_killed_are_counted(kv: EngineClient) ->
     assert not kv.session.close_after_reply
 
 
-def test_skipme_no_kills_the_caller_too_after_its_reply(kv: EngineClient) -> None:
+def test_client_kill_skipme_no_kills_the_caller_too_after_its_reply(kv: EngineClient) -> None:
     assert kv("CLIENT", "KILL", "SKIPME", "no", "USER", "default") == 1
     assert kv.session.close_after_reply
 
 
-def test_maxage_kills_those_that_are_old_enough(kv: EngineClient, other: EngineClient) -> None:
+def test_client_kill_maxage_closes_only_older_connections(kv: EngineClient, other: EngineClient) -> None:
     kv.wait(10_000)
     young = kv.other()
     assert kv("CLIENT", "KILL", "MAXAGE", 10) == 1
@@ -159,7 +159,9 @@ def test_maxage_kills_those_that_are_old_enough(kv: EngineClient, other: EngineC
         (["ID", "2", "ADDR"], "ERR syntax error"),
     ],
 )
-def test_an_invalid_filter_kills_no_client(kv: EngineClient, other: EngineClient, words: list[str], text: str) -> None:
+def test_client_kill_with_an_invalid_filter_closes_no_connection(
+    kv: EngineClient, other: EngineClient, words: list[str], text: str
+) -> None:
     with refused(text):
         kv("CLIENT", "KILL", *words)
     assert not other.session.closed
@@ -168,7 +170,7 @@ def test_an_invalid_filter_kills_no_client(kv: EngineClient, other: EngineClient
 # ---- REPLY
 
 
-def test_replies_can_be_switched_off(kv: EngineClient) -> None:
+def test_client_reply_off_suppresses_replies(kv: EngineClient) -> None:
     assert kv.raw("CLIENT", "REPLY", "OFF") == b""
     assert kv.raw("SET", "name", "ada") == b""
     assert kv.raw("CLIENT", "REPLY", "SKIP") == b""
@@ -177,7 +179,7 @@ def test_replies_can_be_switched_off(kv: EngineClient) -> None:
     assert kv.session.plain
 
 
-def test_one_reply_can_be_skipped(kv: EngineClient) -> None:
+def test_client_reply_skip_suppresses_one_reply(kv: EngineClient) -> None:
     assert kv.raw("CLIENT", "REPLY", "SKIP") == b""
     assert kv.raw("PING", "unheard") == b""
     assert kv("PING", "heard") == "heard"
@@ -186,14 +188,14 @@ def test_one_reply_can_be_skipped(kv: EngineClient) -> None:
 # ---- PAUSE
 
 
-def test_a_pause_holds_everything_back_until_it_ends(kv: EngineClient, other: EngineClient) -> None:
+def test_client_pause_postpones_all_commands_until_it_ends(kv: EngineClient, other: EngineClient) -> None:
     assert kv("CLIENT", "PAUSE", 100) == "OK"
     assert other.raw("GET", "name") == b""
     kv.wait(100)
     assert other.taken() == b"$-1\r\n"
 
 
-def test_a_pause_of_writes_lets_reads_through(kv: EngineClient, other: EngineClient) -> None:
+def test_client_pause_write_allows_reads(kv: EngineClient, other: EngineClient) -> None:
     kv("CLIENT", "PAUSE", 100, "WRITE")
     assert other("GET", "name") is None
     assert other.raw("SET", "name", "ada") == b""
@@ -202,9 +204,7 @@ def test_a_pause_of_writes_lets_reads_through(kv: EngineClient, other: EngineCli
     assert other.taken() == b"+OK\r\n"
 
 
-def test_a_pause_of_writes_lets_scripts_through_that_say_that_they_write_nothing(
-    kv: EngineClient, other: EngineClient
-) -> None:
+def test_client_pause_write_allows_read_only_scripts(kv: EngineClient, other: EngineClient) -> None:
     says_so, silent, writes = "#!lua flags=no-writes\nreturn 1", "return 1", "#!lua\nreturn 1"
     library = "redis.register_function{function_name='f', callback=function() return 1 end, flags={'no-writes'}}"
     kv("FUNCTION", "LOAD", f"#!lua name=lib\n{library}\nredis.register_function('g', function() return 1 end)")
@@ -224,9 +224,7 @@ def test_a_pause_of_writes_lets_scripts_through_that_say_that_they_write_nothing
         assert waiting.raw(*words) == b"", words
 
 
-def test_a_pause_of_writes_keeps_what_expires_meanwhile_and_does_not_show_it(
-    kv: EngineClient, other: EngineClient
-) -> None:
+def test_client_pause_write_hides_expired_data_without_deleting_it(kv: EngineClient, other: EngineClient) -> None:
     sent = kv.propagated()
     kv("SET", "name", "ada", "PX", 10)
     kv("HSET", "hash", "a", 1, "b", 2)
@@ -245,7 +243,7 @@ def test_a_pause_of_writes_keeps_what_expires_meanwhile_and_does_not_show_it(
     assert sent == [[b"DEL", b"name"]]
 
 
-def test_pauses_end_each_by_itself(kv: EngineClient, other: EngineClient) -> None:
+def test_client_pause_and_the_pause_of_a_shutdown_end_independently(kv: EngineClient, other: EngineClient) -> None:
     kv.engine.readiness.pause(2**62, True, Reason.SHUTDOWN)
     kv("CLIENT", "PAUSE", 100, "ALL")
     assert other.raw("GET", "name") == b""
@@ -268,7 +266,7 @@ def test_pauses_end_each_by_itself(kv: EngineClient, other: EngineClient) -> Non
         (["1", "ALL", "x"], "ERR unknown subcommand or wrong number of arguments for 'PAUSE'. Try CLIENT HELP."),
     ],
 )
-def test_a_pause_that_makes_no_sense_is_refused(kv: EngineClient, words: list[str], text: str) -> None:
+def test_client_pause_refuses_invalid_arguments(kv: EngineClient, words: list[str], text: str) -> None:
     with refused(text):
         kv("CLIENT", "PAUSE", *words)
     assert kv.engine.readiness.pausing.until is None
@@ -295,20 +293,20 @@ def wait_for_ever(client: EngineClient) -> None:
     )
 
 
-def test_a_blocked_client_is_unblocked_as_by_its_timeout(kv: EngineClient, other: EngineClient) -> None:
+def test_client_unblock_replies_as_a_timeout_would(kv: EngineClient, other: EngineClient) -> None:
     wait_for_ever(other)
     assert kv("CLIENT", "UNBLOCK", other.session.id) == 1
     assert other.taken() == b"$-1\r\n"
     assert kv("CLIENT", "UNBLOCK", other.session.id) == 0
 
 
-def test_or_with_an_error(kv: EngineClient, other: EngineClient) -> None:
+def test_client_unblock_error_replies_with_an_error(kv: EngineClient, other: EngineClient) -> None:
     wait_for_ever(other)
     assert kv("CLIENT", "UNBLOCK", other.session.id, "error") == 1
     assert other.taken() == b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"
 
 
-def test_unblock_wants_a_way_that_it_knows(kv: EngineClient) -> None:
+def test_client_unblock_refuses_an_unknown_reason(kv: EngineClient) -> None:
     with refused("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"):
         kv("CLIENT", "UNBLOCK", 1, "GENTLY")
     with refused("ERR value is not an integer or out of range"):

@@ -13,7 +13,7 @@ def kv() -> EngineClient:
     return EngineClient()
 
 
-def test_a_digest_is_that_of_xxh3(kv: EngineClient) -> None:
+def test_digest_returns_the_xxh3_hash_of_a_string(kv: EngineClient) -> None:
     kv("SET", "a", "")
     assert kv("DIGEST", "a") == "2d06800538d394c2"  # the reference implementation's, for no bytes
     kv("SET", "a", "Hello world")
@@ -43,7 +43,7 @@ def test_set_and_delex_compare_with_a_value_or_its_digest(
             assert sent == ([[b"SET", b"a", b"new"]] if holds else [])
 
 
-def test_delex_without_a_condition_deletes_anything(kv: EngineClient) -> None:
+def test_delex_without_a_condition_deletes_a_key_of_any_type(kv: EngineClient) -> None:
     kv("RPUSH", "list", "x")
     with refused("ERR Key should be of string type if conditions are specified"):
         kv("DELEX", "list", "IFEQ", "x")
@@ -57,7 +57,7 @@ def test_delex_without_a_condition_deletes_anything(kv: EngineClient) -> None:
         kv("DELEX", "a", "IFDEQ", "12")
 
 
-def test_msetex_reaches_replicas_as_what_they_know(kv: EngineClient) -> None:
+def test_msetex_is_propagated_as_set_or_mset(kv: EngineClient) -> None:
     sent = kv.propagated()
     assert kv("MSETEX", 2, "a", "1", "b", "2", "EX", 10) == 1
     at = b"%d" % (BEGIN + 10_000)
@@ -71,7 +71,7 @@ def test_msetex_reaches_replicas_as_what_they_know(kv: EngineClient) -> None:
     assert kv("TTL", "a") == -1
 
 
-def test_msetex_sets_also_what_has_expired_already(kv: EngineClient) -> None:
+def test_msetex_with_a_past_expiry_publishes_events_and_leaves_no_key(kv: EngineClient) -> None:
     """Subscribers are notified."""
     told = kv.events()
     assert kv("MSETEX", 1, "a", "1", "EXAT", 1) == 1

@@ -26,7 +26,7 @@ def test_ping_answers_pong_or_the_message(kv: EngineClient) -> None:
         kv("PING", "a", "b")
 
 
-def test_a_resp2_subscriber_is_ponged_like_a_message(kv: EngineClient) -> None:
+def test_ping_answers_a_resp2_subscriber_with_an_array(kv: EngineClient) -> None:
     kv.session.channels[b"news"] = None
     kv.session.refresh()
     assert kv("PING") == ["pong", ""]
@@ -45,7 +45,7 @@ def test_select_changes_the_database(kv: EngineClient) -> None:
     assert kv("GET", "name") == "ada"
 
 
-def test_select_refuses_what_is_no_database(kv: EngineClient) -> None:
+def test_select_refuses_an_invalid_index(kv: EngineClient) -> None:
     for index in (-1, 16):
         with refused("ERR DB index is out of range"):
             kv("SELECT", index)
@@ -55,7 +55,7 @@ def test_select_refuses_what_is_no_database(kv: EngineClient) -> None:
         kv("SELECT", 1 << 31)
 
 
-def test_a_cluster_has_no_database_but_the_first(kv: EngineClient) -> None:
+def test_select_refuses_other_databases_in_a_cluster(kv: EngineClient) -> None:
     kv.engine.sharding.cluster = object()  # type: ignore[assignment]  # any object will do
     del kv.engine.keys.databases[1:]
     with refused("ERR SELECT is not allowed in cluster mode"):
@@ -84,7 +84,7 @@ def test_hello_identifies_the_server(kv: EngineClient) -> None:
     assert kv.raw("GET", "nothing") == b"_\r\n"
 
 
-def test_the_availability_zone_is_reported(kv: EngineClient) -> None:
+def test_info_and_hello_report_the_availability_zone(kv: EngineClient) -> None:
     assert b"availability_zone" not in kv.raw("INFO", "server")
     kv("CONFIG", "SET", "availability-zone", "eu-1a")
     assert kv("HELLO", 3)["availability_zone"] == "eu-1a"
@@ -131,11 +131,11 @@ def test_commands_before_auth_get_noauth(locked: EngineClient) -> None:
     assert locked("GET", "name") is None
 
 
-def test_the_default_user_may_be_named(locked: EngineClient) -> None:
+def test_auth_accepts_the_name_of_the_default_user(locked: EngineClient) -> None:
     assert locked("AUTH", "default", "secret") == "OK"
 
 
-def test_a_wrong_password_or_user_is_refused_alike(locked: EngineClient) -> None:
+def test_auth_gives_the_same_error_for_a_wrong_password_and_an_unknown_user(locked: EngineClient) -> None:
     for words in (["guess"], ["default", "guess"], ["nobody", "secret"]):
         with refused(WRONG):
             locked("AUTH", *words)
@@ -143,7 +143,7 @@ def test_a_wrong_password_or_user_is_refused_alike(locked: EngineClient) -> None
         locked("AUTH", "default", "secret", "more")
 
 
-def test_hello_wants_the_password_too(locked: EngineClient) -> None:
+def test_hello_requires_authentication(locked: EngineClient) -> None:
     with refused(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> "
         "option can be used to authenticate the client and select the RESP protocol version at the same time"
@@ -152,7 +152,7 @@ def test_hello_wants_the_password_too(locked: EngineClient) -> None:
     assert locked("HELLO", 3, "AUTH", "default", "secret")["proto"] == 3
 
 
-def test_a_password_where_none_is_asked_for_is_a_mistake(kv: EngineClient) -> None:
+def test_auth_fails_if_no_password_is_configured(kv: EngineClient) -> None:
     with refused(
         "ERR AUTH <password> called without any password configured for the default user. "
         "Are you sure your configuration is correct?"
@@ -164,7 +164,7 @@ def test_a_password_where_none_is_asked_for_is_a_mistake(kv: EngineClient) -> No
 # ---- RESET
 
 
-def test_reset_makes_the_connection_new(kv: EngineClient) -> None:
+def test_reset_clears_the_state_of_the_connection(kv: EngineClient) -> None:
     kv("HELLO", 3, "SETNAME", "worker")
     kv("SELECT", 3)
     kv("CLIENT", "NO-TOUCH", "ON")

@@ -24,7 +24,7 @@ def is_of_the_engine(item: object) -> bool:
 
 
 @pytest.mark.parametrize("requests", FAILING.values(), ids=FAILING)
-def test_errors_leave_no_cycles(kv: EngineClient, requests: list[tuple[str | int, ...]]) -> None:
+def test_error_replies_leave_no_reference_cycles(kv: EngineClient, requests: list[tuple[str | int, ...]]) -> None:
     kv("SET", "a", "1")
     kv.pipeline(*requests)  # warm up one-time allocations
     while gc.collect():  # finalizers of earlier tests' objects can release further cycles

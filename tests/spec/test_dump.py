@@ -28,11 +28,11 @@ def test_dump_gives_the_type_the_value_the_version_and_a_check_sum(payload: byte
     assert payload[:-8] == b"\x00\x05hello\n\x00"
 
 
-def test_dump_without_a_key_is_null(kv: EngineClient) -> None:
+def test_dump_of_a_missing_key_returns_null(kv: EngineClient) -> None:
     assert kv("DUMP", "nothing") is None
 
 
-def test_restore_makes_the_key_again(kv: EngineClient, payload: bytes) -> None:
+def test_restore_recreates_a_dumped_key(kv: EngineClient, payload: bytes) -> None:
     assert kv("RESTORE", "copy", 0, payload) == "OK"
     assert kv("GET", "copy") == "hello"
     assert kv("TTL", "copy") == -1
@@ -55,7 +55,7 @@ def test_restore_makes_the_key_again(kv: EngineClient, payload: bytes) -> None:
         ("XADD", "k", "1-1", "f", "v", "g", "w"),
     ],
 )
-def test_a_value_of_any_type_comes_back(kv: EngineClient, setup: tuple[str | int | float, ...]) -> None:
+def test_restore_recreates_a_value_of_each_type(kv: EngineClient, setup: tuple[str | int | float, ...]) -> None:
     kv.engine.config.enable_debug_command = "yes"
     kv(*setup)
     kv("RESTORE", "copy", 0, dumped(kv, "k"))
@@ -64,7 +64,7 @@ def test_a_value_of_any_type_comes_back(kv: EngineClient, setup: tuple[str | int
     assert before == after
 
 
-def test_fields_keep_their_times_in_a_payload_of_the_version_that_has_them(kv: EngineClient) -> None:
+def test_dump_and_restore_keep_the_expiry_of_hash_fields(kv: EngineClient) -> None:
     kv("HSET", "h", "f", "v", "g", "w")
     kv("HPEXPIRE", "h", 5000, "FIELDS", 1, "f")
     payload = dumped(kv, "h")
@@ -75,23 +75,23 @@ def test_fields_keep_their_times_in_a_payload_of_the_version_that_has_them(kv: E
     assert kv("HGETALL", "copy") == ["g", "w"]
 
 
-def test_the_time_to_live_counts_from_now(kv: EngineClient, payload: bytes) -> None:
+def test_restore_counts_the_ttl_from_now(kv: EngineClient, payload: bytes) -> None:
     kv("RESTORE", "copy", 5000, payload)
     assert kv("PTTL", "copy") == 5000
 
 
-def test_with_absttl_it_is_a_point_in_time(kv: EngineClient, payload: bytes) -> None:
+def test_restore_absttl_takes_a_unix_time(kv: EngineClient, payload: bytes) -> None:
     kv("RESTORE", "copy", kv.now + 5000, payload, "ABSTTL")
     assert kv("PTTL", "copy") == 5000
 
 
-def test_a_time_that_has_passed_makes_no_key(kv: EngineClient, payload: bytes) -> None:
+def test_restore_with_a_past_expiry_creates_no_key(kv: EngineClient, payload: bytes) -> None:
     assert kv("RESTORE", "copy", kv.now, payload, "ABSTTL") == "OK"
     assert kv("RESTORE", "copy", INT64_MAX, payload) == "OK"  # the sum with the present overflows, as in Redis
     assert kv("EXISTS", "copy") == 0
 
 
-def test_a_time_that_has_passed_deletes_the_key_that_was_to_be_replaced(kv: EngineClient, payload: bytes) -> None:
+def test_restore_replace_with_a_past_expiry_deletes_the_key(kv: EngineClient, payload: bytes) -> None:
     kv("SET", "copy", "old")
     sent = kv.propagated()
     assert kv("RESTORE", "copy", 1, payload, "ABSTTL", "REPLACE") == "OK"
@@ -99,7 +99,7 @@ def test_a_time_that_has_passed_deletes_the_key_that_was_to_be_replaced(kv: Engi
     assert sent == [[b"DEL", b"copy"]]
 
 
-def test_a_key_that_exists_is_not_touched_without_replace(kv: EngineClient, payload: bytes) -> None:
+def test_restore_refuses_an_existing_key_without_replace(kv: EngineClient, payload: bytes) -> None:
     kv("SET", "copy", "old", "PX", 900)
     with refused("BUSYKEY Target key name already exists."):
         kv("RESTORE", "copy", 0, payload)
@@ -108,13 +108,13 @@ def test_a_key_that_exists_is_not_touched_without_replace(kv: EngineClient, payl
     assert kv("TTL", "copy") == -1
 
 
-def test_replace_works_across_types(kv: EngineClient, payload: bytes) -> None:
+def test_restore_replace_overwrites_a_key_of_another_type(kv: EngineClient, payload: bytes) -> None:
     kv("RPUSH", "copy", "a")
     kv("RESTORE", "copy", 0, payload, "REPLACE")
     assert kv("GET", "copy") == "hello"
 
 
-def test_an_error_changes_nothing(kv: EngineClient, payload: bytes) -> None:
+def test_a_refused_restore_changes_nothing(kv: EngineClient, payload: bytes) -> None:
     kv("SET", "copy", "old", "PX", 900)
     sent = kv.propagated()
     for words, text in (
@@ -142,12 +142,12 @@ def test_an_error_changes_nothing(kv: EngineClient, payload: bytes) -> None:
     assert sent == []
 
 
-def test_idletime_says_when_the_key_was_used_last(kv: EngineClient, payload: bytes) -> None:
+def test_restore_idletime_sets_the_idle_time(kv: EngineClient, payload: bytes) -> None:
     kv("RESTORE", "copy", 0, payload, "IDLETIME", 1000)
     assert kv("OBJECT", "IDLETIME", "copy") == 1000
 
 
-def test_freq_counts_under_an_lfu_policy(kv: EngineClient, payload: bytes) -> None:
+def test_restore_freq_sets_the_frequency_under_an_lfu_policy(kv: EngineClient, payload: bytes) -> None:
     kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
     kv("RESTORE", "copy", 0, payload, "FREQ", 3)
     assert kv("OBJECT", "FREQ", "copy") == 3
@@ -166,13 +166,13 @@ def test_restore_is_propagated_with_absttl(kv: EngineClient, payload: bytes) -> 
     ]
 
 
-def test_restore_makes_the_events_of_a_new_key(kv: EngineClient, payload: bytes) -> None:
+def test_restore_publishes_the_events_of_a_new_key(kv: EngineClient, payload: bytes) -> None:
     told = kv.events()
     kv("RESTORE", "copy", 5000, payload)
     assert told == [("new", "copy"), ("restore", "copy")]
 
 
-def test_restore_asking_does_the_same(kv: EngineClient, payload: bytes) -> None:
+def test_restore_asking_recreates_a_dumped_key(kv: EngineClient, payload: bytes) -> None:
     sent = kv.propagated()
     assert kv("RESTORE-ASKING", "copy", 0, payload) == "OK"
     assert kv("GET", "copy") == "hello"

@@ -44,7 +44,7 @@ def told(kv: EngineClient, section: str, field: str) -> str:
 @pytest.mark.parametrize(
     "policy", ["allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random"]
 )
-def test_memory_stays_under_the_limit_while_more_is_written(kv: EngineClient, policy: str) -> None:
+def test_eviction_keeps_memory_below_maxmemory_during_writes(kv: EngineClient, policy: str) -> None:
     limited(kv, policy)
     fill(kv, 8000, "key", *(("EX", "1000") if policy.startswith("volatile") else ()))
     kv.engine.keys.memory.measure()
@@ -55,7 +55,7 @@ def test_memory_stays_under_the_limit_while_more_is_written(kv: EngineClient, po
     assert_counted(kv)
 
 
-def test_without_a_policy_writes_are_refused_and_nothing_goes(kv: EngineClient) -> None:
+def test_noeviction_refuses_writes_and_keeps_all_keys(kv: EngineClient) -> None:
     limited(kv, "noeviction")
     with refused(OUT):
         fill(kv, 20_000)
@@ -67,7 +67,7 @@ def test_without_a_policy_writes_are_refused_and_nothing_goes(kv: EngineClient) 
     assert told(kv, "stats", "evicted_keys") == "0"
 
 
-def test_a_limit_holds_at_once_though_there_are_many_small_databases(kv: EngineClient) -> None:
+def test_maxmemory_applies_at_once_with_many_small_databases(kv: EngineClient) -> None:
     for index in range(16):
         kv("SELECT", index)
         kv("SET", "name", "ada")
@@ -79,7 +79,7 @@ def test_a_limit_holds_at_once_though_there_are_many_small_databases(kv: EngineC
     assert_counted(kv)
 
 
-def test_volatile_policies_leave_keys_without_a_time_alone(kv: EngineClient) -> None:
+def test_volatile_policies_keep_keys_without_an_expiry(kv: EngineClient) -> None:
     limited(kv, "volatile-random")
     fill(kv, 1000)
     fill(kv, 8000, "volatile", "EX", "1000")
@@ -90,7 +90,7 @@ def test_volatile_policies_leave_keys_without_a_time_alone(kv: EngineClient) -> 
     assert kv("DBSIZE") == 1000
 
 
-def test_the_keys_whose_time_is_next_go_first(kv: EngineClient) -> None:
+def test_volatile_ttl_evicts_the_keys_that_expire_soonest(kv: EngineClient) -> None:
     limited(kv, "volatile-ttl")
     kv("CONFIG", "SET", "maxmemory-samples", 10)
     order = list(range(3000))
@@ -105,7 +105,7 @@ def test_the_keys_whose_time_is_next_go_first(kv: EngineClient) -> None:
     assert sum(gone) / len(gone) < 0.4 * sum(left) / len(left)
 
 
-def test_the_keys_not_used_for_longest_go_first(kv: EngineClient) -> None:
+def test_lru_evicts_the_least_recently_used_keys(kv: EngineClient) -> None:
     limited(kv, "allkeys-lru")
     kv("CONFIG", "SET", "maxmemory-samples", 10)
     fill(kv, 2000, "old")
@@ -119,7 +119,7 @@ def test_the_keys_not_used_for_longest_go_first(kv: EngineClient) -> None:
     assert 300 < 4000 - kv("DBSIZE") < 1.3 * len(missing)
 
 
-def test_the_keys_used_seldom_go_first(kv: EngineClient) -> None:
+def test_lfu_evicts_the_least_frequently_used_keys(kv: EngineClient) -> None:
     limited(kv, "allkeys-lfu")
     kv("CONFIG", "SET", "lfu-log-factor", 0, "maxmemory-samples", 10)
     fill(kv, 4000)
@@ -132,7 +132,7 @@ def test_the_keys_used_seldom_go_first(kv: EngineClient) -> None:
     assert 300 < 4000 - kv("DBSIZE") < 1.2 * seldom
 
 
-def test_a_lower_limit_is_obeyed_without_another_request(kv: EngineClient) -> None:
+def test_lowering_maxmemory_evicts_without_another_request(kv: EngineClient) -> None:
     fill(kv, 3000)
     limited(kv, "allkeys-random", 2**30)
     kv("CONFIG", "SET", "maxmemory", 1)
@@ -142,7 +142,7 @@ def test_a_lower_limit_is_obeyed_without_another_request(kv: EngineClient) -> No
     assert kv("DBSIZE") == 0
 
 
-def test_eviction_pauses_after_its_time_and_resumes(kv: EngineClient) -> None:
+def test_eviction_pauses_at_its_time_limit_and_resumes(kv: EngineClient) -> None:
     limited(kv, "allkeys-lru", 2**30)
     kv("CONFIG", "SET", "maxmemory-eviction-tenacity", 0)
     fill(kv, 3000)
@@ -190,7 +190,7 @@ def test_a_replica_leaves_eviction_to_its_primary_by_default(kv: EngineClient) -
     assert kv("DBSIZE") == 0
 
 
-def test_a_snapshot_of_more_than_the_limit_is_loaded_whole_and_then_cut(kv: EngineClient) -> None:
+def test_a_snapshot_larger_than_maxmemory_is_loaded_whole_before_eviction(kv: EngineClient) -> None:
     kv.engine.begin_loading(LoadProgress(kv.now // 1000, 1))
     limited(kv, "allkeys-random", ROOM)
     for number in range(20_000):
@@ -203,7 +203,7 @@ def test_a_snapshot_of_more_than_the_limit_is_loaded_whole_and_then_cut(kv: Engi
 
 
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru", "volatile-lru"])
-def test_a_pipeline_ends_where_its_requests_would_have_been_refused_one_by_one(policy: str) -> None:
+def test_a_pipeline_gets_the_same_oom_errors_as_single_requests(policy: str) -> None:
     one_by_one, whole = EngineClient(), EngineClient()
     requests = [("SET", f"more:{number}", VALUE) for number in range(400)]
     for kv in (one_by_one, whole):
@@ -245,7 +245,7 @@ def test_keys_are_evicted_before_a_pipeline_of_writes() -> None:
 # ---- notifications and propagation
 
 
-def test_what_is_evicted_is_propagated_key_by_key(kv: EngineClient) -> None:
+def test_eviction_propagates_one_del_for_each_key(kv: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 2)
     limited(kv, "allkeys-random", 2**30)
     sent = kv.propagated()
@@ -254,7 +254,7 @@ def test_what_is_evicted_is_propagated_key_by_key(kv: EngineClient) -> None:
     assert sorted(sent) == [[b"DEL", b"a"], [b"DEL", b"b"]]
 
 
-def test_what_is_evicted_may_be_propagated_as_unlink(kv: EngineClient) -> None:
+def test_lazy_eviction_propagates_unlink(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     limited(kv, "allkeys-random", 2**30)
     sent = kv.propagated()
@@ -263,7 +263,7 @@ def test_what_is_evicted_may_be_propagated_as_unlink(kv: EngineClient) -> None:
     assert sent == [[b"UNLINK", b"a"]]
 
 
-def test_there_is_an_event_for_a_key_that_is_evicted(kv: EngineClient) -> None:
+def test_eviction_publishes_a_keyspace_event(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("CONFIG", "SET", "notify-keyspace-events", "Ee")
     ear = kv.other(resp3=True)
@@ -275,7 +275,7 @@ def test_there_is_an_event_for_a_key_that_is_evicted(kv: EngineClient) -> None:
     assert event[-1] == b"a"
 
 
-def test_a_transaction_fails_if_what_it_watches_is_evicted(kv: EngineClient) -> None:
+def test_exec_fails_if_a_watched_key_is_evicted(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("WATCH", "a")
     kv("MULTI")
@@ -284,7 +284,7 @@ def test_a_transaction_fails_if_what_it_watches_is_evicted(kv: EngineClient) -> 
     assert kv("EXEC") is None
 
 
-def test_caches_forget_what_is_evicted(kv: EngineClient) -> None:
+def test_eviction_invalidates_tracked_keys(kv: EngineClient) -> None:
     cache = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON")
     kv("SET", "a", 1)
@@ -295,7 +295,7 @@ def test_caches_forget_what_is_evicted(kv: EngineClient) -> None:
     assert push[1] == [b"a"]
 
 
-def test_the_latency_monitor_sees_how_long_it_takes(kv: EngineClient) -> None:
+def test_latency_latest_reports_eviction(kv: EngineClient) -> None:
     fill(kv, 3000)
     kv("CONFIG", "SET", "latency-monitor-threshold", 1, "maxmemory-eviction-tenacity", 100)
     limited(kv, "allkeys-random", 1)
@@ -306,7 +306,7 @@ def test_the_latency_monitor_sees_how_long_it_takes(kv: EngineClient) -> None:
 # ---- what is refused
 
 
-def test_a_transaction_that_takes_memory_is_refused_while_it_is_queued_and_when_it_runs(kv: EngineClient) -> None:
+def test_oom_refuses_a_transaction_both_when_queueing_and_at_exec(kv: EngineClient) -> None:
     kv("MULTI")
     kv("SET", "a", 1)
     limited(kv.other(), "noeviction", 1)
@@ -331,14 +331,14 @@ def test_oom_refusals_are_counted(kv: EngineClient) -> None:
     assert told(kv, "errorstats", "errorstat_OOM") == "count=1"
 
 
-def test_a_script_may_end_what_it_has_begun_to_write(kv: EngineClient) -> None:
+def test_a_script_that_has_written_may_go_on_writing_above_maxmemory(kv: EngineClient) -> None:
     kv("RPUSH", "l", 1, 2)
     limited(kv, "noeviction", 1)
     script = "redis.call('lpop', KEYS[1]) return redis.call('rpush', KEYS[1], 3)"
     assert kv("EVAL", script, 1, "l") == 2
 
 
-def test_a_script_says_by_its_flags_that_it_runs_without_memory(kv: EngineClient) -> None:
+def test_the_flags_of_a_script_decide_whether_it_runs_above_maxmemory(kv: EngineClient) -> None:
     limited(kv, "noeviction", 1)
     with refused(OUT):
         kv("EVAL", "#!lua\nreturn redis.call('set', KEYS[1], 1)", 1, "k")
@@ -399,7 +399,7 @@ def test_a_moved_collection_leaves_nothing_in_the_accounting(
     assert (counted("DEL", name), used(counted)) == (1, 0)
 
 
-def test_a_pipeline_is_booked_as_its_requests_would_be(counted: EngineClient) -> None:
+def test_a_pipeline_adds_as_much_used_memory_as_single_requests(counted: EngineClient) -> None:
     counted.pipeline(*(("SET", f"key:{number}", VALUE) for number in range(100)))
     one_by_one = counted.other()
     before = used(counted)
@@ -411,9 +411,7 @@ def test_a_pipeline_is_booked_as_its_requests_would_be(counted: EngineClient) ->
     assert_counted(counted)
 
 
-def test_keys_that_are_there_when_the_policy_is_set_are_stamped_step_by_step(
-    kv: EngineClient, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_setting_a_policy_stamps_the_existing_keys_in_steps(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(maxmemory, "FIRST_STAMPS", 20e-6)
     monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 200e-6)
     fill(kv, 2000)
@@ -427,7 +425,7 @@ def test_keys_that_are_there_when_the_policy_is_set_are_stamped_step_by_step(
     assert all(kv.db.values[key_slot(key)].stamp(key) for key in kv.db)
 
 
-def test_a_limit_requires_no_checks_before_all_keys_have_stamps_and_holds_afterwards(kv, monkeypatch):
+def test_maxmemory_applies_once_all_keys_have_stamps(kv, monkeypatch):
     monkeypatch.setattr(maxmemory, "FIRST_STAMPS", 0)
     monkeypatch.setattr(maxmemory, "NEXT_STAMPS", 0)  # one slot a step
     fill(kv, 500)
@@ -443,7 +441,7 @@ def test_a_limit_requires_no_checks_before_all_keys_have_stamps_and_holds_afterw
     assert 0 < kv("DBSIZE") < 450
 
 
-def test_used_memory_is_the_same_with_and_without_a_limit(kv: EngineClient) -> None:
+def test_used_memory_is_the_same_with_and_without_maxmemory(kv: EngineClient) -> None:
     empty = int(told(kv, "memory", "used_memory"))
     fill(kv, 100)
     kv("RPUSH", "list", *[VALUE] * 100)
@@ -462,7 +460,7 @@ def test_a_list_counts_for_its_bytes_whichever_elements_are_at_its_head(counted:
     assert 1_000_000 < used(counted) - before < 1_130_000
 
 
-def test_keys_that_were_loaded_aside_count_once_they_are_taken_over(counted: EngineClient) -> None:
+def test_used_memory_counts_the_keys_that_a_database_takes_over(counted: EngineClient) -> None:
     fill(counted, 10, "old")
     loaded = Database(0, bytearray(SLOT_COUNT))
     loaded.put(b"text", bytes(10_000))
@@ -474,7 +472,7 @@ def test_keys_that_were_loaded_aside_count_once_they_are_taken_over(counted: Eng
     assert used(counted) == 0
 
 
-def test_what_is_buffered_for_a_replica_never_counts_against_the_limit(counted: EngineClient) -> None:
+def test_replica_buffers_do_not_count_against_maxmemory(counted: EngineClient) -> None:
     replica = counted.other()
     replica.send("PSYNC", "?", -1)
     memory, limits = counted.engine.keys.memory, counted.engine.clients.limits
@@ -490,7 +488,7 @@ def test_what_is_buffered_for_a_replica_never_counts_against_the_limit(counted: 
 @pytest.mark.parametrize(
     "question", ["EXISTS h h", "TYPE h", "TTL h", "MEMORY USAGE h", "OBJECT ENCODING h", "TOUCH h h", "PERSIST h"]
 )
-def test_a_question_about_a_key_leaves_its_value_embedded(kv: EngineClient, question: str) -> None:
+def test_commands_that_inspect_a_key_leave_its_value_embedded(kv: EngineClient, question: str) -> None:
     kv("HSET", "h", *(word for number in range(100) for word in (number, "v" * 50)))
     kv.db.check_in(len(kv.db.checked_out))
     kv.raw(*question.split())
@@ -498,7 +496,7 @@ def test_a_question_about_a_key_leaves_its_value_embedded(kv: EngineClient, ques
     assert (kv("TYPE", "h"), kv("OBJECT", "ENCODING", "h")) == ("hash", "listpack")
 
 
-def test_info_and_memory_stats_report_the_same(counted: EngineClient) -> None:
+def test_info_and_memory_stats_report_the_same_memory(counted: EngineClient) -> None:
     fill(counted, 100)
     stats = counted("MEMORY", "STATS")
     assert isinstance(stats, list | dict)
@@ -512,7 +510,7 @@ def test_info_and_memory_stats_report_the_same(counted: EngineClient) -> None:
 # ---- use
 
 
-def test_each_key_has_its_own_idle_time_where_keys_are_evicted_by_it(counted: EngineClient) -> None:
+def test_object_idletime_is_kept_per_key_under_lru(counted: EngineClient) -> None:
     counted("MSET", "{t}a", 1, "{t}b", 2)
     counted.wait(10_000)
     counted("GET", "{t}a")
@@ -525,7 +523,7 @@ def test_each_key_has_its_own_idle_time_where_keys_are_evicted_by_it(counted: En
     assert counted("OBJECT", "IDLETIME", "{t}b") == 0
 
 
-def test_a_client_that_does_not_touch_leaves_no_trace(counted: EngineClient) -> None:
+def test_client_no_touch_leaves_the_idle_time_unchanged(counted: EngineClient) -> None:
     counted("SET", "k", "v")
     counted.wait(10_000)
     counted("CLIENT", "NO-TOUCH", "ON")
@@ -535,7 +533,7 @@ def test_a_client_that_does_not_touch_leaves_no_trace(counted: EngineClient) -> 
     assert counted("OBJECT", "IDLETIME", "k") == 0
 
 
-def test_frequency_grows_ever_more_slowly_and_fades(kv: EngineClient) -> None:
+def test_object_freq_grows_logarithmically_and_decays(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
     kv("SET", "k", "v")
     assert kv("OBJECT", "FREQ", "k") == 5
@@ -549,7 +547,7 @@ def test_frequency_grows_ever_more_slowly_and_fades(kv: EngineClient) -> None:
     assert kv("OBJECT", "FREQ", "k") == often
 
 
-def test_restore_takes_over_how_a_key_was_used(counted: EngineClient) -> None:
+def test_restore_sets_the_idle_time_or_frequency(counted: EngineClient) -> None:
     counted("SET", "k", "v")
     dumped = counted.raw("DUMP", "k").split(b"\r\n", 1)[1][:-2]
     counted("RESTORE", "idle", 0, dumped, "IDLETIME", 1000)
@@ -559,7 +557,7 @@ def test_restore_takes_over_how_a_key_was_used(counted: EngineClient) -> None:
     assert counted("OBJECT", "FREQ", "often") == 77
 
 
-def test_a_limit_in_the_configuration_file_is_obeyed_from_the_start() -> None:
+def test_maxmemory_in_the_configuration_file_applies_from_the_start() -> None:
     config = Config()
     config.set([(b"maxmemory", b"4mb"), (b"maxmemory-policy", b"allkeys-lru")])
     kv = EngineClient(config=config)
@@ -571,7 +569,7 @@ def test_a_limit_in_the_configuration_file_is_obeyed_from_the_start() -> None:
 
 
 @pytest.mark.parametrize("mode", [(), ("NOLOOP",)])
-def test_every_reader_of_an_evicted_key_is_told_without_asking(kv: EngineClient, mode: tuple[str, ...]) -> None:
+def test_eviction_sends_an_invalidation_to_every_reader_of_the_key(kv: EngineClient, mode: tuple[str, ...]) -> None:
     """Keys are evicted between commands, when the latest reader may seem to be waiting for a reply."""
     limited(kv, "allkeys-lru")
     clients = {kv.other(resp3=True): set() for _ in range(2)}

@@ -7,7 +7,7 @@ import pytest
 from tests.support.engine_client import BEGIN, EngineClient, refused
 
 
-def test_a_key_is_gone_after_its_time_and_not_at_it(kv: EngineClient) -> None:
+def test_a_key_expires_after_its_expiry_time_and_not_at_it(kv: EngineClient) -> None:
     kv("SET", "k", "v")
     assert kv("PEXPIRE", "k", 1000) == 1
     kv.wait(1000)
@@ -18,7 +18,7 @@ def test_a_key_is_gone_after_its_time_and_not_at_it(kv: EngineClient) -> None:
     assert kv("PTTL", "k") == -2
 
 
-def test_the_time_left_is_reported_in_both_units(kv: EngineClient) -> None:
+def test_ttl_and_expiretime_report_seconds_or_milliseconds(kv: EngineClient) -> None:
     kv("SET", "k", "v")
     assert (kv("TTL", "k"), kv("PTTL", "k"), kv("EXPIRETIME", "k"), kv("PEXPIRETIME", "k")) == (-1, -1, -1, -1)
     kv("PEXPIRE", "k", 1499)
@@ -37,7 +37,7 @@ def test_persist_clears_the_expiry(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("request_", ["EXPIRE k -1", "PEXPIRE k 0", f"PEXPIREAT k {BEGIN}", "EXPIREAT k 1"])
-def test_a_time_that_has_passed_deletes_the_key_at_once(kv: EngineClient, request_: str) -> None:
+def test_expire_with_a_past_time_deletes_the_key_at_once(kv: EngineClient, request_: str) -> None:
     kv("SET", "k", "v")
     assert kv(*request_.split()) == 1
     assert kv.db.size == 0
@@ -60,7 +60,7 @@ def test_a_time_that_has_passed_deletes_the_key_at_once(kv: EngineClient, reques
         (20, "LT", 30, False),
     ],
 )
-def test_an_expiry_is_set_under_a_condition(
+def test_expire_sets_the_expiry_only_if_its_condition_holds(
     kv: EngineClient, current: int | None, condition: str, seconds: int, changed: bool
 ) -> None:
     kv("SET", "k", "v", *(() if current is None else ("EX", current)))
@@ -68,7 +68,7 @@ def test_an_expiry_is_set_under_a_condition(
     assert kv("TTL", "k") == (seconds if changed else current or -1)
 
 
-def test_conditions_that_contradict_each_other_are_refused(kv: EngineClient) -> None:
+def test_expire_refuses_contradictory_conditions(kv: EngineClient) -> None:
     with refused("ERR NX and XX, GT or LT options at the same time are not compatible"):
         kv("EXPIRE", "k", 10, "NX", "GT")
     with refused("ERR GT and LT options at the same time are not compatible"):
@@ -77,7 +77,7 @@ def test_conditions_that_contradict_each_other_are_refused(kv: EngineClient) -> 
         kv("EXPIRE", "k", "abc", "SOON")
 
 
-def test_an_expiry_fits_64_bits_of_milliseconds(kv: EngineClient) -> None:
+def test_expire_refuses_a_time_beyond_64_bits_of_milliseconds(kv: EngineClient) -> None:
     kv("SET", "k", "v")
     for name, number in (("expire", 2**63 - 1), ("pexpire", 2**63 - 1), ("expireat", 2**54)):
         with refused(f"ERR invalid expire time in '{name}' command"):
@@ -85,21 +85,21 @@ def test_an_expiry_fits_64_bits_of_milliseconds(kv: EngineClient) -> None:
     assert kv("PEXPIREAT", "k", 2**63 - 1) == 1
 
 
-def test_a_write_that_goes_on_with_a_value_keeps_its_expiry(kv: EngineClient) -> None:
+def test_incr_append_and_setrange_keep_the_expiry(kv: EngineClient) -> None:
     kv("SET", "k", 1, "EX", 100)
     for request in ("INCR k", "APPEND k 1", "SETRANGE k 0 1", "INCRBYFLOAT k 1.5"):
         kv(*request.split())
         assert kv("TTL", "k") == 100, request
 
 
-def test_an_expired_key_is_no_key_for_a_write(kv: EngineClient) -> None:
+def test_incr_treats_an_expired_key_as_missing(kv: EngineClient) -> None:
     kv("SET", "n", 5, "PX", 10)
     kv.wait(11)
     assert kv("INCR", "n") == 1
     assert kv("TTL", "n") == -1
 
 
-def test_the_active_cycle_finds_keys_that_are_never_read(kv: EngineClient) -> None:
+def test_active_expiry_deletes_keys_that_are_never_read(kv: EngineClient) -> None:
     for number in range(200):
         kv("SET", number, "v", "PX", number + 1)
     kv.wait(101)
@@ -120,7 +120,7 @@ def test_the_active_cycle_finds_keys_that_are_never_read(kv: EngineClient) -> No
         ("SET k v", "PERSIST k", "", ""),
     ],
 )
-def test_what_an_expiry_sends_to_subscribers_and_replicas(
+def test_expiry_commands_publish_events_and_propagate(
     kv: EngineClient, before: str, request_: str, events: str, sent: str
 ) -> None:
     kv(*before.split())
@@ -130,7 +130,7 @@ def test_what_an_expiry_sends_to_subscribers_and_replicas(
     assert [b" ".join(words).decode() for words in propagated] == ([sent] if sent else [])
 
 
-def test_a_key_that_is_found_expired_is_deleted_for_everybody(kv: EngineClient) -> None:
+def test_reading_an_expired_key_deletes_it_and_propagates_del(kv: EngineClient) -> None:
     kv("SET", "k", "v", "PX", 10)
     propagated, told = kv.propagated(), kv.events()
     kv.wait(11)

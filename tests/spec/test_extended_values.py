@@ -37,7 +37,7 @@ def test_snapshots_have_the_lowest_version_that_holds_the_data(kv: EngineClient)
     assert not any(database.extended for database in kv.engine.keys.databases.opened)
 
 
-def test_idempotent_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
+def test_xadd_idmp_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
     add = ("XADD", "s", "IDMP", "p", "i", "*", "f", "v")
     first = kv(*add)
     kv.wait(99_000)
@@ -53,7 +53,7 @@ def test_idempotent_ids_expire_even_in_an_idle_stream(kv: EngineClient) -> None:
     assert kv("XLEN", "s") == 2
 
 
-def test_a_release_wakes_a_consumer_that_waits_to_claim(kv: EngineClient) -> None:
+def test_xnack_wakes_a_consumer_that_waits_to_claim(kv: EngineClient) -> None:
     kv("XADD", "s", "1-1", "f", "v")
     kv("XGROUP", "CREATE", "s", "g", 0)
     kv("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "s", ">")
@@ -69,14 +69,16 @@ PACKED_VALUES = plain_blob(listpack.encode([b"7", b"x", b"y"]))
 
 @pytest.mark.parametrize("names", [b"\1" + NAMES, b"\0" + plain_blob(listpack.encode([b"a", b"b"]))])
 @pytest.mark.parametrize(("kind", "values"), [(b"\x1d", PACKED_VALUES), (b"\x1f", VALUES)])
-def test_a_payload_with_a_hash_template_is_restored(kv: EngineClient, names: bytes, kind: bytes, values: bytes) -> None:
+def test_restore_accepts_a_payload_with_a_hash_template(
+    kv: EngineClient, names: bytes, kind: bytes, values: bytes
+) -> None:
     kv("RESTORE", "h", 0, sealed(kind + names + values, 15))
     assert kv("HGETALL", "h") == list("axby")
     with refused("ERR Bad data format"):
         kv("RESTORE", "other", 0, sealed(kind + b"\1\1\1a" + values, 15))
 
 
-def test_hashes_in_a_file_refer_to_its_templates() -> None:
+def test_a_snapshot_with_hash_templates_is_loaded() -> None:
     keys = b"\x1e\1k" + PACKED_VALUES + b"\x20\1l\7" + VALUES
     reader = RdbReader(Config())
     events = [event for byte in make_file(b"\xf2\7" + NAMES + keys, 15) for event in reader.feed(bytes((byte,)))]

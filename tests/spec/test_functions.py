@@ -29,19 +29,19 @@ def library(name: str, *functions: str) -> str:
 # ---- loading and calling
 
 
-def test_a_function_gets_keys_and_arguments(kv: EngineClient) -> None:
+def test_fcall_passes_keys_and_arguments(kv: EngineClient) -> None:
     assert kv("FUNCTION", "LOAD", COUNTER) == "counter"
     assert kv("FCALL", "bump", 1, "n", 5) == 5
     assert kv("FCALL", "bump", 1, "n") == 6
     assert kv("FCALL_RO", "peek", 1, "n") == "6"
 
 
-def test_a_library_keeps_what_it_remembers(kv: EngineClient) -> None:
+def test_a_library_keeps_its_local_variables_between_fcalls(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", "#!lua name=m\nlocal n = 0 redis.register_function('f', function() n = n + 1 return n end)")
     assert [kv("FCALL", "f", 0), kv("FCALL", "f", 0)] == [1, 2]
 
 
-def test_functions_have_no_keys_and_argv_of_their_own(kv: EngineClient) -> None:
+def test_a_function_has_no_keys_and_argv_globals(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", "#!lua name=m\nredis.register_function('f', function() return KEYS[1] end)")
     text = "ERR user_function:2: Script attempted to access nonexistent global variable 'KEYS'"
     with refused(f"{text} script: f, on @user_function:2."):
@@ -97,13 +97,13 @@ def test_functions_have_no_keys_and_argv_of_their_own(kv: EngineClient) -> None:
         ),
     ],
 )
-def test_a_library_that_is_none_changes_nothing(kv: EngineClient, code: str, error: str) -> None:
+def test_function_load_of_an_invalid_library_changes_nothing(kv: EngineClient, code: str, error: str) -> None:
     with refused(error):
         kv("FUNCTION", "LOAD", code)
     assert kv("FUNCTION", "LIST") == []
 
 
-def test_loading_takes_half_a_second_at_most() -> None:
+def test_function_load_times_out_after_half_a_second() -> None:
     kv = EngineClient(config=Config())
     kv.engine.time.stopwatch = iter(range(10**9)).__next__  # one second per reading
     with refused("ERR Error registering functions: ERR FUNCTION LOAD timeout"):
@@ -111,7 +111,7 @@ def test_loading_takes_half_a_second_at_most() -> None:
     assert kv("EVAL", "return 1", 0) == 1
 
 
-def test_names_are_taken_once(kv: EngineClient) -> None:
+def test_function_load_refuses_names_that_are_taken(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", library("a", "f"))
     with refused("ERR Library 'a' already exists"):
         kv("FUNCTION", "LOAD", library("a", "g"))
@@ -129,7 +129,7 @@ def test_names_are_taken_once(kv: EngineClient) -> None:
         kv("FCALL", "f", 0)
 
 
-def test_a_function_that_may_write_is_not_for_fcall_ro(kv: EngineClient) -> None:
+def test_fcall_ro_refuses_a_function_that_may_write(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     with refused("ERR Can not execute a script with write flag using *_ro command."):
         kv("FCALL_RO", "bump", 1, "n")
@@ -144,7 +144,7 @@ def test_a_function_that_may_write_is_not_for_fcall_ro(kv: EngineClient) -> None
         (("peek", 2, "a"), "ERR Number of keys can't be greater than number of args"),
     ],
 )
-def test_a_call_that_makes_no_sense(kv: EngineClient, words: tuple[str | int, ...], error: str) -> None:
+def test_fcall_refuses_invalid_arguments(kv: EngineClient, words: tuple[str | int, ...], error: str) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     with refused(error):
         kv("FCALL", *words)
@@ -153,7 +153,7 @@ def test_a_call_that_makes_no_sense(kv: EngineClient, words: tuple[str | int, ..
 # ---- introspection
 
 
-def test_list_reports_libraries_and_functions(kv: EngineClient) -> None:
+def test_function_list_reports_libraries_and_functions(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     kv("FUNCTION", "LOAD", library("other", "f"))
     shown = kv("FUNCTION", "LIST", "LIBRARYNAME", "COUNT*", "WITHCODE")
@@ -171,7 +171,7 @@ def test_list_reports_libraries_and_functions(kv: EngineClient) -> None:
         kv("FUNCTION", "LIST", "LIBRARYNAME")
 
 
-def test_stats_count_and_report_what_runs(kv: EngineClient) -> None:
+def test_function_stats_counts_libraries_and_functions(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     counts = ["LUA", ["libraries_count", 1, "functions_count", 2]]
     assert kv("FUNCTION", "STATS") == ["running_script", None, "engines", counts]
@@ -199,7 +199,7 @@ def test_a_slow_function_is_reported_and_ended_by_function_kill() -> None:
 # ---- deletion
 
 
-def test_delete_and_flush(kv: EngineClient) -> None:
+def test_function_delete_and_flush_remove_libraries(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", library("a", "f"))
     kv("FUNCTION", "LOAD", library("b", "g"))
     assert kv("FUNCTION", "DELETE", "a") == "OK"
@@ -211,7 +211,7 @@ def test_delete_and_flush(kv: EngineClient) -> None:
         kv("FUNCTION", "FLUSH", "x")
 
 
-def test_dump_and_restore(kv: EngineClient) -> None:
+def test_function_restore_recreates_the_libraries_of_function_dump(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", COUNTER)
     kv("FUNCTION", "LOAD", library("b", "g"))
     payload = kv.raw("FUNCTION", "DUMP")
@@ -230,7 +230,7 @@ def test_dump_and_restore(kv: EngineClient) -> None:
             kv("FUNCTION", "RESTORE", damaged)
 
 
-def test_a_restore_that_fails_changes_nothing(kv: EngineClient) -> None:
+def test_a_failed_function_restore_changes_nothing(kv: EngineClient) -> None:
     kv("FUNCTION", "LOAD", library("a", "f"))
     kv("FUNCTION", "LOAD", library("b", "g"))
     payload = kv.raw("FUNCTION", "DUMP")
@@ -243,7 +243,7 @@ def test_a_restore_that_fails_changes_nothing(kv: EngineClient) -> None:
     assert kv("FCALL", "g", 0) == "z"
 
 
-def test_what_changes_functions_is_propagated_and_calls_are_what_they_did(kv: EngineClient) -> None:
+def test_function_commands_are_propagated_and_fcall_propagates_its_writes(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("FUNCTION", "LOAD", COUNTER)
     kv("FCALL", "bump", 1, "n", 2)

@@ -14,7 +14,7 @@ def sicily(kv: EngineClient) -> EngineClient:
     return kv
 
 
-def test_a_place_is_a_member_of_a_sorted_set(sicily: EngineClient) -> None:
+def test_geoadd_stores_members_in_a_sorted_set(sicily: EngineClient) -> None:
     assert sicily("TYPE", "sicily") == "zset"
     assert sicily("ZSCORE", "sicily", "Palermo") == "3479099956230698"
 
@@ -33,7 +33,7 @@ def test_geoadd_adds_or_moves_only_as_requested(sicily: EngineClient) -> None:
     assert sicily("ZCARD", "sicily") == 3
 
 
-def test_geoadd_refuses_what_is_not_on_the_map_and_adds_nothing(kv: EngineClient) -> None:
+def test_geoadd_refuses_invalid_coordinates_and_adds_nothing(kv: EngineClient) -> None:
     with refused("ERR invalid longitude,latitude pair 200.000000,90.000000"):
         kv("GEOADD", "g", 1, 1, "fine", 200, 90, "p")
     with refused("ERR syntax error"):
@@ -43,18 +43,18 @@ def test_geoadd_refuses_what_is_not_on_the_map_and_adds_nothing(kv: EngineClient
     assert kv("EXISTS", "g") == 0
 
 
-def test_geopos_says_places_in_as_few_digits_as_identify_them(sicily: EngineClient) -> None:
+def test_geopos_returns_the_shortest_exact_coordinates(sicily: EngineClient) -> None:
     assert sicily("GEOPOS", "sicily", "Palermo", "nobody") == [["13.361389338970184", "38.1155563954963"], None]
     assert sicily.other(resp3=True).raw("GEOPOS", "sicily", "Palermo") == (
         b"*1\r\n*2\r\n,13.361389338970184\r\n,38.1155563954963\r\n"
     )
 
 
-def test_geohash_has_11_letters(sicily: EngineClient) -> None:
+def test_geohash_returns_11_characters(sicily: EngineClient) -> None:
     assert sicily("GEOHASH", "sicily", "Palermo", "nobody") == ["sqc8b49rny0", None]
 
 
-def test_geodist_in_every_unit(sicily: EngineClient) -> None:
+def test_geodist_converts_to_each_unit(sicily: EngineClient) -> None:
     assert sicily("GEODIST", "sicily", "Palermo", "Catania") == "166274.1516"
     assert sicily("GEODIST", "sicily", "Palermo", "Catania", "km") == "166.2742"
     assert sicily("GEODIST", "sicily", "Palermo", "Catania", "MI") == "103.3182"
@@ -63,14 +63,14 @@ def test_geodist_in_every_unit(sicily: EngineClient) -> None:
         sicily("GEODIST", "sicily", "Palermo", "Catania", "miles")
 
 
-def test_a_search_in_a_circle(sicily: EngineClient) -> None:
+def test_geosearch_byradius_finds_the_members_in_a_circle(sicily: EngineClient) -> None:
     search = ("GEOSEARCH", "sicily", "FROMLONLAT", 15, 37, "BYRADIUS", 200, "km")
     assert sicily(*search, "ASC") == ["Catania", "Palermo"]
     assert sicily(*search, "DESC", "COUNT", 1) == ["Palermo"]
     assert sicily(*search, "WITHDIST", "COUNT", 1) == [["Catania", "56.4413"]]
 
 
-def test_a_search_in_a_box(sicily: EngineClient) -> None:
+def test_geosearch_bybox_finds_the_members_in_a_box(sicily: EngineClient) -> None:
     assert sicily("GEOSEARCH", "sicily", "FROMMEMBER", "Palermo", "BYBOX", 400, 200, "km", "ASC") == [
         "Palermo",
         "Catania",
@@ -84,14 +84,14 @@ def test_georadius_options_reply_in_a_fixed_order(sicily: EngineClient) -> None:
     assert told == ["Catania", "56.4413", 3479447370796909, ["15.087267458438873", "37.50266842333162"]]
 
 
-def test_any_stops_at_the_first_that_are_met(sicily: EngineClient) -> None:
+def test_geosearch_count_any_stops_at_the_first_matches(sicily: EngineClient) -> None:
     words = ("GEOSEARCH", "sicily", "FROMLONLAT", 15, 37, "BYRADIUS", 200, "km")
     assert len(sicily(*words, "COUNT", 1, "ANY")) == 1
     with refused("ERR the ANY argument requires COUNT argument"):
         sicily(*words, "ANY")
 
 
-def test_a_search_is_stored_with_hashes_or_with_distances(sicily: EngineClient) -> None:
+def test_geosearchstore_stores_geohashes_or_distances(sicily: EngineClient) -> None:
     events = sicily.events()
     words = ("sicily", "FROMLONLAT", 15, 37, "BYRADIUS", 100, "km")
     assert sicily("GEOSEARCHSTORE", "d", *words) == 1
@@ -103,20 +103,20 @@ def test_a_search_is_stored_with_hashes_or_with_distances(sicily: EngineClient) 
     assert events[-1] == ("georadiusstore", "e")
 
 
-def test_a_search_that_finds_nothing_deletes_the_target(sicily: EngineClient) -> None:
+def test_geosearchstore_without_matches_deletes_the_destination(sicily: EngineClient) -> None:
     sicily("SET", "d", "x")
     assert sicily("GEOSEARCHSTORE", "d", "nowhere", "FROMMEMBER", "x", "BYRADIUS", 1, "km") == 0
     assert sicily("EXISTS", "d") == 0
 
 
-def test_stored_results_come_without_more(sicily: EngineClient) -> None:
+def test_store_is_refused_with_withdist_and_in_georadius_ro(sicily: EngineClient) -> None:
     with refused("ERR STORE option in GEORADIUS is not compatible with WITHDIST, WITHHASH and WITHCOORD options"):
         sicily("GEORADIUS", "sicily", 15, 37, 100, "km", "STORE", "d", "WITHDIST")
     with refused("ERR syntax error"):
         sicily("GEORADIUS_RO", "sicily", 15, 37, 100, "km", "STORE", "d")
 
 
-def test_a_search_has_one_middle_and_one_shape(sicily: EngineClient) -> None:
+def test_geosearch_requires_one_centre_and_one_shape(sicily: EngineClient) -> None:
     with refused("ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for geosearch"):
         sicily("geosearch", "sicily", "BYRADIUS", 1, "km", "ASC", "COUNT", 1)
     with refused("ERR exactly one of BYRADIUS and BYBOX can be specified for GEOSEARCH"):
@@ -127,12 +127,12 @@ def test_a_search_has_one_middle_and_one_shape(sicily: EngineClient) -> None:
         sicily("GEORADIUSBYMEMBER_RO", "sicily", "Palermo", -1, "km")
 
 
-def test_there_is_nothing_around_a_key_that_is_not_there(kv: EngineClient) -> None:
+def test_geo_commands_treat_a_missing_key_as_empty(kv: EngineClient) -> None:
     assert kv("GEOSEARCH", "nowhere", "FROMMEMBER", "x", "BYRADIUS", 1, "km") == []
     assert kv("GEORADIUSBYMEMBER", "nowhere", "x", "anything", "at all") == []
     assert kv("GEOPOS", "nowhere", "x") == [None]
     assert kv("GEODIST", "nowhere", "x", "y") is None
 
 
-def test_an_endless_radius_holds_the_whole_world(sicily: EngineClient) -> None:
+def test_georadius_with_an_infinite_radius_finds_all_members(sicily: EngineClient) -> None:
     assert len(sicily("GEORADIUS", "sicily", -120, -40, "inf", "km")) == 2

@@ -21,19 +21,19 @@ def test_hset_refuses_a_field_without_a_value(kv: EngineClient) -> None:
     assert kv("EXISTS", "user") == 0
 
 
-def test_hsetnx_leaves_a_field_that_is_there(kv: EngineClient) -> None:
+def test_hsetnx_keeps_an_existing_field(kv: EngineClient) -> None:
     assert kv("HSETNX", "user", "name", "ada") == 1
     assert kv("HSETNX", "user", "name", "bob") == 0
     assert kv("HGET", "user", "name") == "ada"
 
 
-def test_hmget_answers_null_for_what_is_not_there(kv: EngineClient) -> None:
+def test_hmget_returns_null_for_missing_fields(kv: EngineClient) -> None:
     kv("HMSET", "user", "name", "ada")
     assert kv("HMGET", "user", "nope", "name") == [None, "ada"]
     assert kv("HMGET", "nobody", "name") == [None]
 
 
-def test_a_hash_is_gone_once_its_last_field_is_deleted(kv: EngineClient) -> None:
+def test_hdel_of_the_last_field_deletes_the_key(kv: EngineClient) -> None:
     kv("HSET", "user", "a", 1, "b", 2)
     events = kv.events()
     assert kv("HDEL", "user", "a", "a", "b", "c") == 2
@@ -106,7 +106,7 @@ def test_hscan_returns_every_field_with_or_without_values(kv: EngineClient) -> N
     assert kv("HSCAN", "h", 0, "MATCH", "nope*", "COUNT", 100_000) == ["0", []]
 
 
-def test_the_encoding_follows_the_limits_and_never_returns(kv: EngineClient) -> None:
+def test_hset_converts_the_encoding_at_the_limits_and_never_back(kv: EngineClient) -> None:
     kv("HSET", "h", "f", "v" * 64)
     assert kv("OBJECT", "ENCODING", "h") == "listpack"
     kv("HSET", "h", "f", "v" * 65)
@@ -123,7 +123,7 @@ def test_the_encoding_follows_the_limits_and_never_returns(kv: EngineClient) -> 
 # ---- fields that expire
 
 
-def test_a_field_vanishes_when_its_time_has_come(kv: EngineClient) -> None:
+def test_hexpire_removes_a_field_when_it_expires(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     assert kv("HEXPIRE", "h", 10, "FIELDS", 2, "a", "nope") == [1, -2]
     assert kv("OBJECT", "ENCODING", "h") == "listpackex"
@@ -146,7 +146,7 @@ def test_a_hash_is_gone_once_its_last_field_has_expired(kv: EngineClient) -> Non
     assert kv("EXISTS", "h") == 0
 
 
-def test_fields_expire_in_bounded_steps_without_being_asked_for(kv: EngineClient) -> None:
+def test_active_expiry_removes_hash_fields_in_bounded_steps(kv: EngineClient) -> None:
     kv("HSET", "h", *[word for number in range(30) for word in (number, "v")])
     kv("HPEXPIRE", "h", 5, "FIELDS", 25, *range(25))
     kv("HSET", "g", "a", 1)
@@ -163,7 +163,7 @@ def test_fields_expire_in_bounded_steps_without_being_asked_for(kv: EngineClient
     assert kv("EXISTS", "g") == 0
 
 
-def test_setting_a_field_clears_its_time_but_counting_keeps_it(kv: EngineClient) -> None:
+def test_hset_clears_the_expiry_of_a_field_but_hincrby_keeps_it(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     kv("HEXPIRE", "h", 10, "FIELDS", 2, "a", "b")
     kv("HSET", "h", "a", 5)
@@ -175,7 +175,7 @@ def test_setting_a_field_clears_its_time_but_counting_keeps_it(kv: EngineClient)
     assert sent[1:3] == [[b"HSET", b"h", b"b", b"7.5"], [b"HPEXPIREAT", b"h", at, b"FIELDS", b"1", b"b"]]
 
 
-def test_an_expired_field_counts_as_new(kv: EngineClient) -> None:
+def test_hincrby_treats_an_expired_field_as_new(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     kv("HPEXPIRE", "h", 5, "FIELDS", 1, "a")
     kv.wait(6)
@@ -184,7 +184,7 @@ def test_an_expired_field_counts_as_new(kv: EngineClient) -> None:
     assert kv("HTTL", "h", "FIELDS", 1, "a") == [-1]
 
 
-def test_hexpire_conditions_look_at_the_time_that_is_there(kv: EngineClient) -> None:
+def test_hexpire_conditions_compare_with_the_current_expiry(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     assert kv("HEXPIRE", "h", 100, "XX", "FIELDS", 1, "a") == [0]
     assert kv("HEXPIRE", "h", 100, "GT", "FIELDS", 1, "a") == [0]
@@ -202,7 +202,7 @@ def test_hexpire_propagates_absolute_times_of_the_fields_that_got_one(kv: Engine
     assert sent == [[b"HPEXPIREAT", b"h", at, b"FIELDS", b"2", b"a", b"b"]]
 
 
-def test_a_time_in_the_past_deletes_the_field(kv: EngineClient) -> None:
+def test_hexpireat_with_a_past_time_deletes_the_field(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1)
     events, sent = kv.events(), kv.propagated()
     assert kv("HEXPIREAT", "h", 1, "FIELDS", 2, "a", "nope") == [2, -2]
@@ -211,7 +211,7 @@ def test_a_time_in_the_past_deletes_the_field(kv: EngineClient) -> None:
     assert kv("EXISTS", "h") == 0
 
 
-def test_hpersist_takes_the_time_away(kv: EngineClient) -> None:
+def test_hpersist_clears_the_expiry_of_a_field(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     kv("HEXPIREAT", "h", 4_000_000_000, "FIELDS", 1, "a")
     assert kv("HEXPIRETIME", "h", "FIELDS", 1, "a") == [4_000_000_000]
@@ -239,7 +239,9 @@ def test_hpersist_takes_the_time_away(kv: EngineClient) -> None:
         (("HSETEX", "h", "WHAT", "FIELDS", 1, "a", 1), "unknown argument: WHAT"),
     ],
 )  # fmt: skip
-def test_what_the_field_expiry_commands_refuse(kv: EngineClient, words: tuple[str | int, ...], text: str) -> None:
+def test_field_expiry_commands_refuse_invalid_arguments(
+    kv: EngineClient, words: tuple[str | int, ...], text: str
+) -> None:
     kv("HSET", "h", "a", "kept")
     with refused(f"ERR {text}"):
         kv(*words)
@@ -250,7 +252,7 @@ def test_what_the_field_expiry_commands_refuse(kv: EngineClient, words: tuple[st
 # ---- HGETEX, HSETEX, HGETDEL
 
 
-def test_hgetdel_returns_and_deletes(kv: EngineClient) -> None:
+def test_hgetdel_returns_and_deletes_fields(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     sent = kv.propagated()
     assert kv("HGETDEL", "h", "FIELDS", 3, "a", "a", "nope") == ["1", None, None]
@@ -259,7 +261,7 @@ def test_hgetdel_returns_and_deletes(kv: EngineClient) -> None:
     assert sent == [[b"HDEL", b"h", b"a"], [b"HDEL", b"h", b"b"]]
 
 
-def test_hgetex_returns_and_sets_or_clears_the_time(kv: EngineClient) -> None:
+def test_hgetex_returns_fields_and_sets_or_clears_their_expiry(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1)
     assert kv("HGETEX", "h", "FIELDS", 1, "a") == ["1"]
     assert kv("HGETEX", "h", "EX", 10, "FIELDS", 2, "a", "nope") == ["1", None]
@@ -280,7 +282,7 @@ def test_hsetex_sets_all_fields_or_none(kv: EngineClient) -> None:
     assert kv("HTTL", "h", "FIELDS", 2, "a", "b") == [10, 10]
 
 
-def test_hsetex_keepttl_keeps_the_time_on_replicas_too(kv: EngineClient) -> None:
+def test_hsetex_keepttl_keeps_the_expiry_on_replicas_too(kv: EngineClient) -> None:
     kv("HSETEX", "h", "PXAT", 4_000_000_000_000, "FIELDS", 1, "a", 1)
     sent = kv.propagated()
     kv("HSETEX", "h", "KEEPTTL", "FIELDS", 1, "a", 2)
@@ -306,7 +308,7 @@ def expire_many(kv: EngineClient, alive: int) -> None:
     kv.wait(10)
 
 
-def test_no_command_takes_out_very_many_expired_fields_at_once(kv: EngineClient) -> None:
+def test_a_hash_command_deletes_a_bounded_number_of_expired_fields(kv: EngineClient) -> None:
     expire_many(kv, 3000)
     sent = kv.propagated()
     for words in (("HLEN", "h"), ("HSCAN", "h", 0), ("HRANDFIELD", "h")):
@@ -315,7 +317,7 @@ def test_no_command_takes_out_very_many_expired_fields_at_once(kv: EngineClient)
         assert sum(len(told) - 2 for told in sent) <= 1024
 
 
-def test_expired_fields_that_are_still_there_are_only_counted(kv: EngineClient) -> None:
+def test_hrandfield_and_hscan_skip_expired_fields_that_hlen_still_counts(kv: EngineClient) -> None:
     expire_many(kv, 3000)
     assert 3000 < kv("HLEN", "h") < MANY + 3000
     assert all(field.startswith("live:") for field in kv("HRANDFIELD", "h", -200))
@@ -335,14 +337,14 @@ def test_expired_fields_that_are_still_there_are_only_counted(kv: EngineClient) 
     assert len(kv("HRANDFIELD", "h", 9000)) == 3000
 
 
-def test_a_hash_of_nothing_but_expired_fields_has_no_random_one(kv: EngineClient) -> None:
+def test_hrandfield_returns_nothing_if_all_fields_have_expired(kv: EngineClient) -> None:
     expire_many(kv, 1)
     kv("HDEL", "h", "live:0")
     assert kv("HRANDFIELD", "h") is None
     assert kv("EXISTS", "h") == 0
 
 
-def test_a_replica_that_reads_some_fields_passes_over_those_whose_time_has_come(kv: EngineClient) -> None:
+def test_hash_reads_on_a_replica_skip_expired_fields(kv: EngineClient) -> None:
     expire_many(kv, 3)
     kv("HPEXPIRE", "h", 100_000, "FIELDS", 1, "live:1")
     kv("REPLICAOF", "127.0.0.1", 1)
@@ -357,7 +359,7 @@ def test_a_replica_that_reads_some_fields_passes_over_those_whose_time_has_come(
     assert sent == []
 
 
-def test_a_hash_makes_room_for_times_though_no_field_gets_one(kv: EngineClient) -> None:
+def test_hexpire_converts_to_listpackex_even_if_no_field_gets_an_expiry(kv: EngineClient) -> None:
     for words in (("HEXPIRE", "h", 100), ("HGETEX", "h", "PERSIST"), ("HPEXPIRE", "h", 100, "XX")):
         kv("DEL", "h")
         kv("HSET", "h", "a", 1)
@@ -366,7 +368,7 @@ def test_a_hash_makes_room_for_times_though_no_field_gets_one(kv: EngineClient) 
         assert kv("OBJECT", "ENCODING", "h") == "listpackex"
 
 
-def test_fields_that_expire_are_counted(kv: EngineClient) -> None:
+def test_info_counts_expired_hash_fields(kv: EngineClient) -> None:
     kv("HSET", "h", "a", 1, "b", 2)
     kv("HSET", "g", "a", 1)
     kv("HPEXPIRE", "h", 10, "FIELDS", 1, "a")
@@ -377,7 +379,7 @@ def test_fields_that_expire_are_counted(kv: EngineClient) -> None:
     assert "subexpiry=0" in kv("INFO", "keyspace")
 
 
-def test_a_fields_block_that_is_cut_short_gets_the_errors_of_redis(kv: EngineClient) -> None:
+def test_hgetex_and_hsetex_refuse_an_incomplete_fields_block(kv: EngineClient) -> None:
     assert kv.raw("HGETEX", "h", "EX", 1, "FIELDS") == b"-ERR wrong number of arguments for 'hgetex' command\r\n"
     for name in ("HGETEX", "HSETEX"):
         assert kv.raw(name, "h", "EX", 1, "FIELDS", 1) == b"-ERR wrong number of arguments\r\n"

@@ -23,7 +23,7 @@ def filled(kv: EngineClient) -> EngineClient:
     return kv
 
 
-def test_the_longest_idle_come_first_and_new_entries_last(filled: EngineClient) -> None:
+def test_xreadgroup_claim_returns_the_longest_idle_entries_first_and_new_ones_last(filled: EngineClient) -> None:
     assert filled(*READ, "CLAIM", 50, "COUNT", 3, "STREAMS", "x", ">") == [
         ["x", [["2-0", ["f", "2"], 150, 1], ["1-0", ["f", "1"], 50, 2], ["3-0", ["f", "3"], 0, 0]]]
     ]
@@ -42,25 +42,25 @@ def test_xreadgroup_claim_skips_entries_below_the_idle_time(filled: EngineClient
     assert filled(*READ, "CLAIM", 51, "STREAMS", "x", ">") == [["x", [["1-0", ["f", "1"], 51, 2]]]]
 
 
-def test_deleted_entries_are_left_out_and_stay_pending(filled: EngineClient) -> None:
+def test_xreadgroup_claim_skips_deleted_entries_and_leaves_them_pending(filled: EngineClient) -> None:
     filled("XDEL", "x", "2-0")
     assert filled(*READ, "CLAIM", 0, "COUNT", 1, "STREAMS", "x", ">") == [["x", [["1-0", ["f", "1"], 50, 2]]]]
     assert filled("XPENDING", "x", "g", "-", "+", 1, "ann") == [["2-0", "ann", 150, 1]]
 
 
-def test_noack_is_for_new_entries_only(filled: EngineClient) -> None:
+def test_xreadgroup_claim_applies_noack_only_to_new_entries(filled: EngineClient) -> None:
     reply = filled(*READ, "NOACK", "CLAIM", 0, "STREAMS", "x", ">")
     assert [entry[0] for entry in reply[0][1]] == ["2-0", "1-0", "3-0", "4-0"]
     assert [entry[0] for entry in filled("XPENDING", "x", "g", "-", "+", 9)] == ["1-0", "2-0"]
 
 
-def test_a_history_is_reported_as_ever(filled: EngineClient) -> None:
+def test_xreadgroup_ignores_claim_when_it_reads_the_history(filled: EngineClient) -> None:
     assert filled("XREADGROUP", "GROUP", "g", "ann", "CLAIM", 0, "COUNT", 1, "STREAMS", "x", "0") == [
         ["x", [["1-0", ["f", "1"]]]]
     ]
 
 
-def test_replicas_learn_the_owners_of_pending_entries(filled: EngineClient) -> None:
+def test_xreadgroup_claim_propagates_the_new_owners(filled: EngineClient) -> None:
     told: list[list[bytes]] = []
     filled.engine.replication.propagation.sinks.append(lambda database, words: told.append(words))
     filled(*READ, "CLAIM", 100, "COUNT", 1, "STREAMS", "x", ">")
@@ -74,7 +74,7 @@ def test_replicas_learn_the_owners_of_pending_entries(filled: EngineClient) -> N
     ]
 
 
-def test_a_reader_that_waits_gets_an_entry_as_soon_as_it_is_idle_for_long_enough(
+def test_a_blocked_xreadgroup_claims_an_entry_once_it_is_idle_long_enough(
     filled: EngineClient, other: EngineClient
 ) -> None:
     filled(*READ, "STREAMS", "x", ">")
@@ -89,7 +89,9 @@ def test_a_reader_that_waits_gets_an_entry_as_soon_as_it_is_idle_for_long_enough
     assert other.taken() == b"*-1\r\n"
 
 
-def test_a_reader_that_waits_gets_what_another_was_given_meanwhile(filled: EngineClient, other: EngineClient) -> None:
+def test_a_blocked_xreadgroup_claims_an_entry_that_was_delivered_while_it_waited(
+    filled: EngineClient, other: EngineClient
+) -> None:
     filled("XGROUP", "SETID", "x", "g", "4-0")
     filled("XACK", "x", "g", "1-0", "2-0")
     other.send("XREADGROUP", "GROUP", "g", "eve", "BLOCK", 0, "CLAIM", 100, "STREAMS", "x", ">")
@@ -105,14 +107,14 @@ def test_a_reader_that_waits_gets_what_another_was_given_meanwhile(filled: Engin
     ("word", "refusal"),
     [("x", "ERR min-idle-time is not an integer"), ("-1", "ERR min-idle-time must be a positive integer")],
 )
-def test_times_that_are_none(filled: EngineClient, word: str, refusal: str) -> None:
+def test_claim_is_refused_with_an_invalid_idle_time_and_in_xread(filled: EngineClient, word: str, refusal: str) -> None:
     with pytest.raises(ReplyError, match=refusal):
         filled(*READ, "CLAIM", word, "STREAMS", "x", ">")
     with pytest.raises(ReplyError, match="ERR The CLAIM option is only supported by XREADGROUP"):
         filled("XREAD", "CLAIM", word, "STREAMS", "x", "0")
 
 
-def test_a_blocked_reader_claims_nothing_while_writes_are_paused(kv, other):
+def test_a_blocked_xreadgroup_claims_nothing_while_writes_are_paused(kv, other):
     kv.pipeline(("XADD", "jobs", "1-1", "f", "v"), ("XGROUP", "CREATE", "jobs", "g", 0))
     kv("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "jobs", ">")
     assert other.raw("XREADGROUP", "GROUP", "g", "bob", "BLOCK", 0, "CLAIM", 100, "STREAMS", "jobs", ">") == b""

@@ -35,7 +35,7 @@ def test_command_info_has_key_specs(kv: EngineClient) -> None:
     assert b"$12\r\nbegin_search\r\n*4\r\n$4\r\ntype\r\n$5\r\nindex\r\n" in reply
 
 
-def test_command_list_is_all_names_or_those_that_pass_a_filter(kv: EngineClient) -> None:
+def test_command_list_returns_all_names_or_those_that_pass_a_filter(kv: EngineClient) -> None:
     assert kv("COMMAND", "LIST") == list(ALL_COMMANDS)
     assert set(kv("COMMAND", "LIST", "FILTERBY", "PATTERN", "CONFIG|*")) == {
         "config|get",
@@ -93,14 +93,14 @@ def test_command_docs_points_from_keys_to_their_specs(kv: EngineClient) -> None:
     assert (key["type"], key["key_spec_index"]) == ("key", 0)
 
 
-def test_command_docs_knows_what_is_out_of_date(kv: EngineClient) -> None:
+def test_command_docs_marks_deprecated_commands(kv: EngineClient) -> None:
     entry = docs(kv, "getset")["getset"]
     assert entry["doc_flags"] == ["deprecated"]
     assert entry["replaced_by"] == TABLE["getset"].replaced_by
     assert entry["deprecated_since"] == TABLE["getset"].deprecated_since
 
 
-def test_command_docs_without_a_name_is_about_all(kv: EngineClient) -> None:
+def test_command_docs_without_a_name_describes_all_commands(kv: EngineClient) -> None:
     found = docs(kv)
     assert len(found) == kv("COMMAND", "COUNT")
     children = TABLE["config"].subcommands.values()
@@ -119,11 +119,11 @@ def test_command_docs_without_a_name_is_about_all(kv: EngineClient) -> None:
         (["RENAME", "a", "b"], ["a", "b"]),
     ],
 )
-def test_getkeys_finds_the_keys_of_a_request(kv: EngineClient, words: list[str], keys: list[str]) -> None:
+def test_command_getkeys_finds_the_keys_of_a_request(kv: EngineClient, words: list[str], keys: list[str]) -> None:
     assert kv("COMMAND", "GETKEYS", *words) == keys
 
 
-def test_getkeysandflags_says_how_they_would_be_used(kv: EngineClient) -> None:
+def test_command_getkeysandflags_reports_how_each_key_is_used(kv: EngineClient) -> None:
     assert kv("COMMAND", "GETKEYSANDFLAGS", "COPY", "a", "b") == [["a", ["RO", "access"]], ["b", ["OW", "update"]]]
     assert kv("COMMAND", "GETKEYSANDFLAGS", "SET", "a", "1") == [["a", ["OW", "update"]]]
     assert kv("COMMAND", "GETKEYSANDFLAGS", "SET", "a", "1", "GET") == [["a", ["RW", "access", "update"]]]
@@ -139,7 +139,7 @@ def test_getkeysandflags_says_how_they_would_be_used(kv: EngineClient) -> None:
         (["get"], "ERR Invalid number of arguments specified for command"),
     ],
 )
-def test_getkeys_says_why_there_are_none(kv: EngineClient, words: list[str], text: str) -> None:
+def test_command_getkeys_says_why_it_finds_no_keys(kv: EngineClient, words: list[str], text: str) -> None:
     with refused(text):
         kv("COMMAND", "GETKEYS", *words)
 
@@ -158,7 +158,7 @@ def test_every_container_has_a_help_that_names_all_its_subcommands(kv: EngineCli
         assert words == {word.decode() for word in container.subcommands}
 
 
-def test_help_of_debug_is_of_the_same_form(kv: EngineClient) -> None:
+def test_debug_help_has_the_same_form_as_other_help(kv: EngineClient) -> None:
     kv.engine.config.assign(type(kv.engine.config).options["enable-debug-command"], "yes")
     lines = kv("DEBUG", "HELP")
     assert lines[0] == "DEBUG <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"
@@ -170,7 +170,7 @@ def test_an_unknown_subcommand_points_to_help(kv: EngineClient) -> None:
         kv("CLIENT", "COLOUR")
 
 
-def test_channels_are_no_keys(kv: EngineClient) -> None:
+def test_command_getkeys_does_not_report_channels(kv: EngineClient) -> None:
     for words in (("SPUBLISH", "a", "b"), ("SSUBSCRIBE", "a")):
         for asked in ("GETKEYS", "GETKEYSANDFLAGS"):
             with refused("ERR The command has no key arguments"):

@@ -7,7 +7,7 @@ import pytest
 from tests.support.engine_client import EngineClient
 
 
-def test_keys_are_counted_by_type_and_power_of_two(kv: EngineClient) -> None:
+def test_info_keysizes_counts_keys_by_type_and_power_of_two(kv: EngineClient) -> None:
     kv.pipeline(["SET", "e", ""], ["SET", "n", 12345], ["SET", "l", "x" * 5000], ["SETRANGE", "m", 3_000_000, "x"])
     kv.pipeline(["HSET", "h", "a", 1], ["RPUSH", "r", *range(1500)], ["SADD", "s", 1, 2, 3], ["XADD", "x", "*", "a", 1])
     kv.pipeline(["SELECT", 2], ["ZADD", "z", 1, "a"])
@@ -23,7 +23,7 @@ def test_keys_are_counted_by_type_and_power_of_two(kv: EngineClient) -> None:
     assert kv("INFO", "keysizes").splitlines() == ["# Keysizes"]
 
 
-def test_many_keys_are_counted_in_the_background(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_info_keysizes_counts_many_keys_in_the_background(kv: EngineClient, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("shardkv.state.keys.key_sizes._WAITED_KEYS", 1)
     sizes = kv.engine.keys.sizes
     sizes.in_background = True

@@ -22,7 +22,7 @@ def test_hotkeys_counts_each_request_once_until_its_duration_ends() -> None:
     assert kv("SLOWLOG", "LEN") == kv("COMMANDLOG", "LEN", "large-reply") == 0
 
 
-def test_a_key_that_turns_hot_late_is_found_among_many() -> None:
+def test_hotkeys_finds_a_key_that_turns_hot_late() -> None:
     metric = Metric()
     for number in range(10 * CAPACITY):
         metric.add(b"%d" % number, 50 if number < CAPACITY else 1)

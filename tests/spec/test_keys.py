@@ -8,7 +8,7 @@ from shardkv.config import Config
 from tests.support.engine_client import EngineClient, refused
 
 
-def test_keys_are_counted_as_often_as_they_are_named(kv: EngineClient) -> None:
+def test_exists_counts_a_key_as_often_as_it_is_named(kv: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 2)
     assert kv("EXISTS", "a", "b", "c", "a") == 3
     assert kv("TOUCH", "a", "c") == 1
@@ -24,7 +24,7 @@ def test_type_reports_what_a_key_holds(kv: EngineClient) -> None:
     assert [kv("TYPE", name) for name in ("k", "raw", "n", "nobody")] == ["string", "string", "string", "none"]
 
 
-def test_a_renamed_key_keeps_its_value_and_expiry(kv: EngineClient) -> None:
+def test_rename_keeps_the_value_and_the_expiry(kv: EngineClient) -> None:
     kv("SET", "old", "v", "EX", 100)
     kv("SET", "new", "in the way")
     assert kv("RENAME", "old", "new") == "OK"
@@ -41,7 +41,7 @@ def test_renamenx_does_not_overwrite(kv: EngineClient) -> None:
         kv("RENAME", "a", "a")
 
 
-def test_an_expired_key_is_not_in_the_way(kv: EngineClient) -> None:
+def test_renamenx_overwrites_an_expired_key(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("SET", "b", 2, "PX", 10)
     kv.wait(11)
@@ -49,7 +49,7 @@ def test_an_expired_key_is_not_in_the_way(kv: EngineClient) -> None:
     assert kv("TTL", "b") == -1
 
 
-def test_a_copy_lives_on_its_own(kv: EngineClient) -> None:
+def test_copy_creates_an_independent_value(kv: EngineClient) -> None:
     kv("APPEND", "a", "one")
     kv("APPEND", "a", "two")
     kv("EXPIRE", "a", 100)
@@ -62,7 +62,7 @@ def test_a_copy_lives_on_its_own(kv: EngineClient) -> None:
     assert kv("GET", "b") == "onetwothree"
 
 
-def test_a_copy_may_go_to_another_database(kv: EngineClient) -> None:
+def test_copy_db_writes_to_another_database(kv: EngineClient) -> None:
     kv("SET", "k", "v", "EX", 100)
     assert kv("COPY", "k", "k", "DB", 3) == 1
     assert kv.engine.keys.databases.open(3).get(b"k") == b"v"
@@ -71,7 +71,7 @@ def test_a_copy_may_go_to_another_database(kv: EngineClient) -> None:
         kv("COPY", "k", "k", "DB", 16)
 
 
-def test_a_moved_key_is_in_one_database_only(kv: EngineClient) -> None:
+def test_move_removes_the_key_from_its_old_database(kv: EngineClient) -> None:
     kv("SET", "k", "v", "EX", 100)
     assert kv("MOVE", "k", 3) == 1
     assert kv("EXISTS", "k") == 0
@@ -108,7 +108,7 @@ class Cluster:
         return 0
 
 
-def test_a_cluster_keeps_keys_in_their_database(kv: EngineClient) -> None:
+def test_move_is_refused_in_a_cluster(kv: EngineClient) -> None:
     kv.engine.sharding.cluster = Cluster()  # type: ignore[assignment]  # a partial stand-in
     kv("SET", "k", "v")
     with refused("ERR MOVE is not allowed in cluster mode"):
@@ -116,7 +116,7 @@ def test_a_cluster_keeps_keys_in_their_database(kv: EngineClient) -> None:
     assert kv("COPY", "k", "{k}2", "DB", 0) == 1
 
 
-def test_a_cluster_has_one_database() -> None:
+def test_copy_to_another_database_is_refused_in_a_cluster() -> None:
     config = Config()
     config.assign(Config.cluster_enabled, True)
     kv = EngineClient(config=config)
@@ -126,7 +126,7 @@ def test_a_cluster_has_one_database() -> None:
         kv("COPY", "k", "{k}2", "DB", 1)
 
 
-def test_a_random_key_is_a_live_one(kv: EngineClient) -> None:
+def test_randomkey_returns_only_keys_that_exist(kv: EngineClient) -> None:
     assert kv("RANDOMKEY") is None
     for number in range(50):
         kv("SET", f"gone{number}", "v", "PX", 10)
@@ -137,14 +137,14 @@ def test_a_random_key_is_a_live_one(kv: EngineClient) -> None:
     assert kv("RANDOMKEY") is None
 
 
-def test_every_key_can_be_the_random_one(kv: EngineClient) -> None:
+def test_randomkey_can_return_every_key(kv: EngineClient) -> None:
     names = {f"k{number}" for number in range(8)} | {f"{{tag}}{number}" for number in range(8)}
     for name in names:
         kv("SET", name, "v")
     assert {kv("RANDOMKEY") for _ in range(1000)} == names
 
 
-def test_object_reports_how_a_string_is_held(kv: EngineClient) -> None:
+def test_object_reports_the_encoding_and_refcount_of_a_string(kv: EngineClient) -> None:
     kv("MSET", "n", 12, "short", "x" * 44, "long", "x" * 45)
     assert kv("OBJECT", "ENCODING", "n") == "int"
     assert kv("OBJECT", "ENCODING", "short") == "embstr"
@@ -154,7 +154,7 @@ def test_object_reports_how_a_string_is_held(kv: EngineClient) -> None:
     assert kv("OBJECT", "REFCOUNT", "short") == 1
 
 
-def test_idle_time_counts_from_the_last_use(kv: EngineClient) -> None:
+def test_object_idletime_counts_from_the_last_use(kv: EngineClient) -> None:
     kv("SET", "k", "v")
     kv.wait(5000)
     kv("TTL", "k")
@@ -168,7 +168,7 @@ def test_idle_time_counts_from_the_last_use(kv: EngineClient) -> None:
     assert kv("OBJECT", "IDLETIME", "k") == 0
 
 
-def test_frequency_and_idle_time_exclude_each_other(kv: EngineClient) -> None:
+def test_object_freq_and_idletime_each_need_their_eviction_policy(kv: EngineClient) -> None:
     tail = (
         " Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
     )
@@ -185,7 +185,7 @@ def test_frequency_and_idle_time_exclude_each_other(kv: EngineClient) -> None:
     assert kv("OBJECT", "FREQ", "k") == 4
 
 
-def test_wait_waits_for_its_time_and_finds_no_replica(kv: EngineClient) -> None:
+def test_wait_without_replicas_returns_zero_at_its_timeout(kv: EngineClient) -> None:
     assert kv("WAIT", 0, 100) == 0
     assert kv.raw("WAIT", 1, 100) == b""
     kv.wait(99)

@@ -63,9 +63,7 @@ def steps_to_free(kv: EngineClient) -> int:
 
 
 @FILL
-def test_a_large_value_that_was_deleted_goes_part_by_part(
-    kv: EngineClient, fill: Callable[[EngineClient], None]
-) -> None:
+def test_del_frees_a_large_value_in_steps(kv: EngineClient, fill: Callable[[EngineClient], None]) -> None:
     fill(kv)
     assert kv("DEL", "big") == 1
     assert kv("EXISTS", "big") == 0
@@ -77,7 +75,7 @@ def test_a_large_value_that_was_deleted_goes_part_by_part(
 
 
 @FILL
-def test_an_overwritten_value_is_freed_too(kv: EngineClient, fill: Callable[[EngineClient], None]) -> None:
+def test_set_frees_the_overwritten_value_in_steps(kv: EngineClient, fill: Callable[[EngineClient], None]) -> None:
     fill(kv)
     kv("SET", "big", "small")
     assert kv.db.freeing.pending == 1
@@ -129,7 +127,7 @@ def test_every_way_to_replace_or_delete_a_value_leaves_it_to_be_freed_in_steps(
     assert steps_to_free(kv) > 3
 
 
-def test_a_group_of_many_pending_entries_goes_part_by_part(kv: EngineClient) -> None:
+def test_xgroup_destroy_frees_many_pending_entries_in_steps(kv: EngineClient) -> None:
     fill_stream(kv)
     assert kv("XGROUP", "DESTROY", "big", "group") == 1
     assert kv.db.freeing.pending == 1
@@ -140,9 +138,7 @@ def test_a_group_of_many_pending_entries_goes_part_by_part(kv: EngineClient) -> 
 
 
 @FILL
-def test_a_restored_value_leaves_what_was_there_to_be_freed_in_steps(
-    kv: EngineClient, fill: Callable[[EngineClient], None]
-) -> None:
+def test_restore_replace_frees_the_old_value_in_steps(kv: EngineClient, fill: Callable[[EngineClient], None]) -> None:
     kv("SET", "other", "x")
     dumped = kv.raw("DUMP", "other").partition(b"\r\n")[2][:-2]
     fill(kv)
@@ -154,7 +150,7 @@ def test_a_restored_value_leaves_what_was_there_to_be_freed_in_steps(
 @pytest.mark.parametrize(
     "words", [("DEL", "long"), ("SET", "long", "x", "PX", 100_000), ("GETDEL", "long"), ("FLUSHALL",)]
 )
-def test_a_string_of_many_megabytes_goes_piece_by_piece(kv: EngineClient, words: tuple[Word, ...]) -> None:
+def test_a_deleted_string_of_many_megabytes_is_freed_in_steps(kv: EngineClient, words: tuple[Word, ...]) -> None:
     kv("SET", "long", b"x" * (5 * PIECE + 1))
     kv.raw(*words)
     assert kv.db.freeing.pending == 1
@@ -162,7 +158,7 @@ def test_a_string_of_many_megabytes_goes_piece_by_piece(kv: EngineClient, words:
     assert kv.db.freeing.freed == 1
 
 
-def test_a_string_that_is_being_sent_stays_whole(kv: EngineClient) -> None:
+def test_del_leaves_a_string_intact_while_it_is_being_sent(kv: EngineClient) -> None:
     kv("SET", "long", b"x" * (5 * PIECE + 1))
     sent = kv.db.get(b"long")
     kv("DEL", "long")
@@ -170,7 +166,7 @@ def test_a_string_that_is_being_sent_stays_whole(kv: EngineClient) -> None:
     assert sent == b"x" * (5 * PIECE + 1)
 
 
-def test_a_small_value_goes_at_once(kv: EngineClient) -> None:
+def test_del_frees_a_small_value_at_once(kv: EngineClient) -> None:
     kv("SADD", "small", *range(100))
     kv("DEL", "small")
     assert kv.db.freeing.pending == 0
@@ -184,7 +180,7 @@ def test_an_expired_value_is_freed_in_steps(kv: EngineClient) -> None:
     assert kv.db.freeing.pending == 1
 
 
-def test_a_renamed_value_lives_on_and_what_it_replaces_goes(kv: EngineClient) -> None:
+def test_rename_frees_only_the_value_that_it_replaces(kv: EngineClient) -> None:
     fill_set(kv)
     kv("RENAME", "big", "new")
     fill_zset(kv)
@@ -195,7 +191,7 @@ def test_a_renamed_value_lives_on_and_what_it_replaces_goes(kv: EngineClient) ->
     assert kv("SISMEMBER", "big", 7) == 1
 
 
-def test_a_value_stored_over_its_own_source_lives_on(kv: EngineClient) -> None:
+def test_sunionstore_onto_its_own_source_keeps_the_members(kv: EngineClient) -> None:
     fill_set(kv)
     kv("SADD", "few", 1, 2, "x")
     kv("SUNIONSTORE", "big", "big", "few")
@@ -228,7 +224,7 @@ def test_expired_keys_are_propagated_as_unlink_if_configured(kv: EngineClient) -
         assert sent[-1] == [word, b"name"]
 
 
-def test_a_flush_of_few_keys_leaves_nothing_for_later_but_the_large(kv: EngineClient) -> None:
+def test_flushall_of_few_keys_defers_only_the_large_values(kv: EngineClient) -> None:
     kv("SET", "small", "x")
     kv("FLUSHALL")
     assert not kv.db.freeing
@@ -249,7 +245,7 @@ def fill_megabytes(kv: EngineClient, key: str) -> None:
 
 
 @pytest.mark.parametrize("request_", [("DEL", "big"), ("SET", "big", 1), ("FLUSHDB",)])
-def test_a_value_counts_until_it_is_freed(kv: EngineClient, request_: tuple[Word, ...]) -> None:
+def test_used_memory_counts_a_deleted_value_until_it_is_freed(kv: EngineClient, request_: tuple[Word, ...]) -> None:
     empty = used_memory(kv)
     fill_megabytes(kv, "big")
     full = used_memory(kv)
@@ -259,7 +255,7 @@ def test_a_value_counts_until_it_is_freed(kv: EngineClient, request_: tuple[Word
     assert used_memory(kv) == pytest.approx(empty, abs=1000)
 
 
-def test_requests_that_replace_values_faster_than_they_are_freed_free_them_themselves(kv: EngineClient) -> None:
+def test_copy_replace_frees_values_itself_when_freeing_falls_behind(kv: EngineClient) -> None:
     fill_megabytes(kv, "source")
     for _ in range(20):
         kv("COPY", "source", "copy", "REPLACE")
@@ -267,7 +263,7 @@ def test_requests_that_replace_values_faster_than_they_are_freed_free_them_thems
     assert kv.db.freeing.pending + kv.db.freeing.freed == 19
 
 
-def test_deleting_alone_never_has_to_free(kv: EngineClient) -> None:
+def test_del_defers_freeing_however_many_values_are_pending(kv: EngineClient) -> None:
     for number in range(8):
         fill_megabytes(kv, f"big{number}")
     kv("DEL", *(f"big{number}" for number in range(8)))

@@ -26,7 +26,7 @@ def objects(kv: EngineClient) -> int:
     return sum(kv.db.values[slot].objects for slot in kv.db.live)
 
 
-def test_few_small_collections_are_objects_at_a_time(kv: EngineClient) -> None:
+def test_commands_leave_a_bounded_number_of_collections_checked_out(kv: EngineClient) -> None:
     for number in range(120):
         for name, *words in USES[number % len(USES)]:
             kv(name, number, *words)
@@ -36,7 +36,7 @@ def test_few_small_collections_are_objects_at_a_time(kv: EngineClient) -> None:
     assert (objects(kv), digest_all([kv.db])) == (0, digest)
 
 
-def test_a_list_that_has_shrunk_is_embedded_again(kv: EngineClient) -> None:
+def test_lpop_embeds_a_list_again_once_it_has_shrunk(kv: EngineClient) -> None:
     kv("RPUSH", "list", *["x" * 100] * 200)
     kv.db.check_in(CHECKED_OUT_MAX)
     assert objects(kv) == 1
@@ -46,7 +46,7 @@ def test_a_list_that_has_shrunk_is_embedded_again(kv: EngineClient) -> None:
     assert (objects(kv), kv("OBJECT", "ENCODING", "list"), kv("LLEN", "list")) == (0, "listpack", 10)
 
 
-def test_a_key_that_has_changed_its_type_meanwhile_is_left_alone(kv: EngineClient) -> None:
+def test_set_over_a_checked_out_list_survives_the_check_in(kv: EngineClient) -> None:
     kv("RPUSH", "key", "a")
     kv("LINSERT", "key", "AFTER", "a", "b")
     kv("SET", "key", "x" * 2000)
@@ -55,7 +55,7 @@ def test_a_key_that_has_changed_its_type_meanwhile_is_left_alone(kv: EngineClien
 
 
 @pytest.mark.parametrize("kind", ["hash", "set", "zset"])
-def test_options_beyond_what_a_listpack_can_count_are_bounded(kv: EngineClient, kind: str) -> None:
+def test_listpack_limits_are_capped_at_what_a_listpack_can_count(kv: EngineClient, kind: str) -> None:
     kv("CONFIG", "SET", f"{kind}-max-listpack-entries", 10**6, f"{kind}-max-listpack-value", 10**6)
     add = {"hash": ("HSET", "x"), "set": ("SADD",), "zset": ("ZADD", 1)}[kind]
     kv(add[0], "long", *add[1:], "y" * 16_000)
@@ -65,5 +65,5 @@ def test_options_beyond_what_a_listpack_can_count_are_bounded(kv: EngineClient, 
     assert "listpack" not in (kv("OBJECT", "ENCODING", "longer"), kv("OBJECT", "ENCODING", "many"))
 
 
-def test_a_push_of_more_elements_than_a_listpack_can_count(kv: EngineClient) -> None:
+def test_rpush_accepts_more_elements_than_a_listpack_can_count(kv: EngineClient) -> None:
     assert kv("RPUSH", "list", *[""] * 70_000) == kv("LLEN", "list") == 70_000

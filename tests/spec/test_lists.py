@@ -19,26 +19,26 @@ def test_rpush_keeps_the_order(kv: EngineClient) -> None:
     assert kv("LRANGE", "tasks", 0, -1) == ["a", "b"]
 
 
-def test_pushing_only_to_what_exists_makes_no_list(kv: EngineClient) -> None:
+def test_lpushx_and_rpushx_create_no_list(kv: EngineClient) -> None:
     assert kv("LPUSHX", "tasks", "a") == 0
     assert kv("RPUSHX", "tasks", "a") == 0
     assert kv("EXISTS", "tasks") == 0
 
 
-def test_a_list_is_gone_once_its_last_element_is_taken(kv: EngineClient) -> None:
+def test_lpop_of_the_last_element_deletes_the_key(kv: EngineClient) -> None:
     kv("RPUSH", "tasks", "a")
     kv("LPOP", "tasks")
     assert kv("EXISTS", "tasks") == 0
 
 
-def test_a_pop_with_a_count_answers_a_list(kv: EngineClient) -> None:
+def test_lpop_and_rpop_with_a_count_return_an_array(kv: EngineClient) -> None:
     kv("RPUSH", "tasks", "a", "b", "c")
     assert kv("LPOP", "tasks", 2) == ["a", "b"]
     assert kv("RPOP", "tasks", 5) == ["c"]
     assert kv.raw("RPOP", "tasks", 5) == b"*-1\r\n"
 
 
-def test_a_long_list_keeps_its_order_in_the_middle(kv: EngineClient) -> None:
+def test_linsert_and_lrem_keep_the_order_in_the_middle_of_a_long_list(kv: EngineClient) -> None:
     numbers = [str(number) for number in range(5000)]
     for start in range(0, 5000, 500):
         kv("RPUSH", "long", *numbers[start : start + 500])
@@ -83,7 +83,7 @@ def test_lmove_rotates_a_list_onto_itself(kv: EngineClient) -> None:
     assert kv("LRANGE", "ring", 0, -1) == ["b", "c", "a"]
 
 
-def test_a_move_to_a_key_of_another_type_takes_nothing(kv: EngineClient) -> None:
+def test_lmove_to_a_key_of_another_type_pops_nothing(kv: EngineClient) -> None:
     kv("RPUSH", "tasks", "a")
     kv("SET", "name", "ada")
     with refused(WRONG_TYPE):
@@ -96,7 +96,7 @@ def test_lmpop_takes_from_the_first_list_that_exists(kv: EngineClient) -> None:
     assert kv("LMPOP", 2, "first", "second", "RIGHT", "COUNT", 2) == ["second", ["c", "b"]]
 
 
-def test_lists_refuse_a_key_that_holds_a_string(kv: EngineClient) -> None:
+def test_list_commands_refuse_a_key_that_holds_a_string(kv: EngineClient) -> None:
     kv("SET", "name", "ada")
     for words in (("LPUSH", "name", "x"), ("LPOP", "name"), ("LRANGE", "name", 0, 1), ("BLPOP", "name", 0)):
         with refused(WRONG_TYPE):
@@ -106,7 +106,7 @@ def test_lists_refuse_a_key_that_holds_a_string(kv: EngineClient) -> None:
 # ---- waiting
 
 
-def test_a_blocked_pop_takes_what_is_pushed_next(kv: EngineClient, other: EngineClient) -> None:
+def test_blpop_returns_the_next_pushed_element(kv: EngineClient, other: EngineClient) -> None:
     assert kv.raw("BLPOP", "tasks", 0) == b""
     assert other("RPUSH", "tasks", "a", "b") == 2
     assert kv.taken() == b"*2\r\n$5\r\ntasks\r\n$1\r\na\r\n"
@@ -122,7 +122,7 @@ def test_blpop_serves_the_longest_waiting_client_first(kv: EngineClient) -> None
     assert second.taken().endswith(b"$1\r\nb\r\n")
 
 
-def test_a_blocked_pop_tries_its_keys_in_order(kv: EngineClient, other: EngineClient) -> None:
+def test_blpop_tries_its_keys_in_order(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "one", "two", 0)
     other("MULTI")
     other("RPUSH", "two", "b")
@@ -132,7 +132,7 @@ def test_a_blocked_pop_tries_its_keys_in_order(kv: EngineClient, other: EngineCl
     assert other("LLEN", "two") == 1
 
 
-def test_a_wait_ends_when_its_time_is_up(kv: EngineClient) -> None:
+def test_blpop_and_blmove_return_null_at_their_timeout(kv: EngineClient) -> None:
     kv.send("BLPOP", "tasks", 0.5)
     kv.wait(499)
     assert kv.taken() == b""
@@ -143,7 +143,7 @@ def test_a_wait_ends_when_its_time_is_up(kv: EngineClient) -> None:
     assert kv.taken() == b"*-1\r\n"
 
 
-def test_a_wait_may_follow_another_at_once_and_ends_at_the_same_time(kv: EngineClient, other: EngineClient) -> None:
+def test_blpop_times_out_at_the_same_deadline_as_an_earlier_served_blpop(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "tasks", 0.5)
     other("RPUSH", "tasks", "a")
     assert kv.taken().endswith(b"$1\r\na\r\n")
@@ -152,7 +152,7 @@ def test_a_wait_may_follow_another_at_once_and_ends_at_the_same_time(kv: EngineC
     assert kv.taken() == b"*-1\r\n"
 
 
-def test_waits_that_have_ended_before_their_time_are_forgotten(kv: EngineClient, other: EngineClient) -> None:
+def test_a_served_blpop_leaves_no_deadline_behind(kv: EngineClient, other: EngineClient) -> None:
     idle = kv.other()
     idle.send("BLPOP", "nothing", 3600)
     for _ in range(1000):
@@ -163,7 +163,7 @@ def test_waits_that_have_ended_before_their_time_are_forgotten(kv: EngineClient,
     assert kv.engine.observers.waiting.keys == 1
 
 
-def test_a_key_of_another_type_wakes_no_client(kv: EngineClient, other: EngineClient) -> None:
+def test_a_key_of_another_type_does_not_wake_blpop(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "tasks", 0)
     other("SADD", "tasks", "a")
     other("DEL", "tasks")
@@ -172,7 +172,7 @@ def test_a_key_of_another_type_wakes_no_client(kv: EngineClient, other: EngineCl
     assert kv.taken().endswith(b"$1\r\nb\r\n")
 
 
-def test_a_woken_pop_minds_the_types_of_all_its_keys(kv: EngineClient, other: EngineClient) -> None:
+def test_a_woken_blpop_checks_the_types_of_all_its_keys(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "one", "two", 0)
     other("SET", "one", "text")
     other("RPUSH", "two", "b")
@@ -180,14 +180,14 @@ def test_a_woken_pop_minds_the_types_of_all_its_keys(kv: EngineClient, other: En
     assert other("LLEN", "two") == 1
 
 
-def test_nothing_waits_inside_a_transaction(kv: EngineClient) -> None:
+def test_blpop_and_blmove_do_not_block_in_a_transaction(kv: EngineClient) -> None:
     kv("MULTI")
     kv("BLPOP", "tasks", 0)
     kv("BLMOVE", "tasks", "done", "LEFT", "LEFT", 0)
     assert kv.raw("EXEC") == b"*2\r\n*-1\r\n$-1\r\n"
 
 
-def test_a_chain_of_blocked_moves_is_served_at_once(kv: EngineClient) -> None:
+def test_one_push_serves_a_chain_of_blocked_blmoves(kv: EngineClient) -> None:
     mover, taker = kv.other(), kv.other()
     taker.send("BLPOP", "done", 0)
     mover.send("BLMOVE", "tasks", "done", "LEFT", "RIGHT", 0)
@@ -207,7 +207,7 @@ def test_a_chain_of_blocked_moves_is_served_at_once(kv: EngineClient) -> None:
         ("9223372036854775", "ERR timeout is out of range"),
     ],
 )
-def test_a_timeout_is_a_number_of_seconds(kv: EngineClient, word: str, text: str) -> None:
+def test_blpop_refuses_an_invalid_timeout(kv: EngineClient, word: str, text: str) -> None:
     with refused(text):
         kv("BLPOP", "tasks", word)
 
@@ -249,14 +249,14 @@ def test_list_commands_publish_events_and_propagate(
     assert b" ".join(word for words in propagated for word in words).decode() == sent
 
 
-def test_a_pop_that_had_to_wait_propagates_as_a_plain_pop(kv: EngineClient, other: EngineClient) -> None:
+def test_a_blpop_that_has_blocked_is_propagated_as_lpop(kv: EngineClient, other: EngineClient) -> None:
     sent = kv.propagated()
     kv.send("BLPOP", "tasks", 0)
     other("RPUSH", "tasks", "a")
     assert sent == [[b"RPUSH", b"tasks", b"a"], [b"LPOP", b"tasks"]]
 
 
-def test_lrem_refuses_the_number_that_has_no_positive_one(kv: EngineClient) -> None:
+def test_lrem_refuses_the_lowest_64_bit_count(kv: EngineClient) -> None:
     kv("RPUSH", "l", "a", "b", "a")
     with refused(f"ERR value is out of range, value must between {1 - 2**63} and {2**63 - 1}"):
         kv("LREM", "l", -(2**63), "a")

@@ -24,7 +24,7 @@ def land(kv: EngineClient, outcome: Outcome) -> None:
     kv.settle()
 
 
-def test_keys_are_gone_once_they_are_there(kv: EngineClient) -> None:
+def test_migrate_deletes_keys_once_the_target_has_them(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     kv("SET", "b", 2, "PX", 1000)
     assert kv.raw("MIGRATE", *TARGET, "", 3, 500, "REPLACE", "AUTH2", "ada", "pw", "KEYS", "a", "b", "nothing") == b""
@@ -50,7 +50,7 @@ def test_a_script_may_not_write_an_undeclared_key_that_is_being_migrated(kv: Eng
     assert other("EVAL", "return redis.call('INCR', 'a')", 0) == 1
 
 
-def test_with_copy_they_stay(kv: EngineClient) -> None:
+def test_migrate_copy_keeps_the_keys(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500, "COPY") == b""
     land(kv, Outcome(errors=(None,)))
@@ -58,7 +58,7 @@ def test_with_copy_they_stay(kv: EngineClient) -> None:
     assert kv("GET", "a") == "1"
 
 
-def test_no_key_at_all_is_no_error(kv: EngineClient) -> None:
+def test_migrate_of_missing_keys_returns_nokey(kv: EngineClient) -> None:
     assert kv("MIGRATE", *TARGET, "nothing", 0, 500) == "NOKEY"
     assert kv("MIGRATE", *TARGET, "", 0, 500, "KEYS") == "NOKEY"
 
@@ -71,7 +71,7 @@ def test_migrate_keeps_only_the_keys_that_the_target_refuses(kv: EngineClient) -
     assert kv("MGET", "a", "b") == ["1", None]
 
 
-def test_a_target_that_falls_silent_loses_nothing(kv: EngineClient) -> None:
+def test_migrate_keeps_the_keys_if_the_target_stops_answering(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     land(kv, Outcome(fault="reading from target instance"))
@@ -92,7 +92,7 @@ def test_a_write_to_a_migrating_key_waits_and_a_read_does_not(kv: EngineClient, 
     assert other("INCR", "a") == 2
 
 
-def test_a_transaction_that_would_write_to_such_a_key_waits_as_well(kv: EngineClient, other: EngineClient) -> None:
+def test_exec_waits_if_it_would_write_a_migrating_key(kv: EngineClient, other: EngineClient) -> None:
     kv("SET", "a", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     other("MULTI")
@@ -129,7 +129,7 @@ def test_migrate_refuses_invalid_arguments(kv: EngineClient, words: list[str | i
         kv("MIGRATE", *TARGET, *words)
 
 
-def test_a_limited_user_sends_only_keys_that_it_may_reach(kv: EngineClient) -> None:
+def test_migrate_sends_only_keys_that_acl_allows(kv: EngineClient) -> None:
     kv("SET", "a:1", 1)
     kv("SET", "b", 2)
     kv("ACL", "SETUSER", "ada", "on", "nopass", "+@all", "~a:*")
@@ -142,7 +142,7 @@ def test_a_limited_user_sends_only_keys_that_it_may_reach(kv: EngineClient) -> N
     assert len(kv.world.asked) == asked + 1
 
 
-def test_in_a_transaction_the_node_stands_still_meanwhile(kv: EngineClient) -> None:
+def test_migrate_runs_synchronously_in_a_transaction(kv: EngineClient) -> None:
     kv("MSET", "a", 1, "b", 2)
     kv("MULTI")
     kv("INCR", "a")
@@ -155,13 +155,13 @@ def test_in_a_transaction_the_node_stands_still_meanwhile(kv: EngineClient) -> N
     assert sent.keys == (b"a", b"b")
 
 
-def test_in_a_script_as_well(kv: EngineClient) -> None:
+def test_migrate_runs_synchronously_in_a_script(kv: EngineClient) -> None:
     kv("SET", "a", 1)
     script = "return {redis.call('MIGRATE', '127.0.0.1', 7001, KEYS[1], 0, 500), redis.call('EXISTS', KEYS[1])}"
     assert kv("EVAL", script, 1, "a") == ["OK", 0]
 
 
-def test_keys_in_transit_follow_a_swap_of_databases(kv: EngineClient, other: EngineClient) -> None:
+def test_migrate_follows_its_keys_through_swapdb(kv: EngineClient, other: EngineClient) -> None:
     kv("SET", "a", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     other("SWAPDB", 0, 1)
@@ -171,7 +171,7 @@ def test_keys_in_transit_follow_a_swap_of_databases(kv: EngineClient, other: Eng
     assert (kv.taken(), other.taken()) == (b"+OK\r\n", b":1\r\n")
 
 
-def test_the_end_of_a_transfer_does_not_reopen_a_paused_slot(kv: EngineClient, other: EngineClient) -> None:
+def test_the_end_of_migrate_does_not_reopen_a_paused_slot(kv: EngineClient, other: EngineClient) -> None:
     kv("SET", "a", 1)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500, "COPY") == b""
     kv.engine.sharding.migrating_keys.shut([15495])
@@ -181,7 +181,7 @@ def test_the_end_of_a_transfer_does_not_reopen_a_paused_slot(kv: EngineClient, o
 
 
 @pytest.mark.parametrize("size", [0, 63, 64, 255, 256])
-def test_strings_of_any_size_arrive_unchanged(kv: EngineClient, other: EngineClient, size: int) -> None:
+def test_migrate_sends_strings_of_any_size_unchanged(kv: EngineClient, other: EngineClient, size: int) -> None:
     kv("SET", "a", "x" * size)
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""
     other("RESTORE", "b", *batch(kv).requests[0][2:])
@@ -196,7 +196,7 @@ def test_strings_of_any_size_arrive_unchanged(kv: EngineClient, other: EngineCli
         ("EVAL", "return redis.call('TS.ADD', 'source', 11, 1)", 0),
     ],
 )
-def test_writes_that_reach_a_key_through_a_rule_wait_for_it(kv, other, write):
+def test_a_write_waits_if_its_compaction_rule_reaches_a_migrating_key(kv, other, write):
     kv.pipeline(("TS.ADD", "source", 1, 1), ("TS.CREATE", "sums"))
     kv.pipeline(("TS.CREATERULE", "source", "sums", "AGGREGATION", "sum", 10), ("TS.ADD", "source", 2, 1))
     assert kv.raw("MIGRATE", *TARGET, "sums", 0, 500) == b""
@@ -206,7 +206,7 @@ def test_writes_that_reach_a_key_through_a_rule_wait_for_it(kv, other, write):
     assert other.taken() in (b":11\r\n", b"+OK\r\n")
 
 
-def test_a_blocked_move_waits_for_its_destination(kv, other):
+def test_blmove_waits_while_its_destination_is_migrating(kv, other):
     kv("RPUSH", "done", "old")
     assert other.raw("BLMOVE", "todo", "done", "LEFT", "RIGHT", 0) == b""
     assert kv.raw("MIGRATE", *TARGET, "done", 0, 500) == b""
@@ -223,7 +223,7 @@ def test_a_blocked_move_waits_for_its_destination(kv, other):
 @pytest.mark.parametrize(
     "requests", [[("COPY", "b", "a", "DB", 0, "REPLACE")], [("MULTI",), ("SELECT", 0), ("SET", "a", 2), ("EXEC",)]]
 )
-def test_a_write_from_another_database_waits_too(kv, other, requests):
+def test_a_write_from_another_database_waits_for_a_migrating_key(kv, other, requests):
     kv("SET", "a", 1)
     other.pipeline(("SELECT", 1), ("SET", "b", 2))
     assert kv.raw("MIGRATE", *TARGET, "a", 0, 500) == b""

@@ -14,7 +14,7 @@ def test_the_login_for_the_primary_is_hidden_in_the_slow_log(kv: EngineClient, o
     assert kv("SLOWLOG", "GET", 1)[0][3] == ["CONFIG", "SET", option, "(redacted)"]
 
 
-def test_a_move_between_lists_is_one_change(kv: EngineClient) -> None:
+def test_lmove_counts_as_one_change(kv: EngineClient) -> None:
     kv.pipeline(["RPUSH", "from", "a", "b"], ["RPUSH", "to", "c"])
     before = kv.db.dirty
     kv("LMOVE", "from", "to", "LEFT", "LEFT")

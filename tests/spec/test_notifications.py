@@ -36,7 +36,7 @@ def test_keyspace_events_are_off_by_default(kv: EngineClient, ear: EngineClient)
     assert heard(ear) == []
 
 
-def test_an_event_is_reported_by_key_and_by_event(kv: EngineClient, ear: EngineClient) -> None:
+def test_an_event_is_published_on_its_keyspace_and_keyevent_channels(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "KEA")
     kv("SET", "name", "ada")
     assert heard(ear) == [("__keyspace@0__:name", "set"), ("__keyevent@0__:set", "name")]
@@ -49,7 +49,7 @@ def test_an_event_is_reported_by_key_and_by_event(kv: EngineClient, ear: EngineC
 
 
 @pytest.mark.parametrize("classes", ["K", "E", "A", "g$", "KE"])
-def test_classes_without_a_channel_or_a_channel_without_classes_report_nothing(
+def test_notify_keyspace_events_needs_both_a_class_and_a_channel(
     kv: EngineClient, ear: EngineClient, classes: str
 ) -> None:
     ask_for(kv, classes)
@@ -57,14 +57,14 @@ def test_classes_without_a_channel_or_a_channel_without_classes_report_nothing(
     assert heard(ear) == []
 
 
-def test_the_channel_names_the_database(kv: EngineClient, ear: EngineClient) -> None:
+def test_the_channel_of_an_event_names_the_database(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "EA")
     kv("SELECT", 3)
     kv("SET", "name", "ada")
     assert heard(ear) == [("__keyevent@3__:set", "name")]
 
 
-def test_only_the_classes_asked_for_are_reported(kv: EngineClient, ear: EngineClient) -> None:
+def test_notify_keyspace_events_publishes_only_the_chosen_classes(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "E$")
     kv("SET", "name", "ada", "EX", 100)
     kv("DEL", "name")
@@ -75,7 +75,7 @@ def test_only_the_classes_asked_for_are_reported(kv: EngineClient, ear: EngineCl
     assert events(ear) == [("expire", "name"), ("del", "name")]
 
 
-def test_misses_and_new_keys_must_be_asked_for_by_themselves(kv: EngineClient, ear: EngineClient) -> None:
+def test_keymiss_and_new_events_need_their_own_classes(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "EA")
     kv("GET", "name")
     kv("SET", "name", "ada")
@@ -87,7 +87,7 @@ def test_misses_and_new_keys_must_be_asked_for_by_themselves(kv: EngineClient, e
     assert events(ear) == [("keymiss", "other"), ("new", "other")]
 
 
-def test_an_expired_key_is_reported_when_it_is_deleted(kv: EngineClient, ear: EngineClient) -> None:
+def test_the_expired_event_is_published_when_the_key_is_deleted(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "Exm")
     kv("SET", "name", "ada", "PX", 10)
     kv.wait(11)
@@ -106,14 +106,14 @@ def test_events_of_a_transaction_are_reported_command_by_command(kv: EngineClien
     assert events(ear) == [("set", "name"), ("del", "name")]
 
 
-def test_a_listener_hears_of_its_own_changes_after_the_reply(kv: EngineClient, ear: EngineClient) -> None:
+def test_a_subscriber_gets_the_events_of_its_own_writes_after_the_reply(kv: EngineClient, ear: EngineClient) -> None:
     ask_for(kv, "EA")
     ear.send("SET", "name", "ada")
     reply, push = decode_all(ear.taken())
     assert (reply, push[3]) == ("OK", b"name")
 
 
-def test_classes_from_the_configuration_count_from_the_start() -> None:
+def test_notify_keyspace_events_in_the_configuration_applies_from_the_start() -> None:
     config = Config()
     config.notify_keyspace_events = "AE"
     kv = EngineClient(config=config)

@@ -46,7 +46,7 @@ def test_the_slow_log_has_every_command_if_the_threshold_is_0(kv: EngineClient, 
 
 
 @TIMED_SINGLY
-def test_the_slow_log_has_what_took_long_and_nothing_else(kv: EngineClient, clock: SlowClock) -> None:
+def test_the_slow_log_has_only_commands_above_the_threshold(kv: EngineClient, clock: SlowClock) -> None:
     kv("SET", "a", "1")
     clock.each = 0.02
     kv("GET", "a")
@@ -60,7 +60,7 @@ def test_the_slow_log_has_what_took_long_and_nothing_else(kv: EngineClient, cloc
     assert kv("SLOWLOG", "LEN") == 2
 
 
-def test_a_command_that_waits_is_in_the_slow_log_when_it_has_ended(kv: EngineClient, clock: SlowClock) -> None:
+def test_blpop_enters_the_slow_log_when_it_is_served(kv: EngineClient, clock: SlowClock) -> None:
     clock.each = 0.0001
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     other = kv.other()
@@ -79,14 +79,14 @@ def test_a_negative_threshold_turns_the_slow_log_off(kv: EngineClient, clock: Sl
     assert kv("SLOWLOG", "LEN") == 0
 
 
-def test_the_slow_log_forgets_the_oldest(kv: EngineClient) -> None:
+def test_the_slow_log_drops_its_oldest_entries(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0, "slowlog-max-len", 3)
     for number in range(5):
         kv("GET", number)
     assert [entry[3] for entry in kv("SLOWLOG", "GET")] == [["GET", "4"], ["GET", "3"], ["GET", "2"]]
 
 
-def test_long_requests_are_remembered_shortened(kv: EngineClient) -> None:
+def test_the_slow_log_shortens_long_requests(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     kv("DEL", *range(40))
     kv("SET", "a", "x" * 300)
@@ -95,7 +95,7 @@ def test_long_requests_are_remembered_shortened(kv: EngineClient) -> None:
     assert entries[1][3] == ["DEL", *map(str, range(30)), "... (10 more arguments)"]
 
 
-def test_secrets_are_not_remembered(kv: EngineClient) -> None:
+def test_the_slow_log_redacts_passwords(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     with refused(
         "ERR AUTH <password> called without any password configured for the default user. "
@@ -111,7 +111,7 @@ def test_secrets_are_not_remembered(kv: EngineClient) -> None:
     assert ["AUTH", "(redacted)"] in seen
 
 
-def test_a_transaction_is_remembered_command_by_command(kv: EngineClient) -> None:
+def test_the_slow_log_has_each_command_of_a_transaction(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     kv("MULTI")
     kv("SET", "a", "1")
@@ -123,7 +123,7 @@ def test_a_transaction_is_remembered_command_by_command(kv: EngineClient) -> Non
 
 
 @TIMED_SINGLY
-def test_slow_moments_are_reported_by_event(kv: EngineClient, clock: SlowClock) -> None:
+def test_latency_latest_and_history_report_spikes_by_event(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "SET", "latency-monitor-threshold", 100)
     clock.each = 0.15
     kv("GET", "a")
@@ -151,7 +151,7 @@ def test_latency_reset_forgets_events_and_counts_them(kv: EngineClient) -> None:
     assert kv("LATENCY", "HISTORY", "fork") == []
 
 
-def test_a_graph_has_a_column_for_each_moment(kv: EngineClient) -> None:
+def test_latency_graph_has_a_column_for_each_sample(kv: EngineClient) -> None:
     now = BEGIN // 1000
     for before, duration in ((7200, 100), (300, 300), (15, 200), (1, 500)):
         kv.engine.statistics.instruments.latency.add("command", now - before, duration)
@@ -172,7 +172,7 @@ def test_a_graph_has_a_column_for_each_moment(kv: EngineClient) -> None:
         kv("LATENCY", "GRAPH", "fork")
 
 
-def test_the_doctor_reports_what_was_slow(kv: EngineClient) -> None:
+def test_latency_doctor_reports_the_slow_events(kv: EngineClient) -> None:
     assert "off" in kv("LATENCY", "DOCTOR")
     kv("CONFIG", "SET", "latency-monitor-threshold", 100)
     assert "No event" in kv("LATENCY", "DOCTOR")
@@ -184,7 +184,7 @@ def test_the_doctor_reports_what_was_slow(kv: EngineClient) -> None:
 
 
 @TIMED_SINGLY
-def test_a_histogram_counts_calls_up_to_each_duration(kv: EngineClient, clock: SlowClock) -> None:
+def test_latency_histogram_counts_calls_cumulatively(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "RESETSTAT")
     for each, calls in ((3e-6, 3), (30e-6, 2), (5e-3, 1)):
         clock.each = each
@@ -199,7 +199,7 @@ def test_a_histogram_counts_calls_up_to_each_duration(kv: EngineClient, clock: S
 
 
 @TIMED_SINGLY
-def test_percentiles_stand_in_info(kv: EngineClient, clock: SlowClock) -> None:
+def test_info_reports_latency_percentiles(kv: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "RESETSTAT")
     clock.each = 10e-6
     for _ in range(99):
@@ -280,7 +280,7 @@ def test_a_monitor_client_cannot_use_keys_until_reset(kv: EngineClient) -> None:
     assert not kv.engine.observers.monitors.sessions
 
 
-def test_a_wait_that_takes_long_to_end_is_an_event(kv: EngineClient, other: EngineClient, clock: SlowClock) -> None:
+def test_latency_latest_reports_slow_unblocking(kv: EngineClient, other: EngineClient, clock: SlowClock) -> None:
     kv("CONFIG", "SET", "latency-monitor-threshold", 10)
     other.send("BLPOP", "list", 0)
     clock.each = 0.02
@@ -289,7 +289,7 @@ def test_a_wait_that_takes_long_to_end_is_an_event(kv: EngineClient, other: Engi
     assert {event[0]: event[2] for event in kv("LATENCY", "LATEST")}["command-unblocking"] >= 20
 
 
-def test_a_wait_counts_when_it_is_over_be_it_in_vain(kv: EngineClient) -> None:
+def test_blpop_is_counted_and_logged_when_it_times_out(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "slowlog-log-slower-than", 0)
     kv("CONFIG", "RESETSTAT")
     kv("SLOWLOG", "RESET")

@@ -20,7 +20,7 @@ def info(kv: EngineClient) -> dict[str, str]:
     return dict(line.split(":", 1) for line in kv("INFO", "persistence").split("\r\n")[1:] if line)
 
 
-def test_save_and_bgsave_ask_the_world(kv: EngineClient) -> None:
+def test_save_and_bgsave_start_a_snapshot(kv: EngineClient) -> None:
     assert kv("SAVE") == "OK"
     assert kv("BGSAVE") == "Background saving started"
     assert kv("BGSAVE", "schedule") == "Background saving started"
@@ -37,7 +37,7 @@ def test_a_failed_save_replies_with_a_bare_error(kv: EngineClient) -> None:
     assert kv.raw("BGSAVE") == b"-ERR\r\n"
 
 
-def test_one_snapshot_at_a_time(kv: EngineClient) -> None:
+def test_save_and_bgsave_are_refused_during_a_snapshot(kv: EngineClient) -> None:
     for kind in ("rdb", "replication"):
         kv.world.saving_child = kind
         for words in (("SAVE",), ("BGSAVE",), ("BGSAVE", "SCHEDULE")):
@@ -46,7 +46,7 @@ def test_one_snapshot_at_a_time(kv: EngineClient) -> None:
     assert not kv.engine.readiness.snapshots.scheduled
 
 
-def test_a_snapshot_waits_for_another_child_only_on_request(kv: EngineClient) -> None:
+def test_bgsave_waits_for_another_child_only_with_schedule(kv: EngineClient) -> None:
     kv.world.saving_child = "aof"
     with refused(
         "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule "
@@ -58,7 +58,7 @@ def test_a_snapshot_waits_for_another_child_only_on_request(kv: EngineClient) ->
     assert kv("SAVE") == "OK"
 
 
-def test_a_snapshot_in_the_background_can_be_cancelled(kv: EngineClient) -> None:
+def test_bgsave_cancel_stops_a_snapshot(kv: EngineClient) -> None:
     nothing = "ERR Background saving is currently not in progress or scheduled"
     with refused(nothing):
         kv("BGSAVE", "CANCEL")
@@ -72,7 +72,7 @@ def test_a_snapshot_in_the_background_can_be_cancelled(kv: EngineClient) -> None
     assert kv.world.saving_child is None
 
 
-def test_a_snapshot_inside_a_transaction_waits_for_its_end(kv: EngineClient) -> None:
+def test_bgsave_in_a_transaction_waits_for_its_end(kv: EngineClient) -> None:
     kv("MULTI")
     with refused("ERR Command not allowed inside a transaction"):
         kv("SAVE")
@@ -83,7 +83,7 @@ def test_a_snapshot_inside_a_transaction_waits_for_its_end(kv: EngineClient) -> 
     assert kv.engine.readiness.snapshots.scheduled
 
 
-def test_lastsave_is_the_time_of_the_last_one(kv: EngineClient) -> None:
+def test_lastsave_returns_the_time_of_the_last_snapshot(kv: EngineClient) -> None:
     kv.engine.readiness.snapshots.last_save = 1_700_000_123
     assert kv("LASTSAVE") == 1_700_000_123
 
@@ -108,7 +108,7 @@ def test_writes_and_ping_are_refused_while_snapshots_fail(kv: EngineClient) -> N
     assert kv("SET", "a", "b") == "OK"
 
 
-def test_a_transaction_that_was_queued_before_is_refused_as_a_whole(kv: EngineClient) -> None:
+def test_exec_of_queued_writes_is_aborted_while_snapshots_fail(kv: EngineClient) -> None:
     kv("MULTI")
     kv("SET", "a", "b")
     kv.engine.readiness.snapshots.ok = False
@@ -118,7 +118,7 @@ def test_a_transaction_that_was_queued_before_is_refused_as_a_whole(kv: EngineCl
     assert kv("EXISTS", "a") == 0
 
 
-def test_loading_is_reported_with_its_progress(kv: EngineClient) -> None:
+def test_info_reports_the_progress_of_loading(kv: EngineClient) -> None:
     now = kv.now // 1000
     kv.engine.begin_loading(LoadProgress(now - 10, 999, used_memory=5, loaded=249))
     with refused("LOADING Redis is loading the dataset in memory"):
@@ -167,7 +167,7 @@ def test_debug_reload_saves_and_loads(kv: EngineClient) -> None:
     assert kv.raw("DEBUG", "RELOAD") == b"-ERR\r\n"
 
 
-def test_flushall_lets_the_world_know(kv: EngineClient) -> None:
+def test_flushall_tells_the_process_that_all_data_are_gone_but_flushdb_does_not(kv: EngineClient) -> None:
     kv("FLUSHALL")
     assert ("emptied", None) in kv.world.asked
     kv.world.asked.clear()

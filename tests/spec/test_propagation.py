@@ -17,7 +17,7 @@ def _stream(kv: EngineClient) -> list[str]:
     return told
 
 
-def test_a_key_found_expired_goes_out_with_what_found_it(kv: EngineClient) -> None:
+def test_the_deletion_of_an_expired_key_is_propagated_with_the_write_that_found_it(kv: EngineClient) -> None:
     told = _stream(kv)
     kv("SET", "k", "v", "PX", 5)
     del told[:]
@@ -26,7 +26,7 @@ def test_a_key_found_expired_goes_out_with_what_found_it(kv: EngineClient) -> No
     assert told == ["- MULTI", "0 DEL k", "0 SET k new", "- EXEC"]
 
 
-def test_a_key_found_expired_inside_a_transaction_goes_out_in_its_place(kv: EngineClient) -> None:
+def test_exec_propagates_the_deletion_of_an_expired_key_in_order(kv: EngineClient) -> None:
     told = _stream(kv)
     kv("SET", "k", "v", "PX", 5)
     del told[:]
@@ -38,7 +38,7 @@ def test_a_key_found_expired_inside_a_transaction_goes_out_in_its_place(kv: Engi
     assert told == ["- MULTI", "0 SET a 1", "0 DEL k", "- EXEC"]
 
 
-def test_a_read_that_finds_expired_keys_propagates_their_end(kv: EngineClient) -> None:
+def test_mget_propagates_the_deletion_of_expired_keys(kv: EngineClient) -> None:
     told = _stream(kv)
     kv("MSET", "a", 1, "b", 2)
     kv("PEXPIRE", "a", 5)
@@ -49,7 +49,7 @@ def test_a_read_that_finds_expired_keys_propagates_their_end(kv: EngineClient) -
     assert told == ["- MULTI", "0 DEL a", "0 DEL b", "- EXEC"]
 
 
-def test_a_walk_that_comes_to_expired_keys_propagates_each_by_itself(kv: EngineClient) -> None:
+def test_scan_and_randomkey_propagate_each_expired_key_separately(kv: EngineClient) -> None:
     told = _stream(kv)
     for walk in (["SCAN", 0], ["RANDOMKEY"]):
         kv("MSET", "a", 1, "b", 2)
@@ -61,7 +61,7 @@ def test_a_walk_that_comes_to_expired_keys_propagates_each_by_itself(kv: EngineC
         assert sorted(told) == ["0 DEL a", "0 DEL b"]
 
 
-def test_the_active_cycle_propagates_each_key_by_itself(kv: EngineClient) -> None:
+def test_active_expiry_propagates_each_key_separately(kv: EngineClient) -> None:
     told = _stream(kv)
     kv("MSET", "a", 1, "b", 2)
     kv("PEXPIRE", "a", 5)
@@ -71,7 +71,7 @@ def test_the_active_cycle_propagates_each_key_by_itself(kv: EngineClient) -> Non
     assert sorted(told) == ["0 DEL a", "0 DEL b"]
 
 
-def test_databases_that_change_places_inside_a_transaction_keep_their_words_apart(kv: EngineClient) -> None:
+def test_exec_with_select_and_swapdb_propagates_each_write_in_its_database(kv: EngineClient) -> None:
     told = _stream(kv)
     kv("SELECT", 3)
     for request in (["MULTI"], ["SET", "m", 1], ["SELECT", 5], ["SET", "m", 2], ["SWAPDB", 3, 5], ["SET", "m", 3]):
@@ -88,7 +88,7 @@ def test_pops_of_blocked_clients_are_propagated_after_the_push(kv: EngineClient)
     assert told == ["0 RPUSH l a b", "0 LPOP l", "0 LMOVE l m LEFT RIGHT"]
 
 
-def test_a_message_goes_to_replicas_only_and_in_its_place(kv: EngineClient) -> None:
+def test_publish_is_propagated_in_order_and_only_to_replicas(kv: EngineClient) -> None:
     told = _stream(kv)
     heard: list[bytes] = []
     kv("PUBLISH", "ch", "nobody follows")

@@ -26,7 +26,7 @@ def listen(client: EngineClient, *words: str) -> EngineClient:
     return client
 
 
-def test_a_message_reaches_all_subscribers_of_its_channel(kv: EngineClient, other: EngineClient) -> None:
+def test_publish_reaches_all_subscribers_of_the_channel(kv: EngineClient, other: EngineClient) -> None:
     third = listen(kv.other(), "SUBSCRIBE", "news")
     listen(other, "SUBSCRIBE", "news", "sport")
     assert kv("PUBLISH", "news", "rain") == 2
@@ -34,13 +34,13 @@ def test_a_message_reaches_all_subscribers_of_its_channel(kv: EngineClient, othe
     assert heard(third) == [["message", "news", "rain"]]
 
 
-def test_a_message_without_subscribers_is_lost(kv: EngineClient, other: EngineClient) -> None:
+def test_publish_without_subscribers_drops_the_message(kv: EngineClient, other: EngineClient) -> None:
     assert kv("PUBLISH", "news", "rain") == 0
     listen(other, "SUBSCRIBE", "news")
     assert heard(other) == []
 
 
-def test_a_pattern_listens_to_all_channels_that_it_matches(kv: EngineClient, other: EngineClient) -> None:
+def test_psubscribe_receives_from_all_matching_channels(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "PSUBSCRIBE", "n?ws", "*.de")
     kv("PUBLISH", "news", "rain")
     kv("PUBLISH", "sport.de", "goal")
@@ -55,7 +55,7 @@ def test_a_subscriber_by_channel_and_pattern_gets_a_message_twice(kv: EngineClie
     assert heard(other) == [["message", "news", "rain"], ["pmessage", "n*", "news", "rain"]]
 
 
-def test_each_subscription_is_confirmed_with_their_number(kv: EngineClient) -> None:
+def test_subscribe_confirms_each_channel_with_the_number_of_subscriptions(kv: EngineClient) -> None:
     kv.send("SUBSCRIBE", "a", "b", "a")
     kv.send("PSUBSCRIBE", "c*")
     kv.send("UNSUBSCRIBE", "a", "never")
@@ -69,7 +69,7 @@ def test_each_subscription_is_confirmed_with_their_number(kv: EngineClient) -> N
     ]
 
 
-def test_unsubscribing_from_nothing_in_particular_ends_all_of_a_kind(kv: EngineClient) -> None:
+def test_unsubscribe_without_arguments_leaves_all_channels_but_no_pattern(kv: EngineClient) -> None:
     listen(kv, "SUBSCRIBE", "a", "b")
     listen(kv, "PSUBSCRIBE", "c*")
     kv.send("UNSUBSCRIBE")
@@ -77,7 +77,7 @@ def test_unsubscribing_from_nothing_in_particular_ends_all_of_a_kind(kv: EngineC
     assert heard(kv) == [["unsubscribe", "a", 2], ["unsubscribe", "b", 1], ["unsubscribe", None, 1]]
 
 
-def test_shard_channels_are_a_world_of_their_own(kv: EngineClient, other: EngineClient) -> None:
+def test_spublish_and_publish_use_separate_channels(kv: EngineClient, other: EngineClient) -> None:
     other.send("SUBSCRIBE", "news")
     other.send("SSUBSCRIBE", "news")
     assert heard(other) == [["subscribe", "news", 1], ["ssubscribe", "news", 1]]
@@ -86,7 +86,7 @@ def test_shard_channels_are_a_world_of_their_own(kv: EngineClient, other: Engine
     assert heard(other) == [["smessage", "news", "rain"], ["message", "news", "sun"]]
 
 
-def test_a_resp2_client_that_listens_can_do_little_else(kv: EngineClient) -> None:
+def test_subscribe_restricts_the_commands_of_a_resp2_client(kv: EngineClient) -> None:
     listen(kv, "SUBSCRIBE", "news")
     with pytest.raises(ReplyError, match="Can't execute 'get': only"):
         kv("GET", "name")
@@ -95,14 +95,14 @@ def test_a_resp2_client_that_listens_can_do_little_else(kv: EngineClient) -> Non
     assert kv("GET", "name") is None
 
 
-def test_a_resp3_client_that_listens_can_do_all_it_could(kv: EngineClient) -> None:
+def test_subscribe_does_not_restrict_a_resp3_client(kv: EngineClient) -> None:
     modern = listen(kv.other(resp3=True), "SUBSCRIBE", "news")
     assert modern("SET", "name", "ada") == "OK"
     kv("PUBLISH", "news", "rain")
     assert modern.taken() == b">3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$4\r\nrain\r\n"
 
 
-def test_a_message_to_oneself_comes_behind_the_reply(kv: EngineClient) -> None:
+def test_publish_replies_before_the_publisher_gets_its_own_message(kv: EngineClient) -> None:
     modern = listen(kv.other(resp3=True), "SUBSCRIBE", "news")
     modern.send("PUBLISH", "news", "rain")
     assert heard(modern) == [1, ["message", "news", "rain"]]
@@ -114,7 +114,7 @@ def test_a_message_to_oneself_comes_behind_the_reply(kv: EngineClient) -> None:
     assert heard(modern) == [[1, 1], ["message", "news", "snow"], ["message", "news", "sun"]]
 
 
-def test_messages_of_a_transaction_go_out_when_it_runs(kv: EngineClient, other: EngineClient) -> None:
+def test_publish_in_a_transaction_delivers_at_exec(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "SUBSCRIBE", "news")
     kv("MULTI")
     kv("PUBLISH", "news", "rain")
@@ -123,21 +123,21 @@ def test_messages_of_a_transaction_go_out_when_it_runs(kv: EngineClient, other: 
     assert heard(other) == [["message", "news", "rain"]]
 
 
-def test_confirmations_stand_in_their_place_in_a_transaction(kv: EngineClient) -> None:
+def test_subscribe_in_a_transaction_confirms_within_the_reply_of_exec(kv: EngineClient) -> None:
     kv("MULTI")
     kv("SET", "name", "ada")
     kv("SUBSCRIBE", "news")
     assert kv("EXEC") == ["OK", ["subscribe", "news", 1]]
 
 
-def test_shard_channels_cannot_be_subscribed_to_in_a_transaction(kv: EngineClient) -> None:
+def test_ssubscribe_is_refused_in_a_transaction(kv: EngineClient) -> None:
     kv("MULTI")
     kv("SSUBSCRIBE", "news")
     [refusal] = kv("EXEC")
     assert refusal.text == "ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"
 
 
-def test_messages_and_confirmations_come_though_replies_are_off(kv: EngineClient, other: EngineClient) -> None:
+def test_client_reply_off_does_not_suppress_messages_and_confirmations(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "CLIENT", "REPLY", "OFF")
     other.send("SUBSCRIBE", "news")
     other.send("PING")
@@ -145,7 +145,7 @@ def test_messages_and_confirmations_come_though_replies_are_off(kv: EngineClient
     assert heard(other) == [["subscribe", "news", 1], ["message", "news", "rain"]]
 
 
-def test_the_channels_and_their_subscribers_can_be_asked_for(kv: EngineClient, other: EngineClient) -> None:
+def test_pubsub_reports_channels_and_their_subscribers(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "SUBSCRIBE", "news", "sport")
     listen(other, "SSUBSCRIBE", "shard")
     listen(kv.other(), "SUBSCRIBE", "news")
@@ -159,12 +159,12 @@ def test_the_channels_and_their_subscribers_can_be_asked_for(kv: EngineClient, o
     assert kv("PUBSUB", "SHARDNUMSUB", "shard", "news") == ["shard", 1, "news", 0]
 
 
-def test_one_pattern_at_most_is_taken(kv: EngineClient) -> None:
+def test_pubsub_channels_takes_at_most_one_pattern(kv: EngineClient) -> None:
     with refused("ERR unknown subcommand or wrong number of arguments for 'Channels'. Try PUBSUB HELP."):
         kv("PUBSUB", "Channels", "a", "b")
 
 
-def test_a_client_that_goes_leaves_no_subscription_behind(kv: EngineClient, other: EngineClient) -> None:
+def test_disconnecting_ends_all_subscriptions(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "SUBSCRIBE", "news")
     listen(other, "PSUBSCRIBE", "n*")
     kv.engine.clients.disconnect(other.session)
@@ -210,7 +210,7 @@ class FakeCluster:
         return 0
 
 
-def test_in_a_cluster_a_message_goes_to_the_other_nodes_too(kv: EngineClient, other: EngineClient) -> None:
+def test_publish_in_a_cluster_reaches_the_other_nodes(kv: EngineClient, other: EngineClient) -> None:
     cluster = kv.engine.sharding.cluster = FakeCluster()
     kv.engine.readiness.update_fast_path()
     listen(other, "SUBSCRIBE", "news")
@@ -222,7 +222,7 @@ def test_in_a_cluster_a_message_goes_to_the_other_nodes_too(kv: EngineClient, ot
     ]
 
 
-def test_a_message_from_another_node_goes_no_further(kv: EngineClient, other: EngineClient) -> None:
+def test_a_message_from_another_node_is_not_forwarded_again(kv: EngineClient, other: EngineClient) -> None:
     cluster = kv.engine.sharding.cluster = FakeCluster()  # type: ignore[assignment]  # as above
     listen(other, "SUBSCRIBE", "news")
     listen(other, "SSUBSCRIBE", "news")
@@ -232,7 +232,7 @@ def test_a_message_from_another_node_goes_no_further(kv: EngineClient, other: En
     assert cluster.orders == []
 
 
-def test_a_slot_that_moves_away_takes_its_shard_channels_along(kv: EngineClient, other: EngineClient) -> None:
+def test_ssubscribe_ends_when_its_slot_moves_away(kv: EngineClient, other: EngineClient) -> None:
     listen(other, "SSUBSCRIBE", "{a}1", "{a}2", "{b}1")
     slot_of_b = key_slot(b"b")
     kv.engine.end_shard_channels(lambda slot: slot == slot_of_b)

@@ -20,13 +20,13 @@ def whole_scan(kv: EngineClient, *options: str | int) -> list[str]:
             return met
 
 
-def test_keys_finds_what_matches(kv: EngineClient) -> None:
+def test_keys_returns_the_keys_that_match_a_pattern(kv: EngineClient) -> None:
     kv("MSET", "one", 1, "two", 2, "three", 3)
     assert sorted(kv("KEYS", "t*")) == ["three", "two"]
     assert sorted(kv("KEYS", "*")) == ["one", "three", "two"]
 
 
-def test_a_whole_scan_meets_every_key_once(kv: EngineClient) -> None:
+def test_a_full_scan_returns_every_key_once(kv: EngineClient) -> None:
     names = {f"key:{number}" for number in range(500)}
     for name in names:
         kv("SET", name, "v")
@@ -35,14 +35,14 @@ def test_a_whole_scan_meets_every_key_once(kv: EngineClient) -> None:
     assert set(met) == names
 
 
-def test_a_page_is_about_as_long_as_wanted(kv: EngineClient) -> None:
+def test_scan_returns_about_count_keys(kv: EngineClient) -> None:
     for number in range(500):
         kv("SET", number, "v")
     _, page = kv("SCAN", 0, "COUNT", 50)
     assert 50 <= len(page) < 60
 
 
-def test_a_scan_filters_after_it_has_picked(kv: EngineClient) -> None:
+def test_scan_filters_by_match_and_type(kv: EngineClient) -> None:
     for number in range(300):
         kv("SET", number, "v")
     assert set(whole_scan(kv, "MATCH", "1?")) == {str(number) for number in range(10, 20)}
@@ -50,7 +50,7 @@ def test_a_scan_filters_after_it_has_picked(kv: EngineClient) -> None:
     assert len(whole_scan(kv, "TYPE", "STRING")) == 300
 
 
-def test_expired_keys_are_not_met_and_go_on_the_way(kv: EngineClient) -> None:
+def test_scan_and_keys_skip_expired_keys(kv: EngineClient) -> None:
     kv("SET", "gone", "v", "PX", 10)
     kv("SET", "here", "v")
     kv.wait(11)
@@ -82,7 +82,7 @@ def test_scan_returns_every_key_that_exists_throughout(kv: EngineClient, count: 
 
 
 @pytest.mark.parametrize("count", [3, 3000])
-def test_a_pattern_with_a_hash_tag_walks_one_slot_only(kv: EngineClient, count: int) -> None:
+def test_scan_match_with_a_hash_tag_visits_one_slot(kv: EngineClient, count: int) -> None:
     for number in range(300):
         kv("SET", number, "v")
     for number in range(count):
@@ -115,17 +115,17 @@ def test_a_pattern_with_a_hash_tag_walks_one_slot_only(kv: EngineClient, count: 
         (b"plain", None),
     ],
 )
-def test_a_pattern_knows_its_slot_only_by_a_tag_before_any_wildcard(pattern: bytes, tag: bytes | None) -> None:
+def test_a_pattern_has_a_slot_only_if_its_hash_tag_precedes_all_wildcards(pattern: bytes, tag: bytes | None) -> None:
     assert pattern_slot(pattern) == (None if tag is None else key_slot(tag))
 
 
 @pytest.mark.parametrize("cursor", ["", "abc", "1x", "0 ", "-1", "18446744073709551616", "1" * 10_000])
-def test_a_cursor_is_a_number_of_64_bits(kv: EngineClient, cursor: str) -> None:
+def test_scan_refuses_a_cursor_that_is_no_64_bit_number(kv: EngineClient, cursor: str) -> None:
     with refused("ERR invalid cursor"):
         kv("SCAN", cursor)
 
 
-def test_any_number_is_taken_as_a_cursor(kv: EngineClient) -> None:
+def test_scan_accepts_any_number_as_a_cursor(kv: EngineClient) -> None:
     for number in range(100):
         kv("SET", number, "v")
     for cursor in (2**64 - 1, 2**63, 16383, 16384, 123456789, " 0", "-0", " +7"):
@@ -135,7 +135,7 @@ def test_any_number_is_taken_as_a_cursor(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("option", [("TYPE", "list"), ("MATCH", "x")])
-def test_a_scan_ends_what_has_expired_whatever_it_looks_for(kv: EngineClient, option: tuple[str, str]) -> None:
+def test_scan_deletes_expired_keys_that_its_filters_exclude(kv: EngineClient, option: tuple[str, str]) -> None:
     kv("SET", "gone", "v", "PX", 1)
     kv.wait(2)
     assert kv("SCAN", 0, *option) == ["0", []]
@@ -146,7 +146,7 @@ ADDING = {"SSCAN": "SADD", "HSCAN": "HSET", "ZSCAN": "ZADD"}
 
 
 @pytest.mark.parametrize("name", ADDING)
-def test_a_collection_of_hundreds_is_walked_in_pages_and_a_small_one_comes_whole(kv: EngineClient, name: str) -> None:
+def test_sscan_hscan_and_zscan_page_only_large_collections(kv: EngineClient, name: str) -> None:
     members = [f"m{number:03}" for number in range(600)]
     for size in (128, 600):
         for at, member in enumerate(members[:size]):
@@ -165,7 +165,7 @@ def test_a_collection_of_hundreds_is_walked_in_pages_and_a_small_one_comes_whole
 
 
 @pytest.mark.parametrize("name", ["SSCAN", "HSCAN", "ZSCAN"])
-def test_a_count_of_all_finds_all_at_once(kv: EngineClient, name: str) -> None:
+def test_sscan_hscan_and_zscan_return_everything_if_count_allows(kv: EngineClient, name: str) -> None:
     for member in range(1000):
         kv(ADDING[name], "k", member, *(() if name == "SSCAN" else (member,)))
     cursor, page = kv(name, "k", 0, "COUNT", 1000)

@@ -37,7 +37,7 @@ def debug(kv: EngineClient, script: str, *pieces: bytes) -> tuple[list[bytes], b
     return talk.heard.split(b"\r\n"), reply
 
 
-def test_commands_may_come_in_pieces_and_together(kv: EngineClient) -> None:
+def test_the_debugger_accepts_split_and_pipelined_commands(kv: EngineClient) -> None:
     words = b"".join(request(*line) for line in (["p"], ["n"], ["c"]))
     lines, reply = debug(
         kv, "local x = 'a'\nlocal y = x\nreturn y", *(words[at : at + 3] for at in range(0, len(words), 3))
@@ -48,7 +48,7 @@ def test_commands_may_come_in_pieces_and_together(kv: EngineClient) -> None:
     assert reply == b"$1\r\na\r\n"
 
 
-def test_a_client_that_leaves_lets_its_script_run_to_the_end(kv: EngineClient) -> None:
+def test_a_debugged_script_runs_to_its_end_if_the_client_disconnects(kv: EngineClient) -> None:
     _, reply = debug(kv, "local n = 0\nfor i = 1, 10 do\nn = n + i\nend\nreturn n", request("b", "3"))
     assert reply == b":55\r\n"
 
@@ -68,13 +68,13 @@ def test_invalid_input_to_the_debugger_ends_the_script(kv: EngineClient, data: b
     assert kv.session.close_after_reply
 
 
-def test_without_the_switch_there_is_no_session(kv: EngineClient) -> None:
+def test_script_debug_no_turns_breakpoints_off(kv: EngineClient) -> None:
     kv("SCRIPT", "DEBUG", "YES")
     kv("SCRIPT", "DEBUG", "NO")
     assert kv("EVAL", "return {tostring(redis.breakpoint()), tostring(redis.debug('x'))}", 0) == ["false", "nil"]
 
 
-def test_a_transaction_has_no_debugger(kv: EngineClient) -> None:
+def test_eval_in_a_transaction_starts_no_debugger(kv: EngineClient) -> None:
     kv("SCRIPT", "DEBUG", "YES")
     kv("MULTI")
     kv("EVAL", "return 1", 0)
@@ -94,5 +94,5 @@ def test_a_transaction_has_no_debugger(kv: EngineClient) -> None:
         (b"~2\r\n:1\r\n:2\r\n", b"~(1,2)"),
     ],
 )
-def test_replies_as_people_see_them(reply: bytes, shown: bytes) -> None:
+def test_the_debugger_formats_replies_for_reading(reply: bytes, shown: bytes) -> None:
     assert human(reply) == shown

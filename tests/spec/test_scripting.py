@@ -23,18 +23,18 @@ def place(script: str, line: int = 1) -> str:
 # ---- running
 
 
-def test_a_script_gets_keys_and_arguments(kv: EngineClient) -> None:
+def test_eval_passes_keys_and_arguments(kv: EngineClient) -> None:
     assert kv("EVAL", "return {KEYS[1], KEYS[2], ARGV[1], #KEYS, #ARGV}", 2, "a", "b", "c") == ["a", "b", "c", 2, 1]
 
 
-def test_many_words_reach_the_script_in_their_order(kv: EngineClient) -> None:
+def test_eval_passes_many_arguments_in_order(kv: EngineClient) -> None:
     words = [f"w{place}" for place in range(20_000)]
     script = "return {#KEYS, #ARGV, KEYS[1], KEYS[#KEYS], ARGV[1], ARGV[#ARGV]}"
     assert kv("EVAL", script, 9_999, *words) == [9_999, 10_001, "w0", "w9998", "w9999", "w19999"]
     assert kv("EVAL", "return {#KEYS, #ARGV}", 0) == [0, 0]
 
 
-def test_keys_of_one_script_are_not_there_for_the_next(kv: EngineClient) -> None:
+def test_eval_does_not_see_the_keys_of_the_previous_script(kv: EngineClient) -> None:
     kv("EVAL", "KEYS[2] = 'x' ARGV.left = 'y'", 1, "a")
     assert kv("EVAL", "return {#KEYS, ARGV.left or 'gone'}", 0) == [0, "gone"]
 
@@ -48,12 +48,12 @@ def test_keys_of_one_script_are_not_there_for_the_next(kv: EngineClient) -> None
         (("return (", 0), "ERR Error compiling script (new function): user_script:1: unexpected symbol near '<eof>'"),
     ],
 )
-def test_a_request_that_makes_no_sense_is_refused(kv: EngineClient, words: tuple[str | int, ...], error: str) -> None:
+def test_eval_refuses_invalid_arguments(kv: EngineClient, words: tuple[str | int, ...], error: str) -> None:
     with refused(error):
         kv("EVAL", *words)
 
 
-def test_evalsha_knows_what_eval_and_script_load_have_brought(kv: EngineClient) -> None:
+def test_evalsha_finds_the_scripts_of_eval_and_script_load(kv: EngineClient) -> None:
     name = kv("SCRIPT", "LOAD", "return 1")
     assert name == sha("return 1")
     assert kv("EVALSHA", name, 0) == 1
@@ -67,7 +67,7 @@ def test_evalsha_knows_what_eval_and_script_load_have_brought(kv: EngineClient) 
             kv("EVALSHA", unknown, 0)
 
 
-def test_scripts_of_eval_are_forgotten_for_others_and_loaded_ones_are_not(kv: EngineClient) -> None:
+def test_the_script_cache_evicts_scripts_of_eval_but_not_of_script_load(kv: EngineClient) -> None:
     kept = kv("SCRIPT", "LOAD", "return 'kept'")
     kv("EVAL", "return 'first'", 0)
     for number in range(500):
@@ -77,7 +77,7 @@ def test_scripts_of_eval_are_forgotten_for_others_and_loaded_ones_are_not(kv: En
     assert "evicted_scripts:1\r\n" in kv("INFO", "stats")
 
 
-def test_flush_gives_the_memory_of_scripts_back(kv: EngineClient) -> None:
+def test_script_flush_frees_the_memory_of_scripts(kv: EngineClient) -> None:
     def held() -> int:
         line = next(line for line in kv("INFO", "memory").splitlines() if line.startswith("used_memory_vm_eval:"))
         return int(line.partition(":")[2])
@@ -95,20 +95,20 @@ def test_flush_gives_the_memory_of_scripts_back(kv: EngineClient) -> None:
 # ---- errors
 
 
-def test_an_error_names_the_script_and_the_line(kv: EngineClient) -> None:
+def test_an_eval_error_names_the_script_and_the_line(kv: EngineClient) -> None:
     script = "local x = 1\nreturn redis.call('incr', 'a', 'b')"
     with refused("ERR Wrong number of args calling Redis command from script" + place(script, 2)):
         kv("EVAL", script, 0)
 
 
-def test_an_error_that_is_returned_is_reported_as_it_is(kv: EngineClient) -> None:
+def test_eval_passes_on_a_returned_error_unchanged(kv: EngineClient) -> None:
     with refused("MY err"):
         kv("EVAL", "return redis.error_reply('MY err')", 0)
     with refused("ERR one"):
         kv("EVAL", "return redis.error_reply('one')", 0)
 
 
-def test_the_error_of_a_command_reaches_the_client_with_its_code(kv: EngineClient) -> None:
+def test_eval_keeps_the_error_code_of_a_failed_command(kv: EngineClient) -> None:
     kv("RPUSH", "list", "a")
     script = "return redis.call('get', 'list')"
     with refused("WRONGTYPE Operation against a key holding the wrong kind of value" + place(script)):
@@ -120,7 +120,7 @@ def test_the_error_of_a_command_reaches_the_client_with_its_code(kv: EngineClien
     ]
 
 
-def test_an_error_is_counted_once(kv: EngineClient) -> None:
+def test_info_counts_an_error_in_a_script_once(kv: EngineClient) -> None:
     kv("RPUSH", "list", "a")
     with pytest.raises(ReplyError):
         kv("EVAL", "return redis.call('get', 'list')", 0)
@@ -153,7 +153,7 @@ def test_an_error_is_counted_once(kv: EngineClient) -> None:
         ("return function() end", b"$-1\r\n", b"_\r\n"),
     ],
 )
-def test_what_a_script_returns(kv: EngineClient, script: str, raw2: bytes, raw3: bytes) -> None:
+def test_eval_converts_lua_values_to_replies(kv: EngineClient, script: str, raw2: bytes, raw3: bytes) -> None:
     assert kv.raw("EVAL", script, 0) == raw2
     assert kv.other(resp3=True).raw("EVAL", script, 0) == raw3
 
@@ -177,13 +177,13 @@ def test_replies_come_to_the_script_as_resp2_until_it_asks_for_resp3(kv: EngineC
 
 
 @pytest.mark.parametrize("command", ["multi", "eval", "subscribe", "auth", "script|load"])
-def test_some_commands_are_not_for_scripts(kv: EngineClient, command: str) -> None:
+def test_eval_refuses_noscript_commands(kv: EngineClient, command: str) -> None:
     words = ", ".join(f"'{word}'" for word in [*command.split("|"), "a", "0"][:3])
     script = f"return redis.pcall({words}).err" if command != "multi" else "return redis.pcall('multi').err"
     assert kv("EVAL", script, 0) == "ERR This Redis command is not allowed from script"
 
 
-def test_commands_that_wait_do_not_in_scripts_and_the_time_stands_still(kv: EngineClient) -> None:
+def test_blpop_and_wait_do_not_block_in_a_script(kv: EngineClient) -> None:
     assert kv("EVAL", "return redis.call('blpop', 'list', 0)", 0) is None
     assert kv("EVAL", "return redis.call('wait', 1, 0)", 0) == 0
     kv("RPUSH", "list", "x")
@@ -191,7 +191,7 @@ def test_commands_that_wait_do_not_in_scripts_and_the_time_stands_still(kv: Engi
     assert kv("EVAL", "return redis.call('time')", 0) == ["1700000000", "0"]
 
 
-def test_select_is_the_scripts_own(kv: EngineClient) -> None:
+def test_select_in_a_script_does_not_affect_the_caller(kv: EngineClient) -> None:
     kv("EVAL", "redis.call('select', 3) redis.call('set', 'here', 'v')", 0)
     assert kv("EXISTS", "here") == 0
     kv("SELECT", 3)
@@ -204,7 +204,7 @@ def test_time_stands_still_in_a_script(kv: EngineClient) -> None:
     assert kv("EVAL", "local a = redis.call('get', 'short') return {a, redis.call('pttl', 'short')}", 0) == ["v", 5]
 
 
-def test_what_a_script_did_is_propagated_and_not_the_script(kv: EngineClient) -> None:
+def test_eval_propagates_its_writes_and_not_the_script(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("EVAL", "redis.call('set', KEYS[1], 'v') redis.call('get', KEYS[1])", 1, "a")
     kv("EVAL", "redis.call('set', 'a', 'v') redis.call('incr', 'n') return redis.call('spop', 'none')", 0)
@@ -218,7 +218,7 @@ def test_what_a_script_did_is_propagated_and_not_the_script(kv: EngineClient) ->
     ]
 
 
-def test_a_script_that_fails_has_done_what_it_did(kv: EngineClient) -> None:
+def test_a_failed_script_keeps_its_earlier_writes(kv: EngineClient) -> None:
     sent = kv.propagated()
     with pytest.raises(ReplyError):
         kv("EVAL", "redis.call('set', 'a', 'v') error('no more')", 0)
@@ -226,14 +226,14 @@ def test_a_script_that_fails_has_done_what_it_did(kv: EngineClient) -> None:
     assert sent == [[b"set", b"a", b"v"]]
 
 
-def test_set_repl_keeps_changes_to_oneself(kv: EngineClient) -> None:
+def test_set_repl_none_stops_propagation_for_one_script(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call('set', 'a', 1) redis.call('hset', 'h', 'f', 1)", 0)
     kv("EVAL", "redis.call('set', 'b', 1)", 0)
     assert sent == [[b"set", b"b", b"1"]]
 
 
-def test_a_script_in_a_transaction_takes_part_in_it(kv: EngineClient) -> None:
+def test_eval_runs_as_part_of_a_transaction(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("MULTI")
     kv("INCR", "n")
@@ -245,7 +245,7 @@ def test_a_script_in_a_transaction_takes_part_in_it(kv: EngineClient) -> None:
 # ---- flags
 
 
-def test_a_script_that_promised_not_to_write_is_held_to_it(kv: EngineClient) -> None:
+def test_a_read_only_script_cannot_write(kv: EngineClient) -> None:
     script = "#!lua flags=no-writes\nreturn redis.call('set', 'a', 1)"
     with refused("ERR Write commands are not allowed from read-only scripts." + place(script, 2)):
         kv("EVAL", script, 0)
@@ -266,7 +266,7 @@ def test_a_script_that_promised_not_to_write_is_held_to_it(kv: EngineClient) -> 
         ("#!lua foo=1\nx", "ERR Unknown lua shebang option: foo=1"),
     ],
 )
-def test_a_first_line_that_is_none(kv: EngineClient, line: str, error: str) -> None:
+def test_eval_refuses_an_invalid_shebang(kv: EngineClient, line: str, error: str) -> None:
     with refused(error):
         kv("EVAL", line, 0)
 
@@ -274,7 +274,7 @@ def test_a_first_line_that_is_none(kv: EngineClient, line: str, error: str) -> N
 # ---- permissions
 
 
-def test_a_script_may_do_what_its_caller_may(kv: EngineClient, other: EngineClient) -> None:
+def test_a_script_has_the_acl_permissions_of_its_caller(kv: EngineClient, other: EngineClient) -> None:
     kv("ACL", "SETUSER", "u", "on", ">p", "~k*", "+@all", "-set")
     other("AUTH", "u", "p")
     script = "return redis.pcall('set', 'k', 'v').err"
@@ -309,7 +309,7 @@ def test_the_invalidations_of_a_busy_script_follow_its_reply(hasty: EngineClient
     assert replies[0].startswith(b"-BUSY")
 
 
-def test_time_advances_in_a_script_once_that_is_busy(hasty: EngineClient) -> None:
+def test_time_advances_in_a_busy_script(hasty: EngineClient) -> None:
     hasty.world.microseconds = iter(range(hasty.world.microseconds(), 10**18, 10**6)).__next__
     script = "local began = redis.call('TIME')[1] for i = 1, %d do end return redis.call('TIME')[1] - began"
     assert hasty("EVAL", script % 1, 0) == 0
@@ -350,7 +350,7 @@ def test_other_clients_get_busy_and_may_kill_the_script(hasty: EngineClient) -> 
         "return {load(function() return 1 end)}",
     ],
 )
-def test_a_script_that_catches_errors_is_ended_too(hasty: EngineClient, script: str) -> None:
+def test_script_kill_ends_a_script_that_catches_errors(hasty: EngineClient, script: str) -> None:
     other = hasty.other()
     hasty.world.meanwhile = lambda: other.send("SCRIPT", "KILL")
     with pytest.raises(ReplyError, match=r"^ERR Script killed by user with SCRIPT KILL\.\.\."):
@@ -358,7 +358,7 @@ def test_a_script_that_catches_errors_is_ended_too(hasty: EngineClient, script: 
     assert hasty("EVAL", "return 1", 0) == 1
 
 
-def test_a_script_leaves_nothing_behind_wherever_it_is_ended(hasty: EngineClient) -> None:
+def test_script_kill_leaves_no_state_behind_at_any_moment(hasty: EngineClient) -> None:
     """Even while its reply is being encoded."""
     other = hasty.other()
     script = "local t = {} for i = 1, 30000 do t[i] = {i} end return t"
@@ -379,7 +379,7 @@ def test_a_script_leaves_nothing_behind_wherever_it_is_ended(hasty: EngineClient
     assert killed
 
 
-def test_a_script_is_ended_only_while_it_runs(hasty: EngineClient) -> None:
+def test_script_kill_does_not_affect_the_next_script(hasty: EngineClient) -> None:
     """Not while its arguments are passed in, which would also kill the next script."""
     other = hasty.other()
     hasty.world.meanwhile = lambda: other.send("SCRIPT", "KILL")
@@ -389,7 +389,7 @@ def test_a_script_is_ended_only_while_it_runs(hasty: EngineClient) -> None:
         assert hasty("EVAL", "return 1", 0) == 1
 
 
-def test_a_script_that_has_written_is_not_ended(hasty: EngineClient) -> None:
+def test_script_kill_refuses_a_script_that_has_written(hasty: EngineClient) -> None:
     other = hasty.other()
     replies: list[bytes] = []
 
@@ -406,7 +406,7 @@ def test_a_script_that_has_written_is_not_ended(hasty: EngineClient) -> None:
     assert sent == [[b"set", b"a", b"1"]]
 
 
-def test_nothing_that_others_do_meanwhile_touches_the_script(hasty: EngineClient) -> None:
+def test_other_clients_do_not_disturb_a_busy_script(hasty: EngineClient) -> None:
     other = hasty.other()
     waiting = hasty.other()
     waiting.send("BLPOP", "list", 0)
@@ -427,13 +427,13 @@ def test_nothing_that_others_do_meanwhile_touches_the_script(hasty: EngineClient
     assert [words[0] for words in sent] == [b"rpush", b"LPOP"]
 
 
-def test_there_is_nothing_to_kill_when_nothing_runs(kv: EngineClient) -> None:
+def test_script_kill_and_function_kill_return_notbusy_when_nothing_runs(kv: EngineClient) -> None:
     for container in ("SCRIPT", "FUNCTION"):
         with refused("NOTBUSY No scripts in execution right now."):
             kv(container, "KILL")
 
 
-def test_bytes_of_any_kind_go_through(kv: EngineClient) -> None:
+def test_eval_is_binary_safe(kv: EngineClient) -> None:
     data = bytes(range(256))
     kv.engine.run(
         kv.session, [encode_words(["EVAL", "redis.call('set', KEYS[1], ARGV[1]) return ARGV[1]", 1, data, data])]
@@ -445,7 +445,7 @@ def test_bytes_of_any_kind_go_through(kv: EngineClient) -> None:
 # ---- libraries (more in tests/compat/test_lua_libraries_oracle.py)
 
 
-def test_scripts_find_the_libraries_and_cannot_change_them(kv: EngineClient) -> None:
+def test_scripts_can_use_the_lua_libraries_but_not_change_them(kv: EngineClient) -> None:
     assert (
         kv("EVAL", "return cjson.encode({1, {a = cjson.null}, cjson.decode(ARGV[1])})", 0, '"x"')
         == '[1,{"a":null},"x"]'
@@ -458,14 +458,14 @@ def test_scripts_find_the_libraries_and_cannot_change_them(kv: EngineClient) -> 
             kv("EVAL", script, 0)
 
 
-def test_an_error_of_a_library_reports_the_line_also_behind_return(kv: EngineClient) -> None:
+def test_a_lua_library_error_names_the_line_even_in_a_tail_call(kv: EngineClient) -> None:
     script = "local x = 1\nreturn cjson.decode('[1,')"
     with refused("ERR user_script:2: Expected value but found T_END at character 4" + place(script, 2)):
         kv("EVAL", script, 0)
     assert kv("EVAL", "return select(2, pcall(struct.pack, 'i'))", 0).startswith("bad argument #2 to '?'")
 
 
-def test_a_script_whose_libraries_find_no_memory_ends_and_the_next_finds_all_of_it(kv: EngineClient) -> None:
+def test_a_script_that_runs_out_of_memory_in_a_library_does_not_affect_the_next(kv: EngineClient) -> None:
     kv("CONFIG", "SET", "lua-memory-limit", "8mb")
     fill = """
     local t = {}
@@ -490,7 +490,7 @@ def test_a_script_whose_libraries_find_no_memory_ends_and_the_next_finds_all_of_
         ("1e300", "1e+300"),
     ],
 )
-def test_a_number_is_a_word_of_as_few_digits_as_identify_it(kv: EngineClient, number: str, word: str) -> None:
+def test_redis_call_passes_a_number_in_its_shortest_exact_form(kv: EngineClient, number: str, word: str) -> None:
     kv("EVAL", f"redis.call('set', KEYS[1], {number})", 1, "a")
     assert kv("GET", "a") == word
 
@@ -513,7 +513,7 @@ def test_the_table_library_ignores_metatables_and_can_return_nothing(kv: EngineC
         assert kv("EVAL", f"return select('#', table.{call})", 0) == 0
 
 
-def test_resetstat_resets_the_count_of_evicted_scripts(kv: EngineClient) -> None:
+def test_config_resetstat_resets_the_count_of_evicted_scripts(kv: EngineClient) -> None:
     for number in range(501):
         kv("EVAL", f"return {number}", 0)
     assert "evicted_scripts:1\r" in kv("INFO", "stats")

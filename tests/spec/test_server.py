@@ -51,14 +51,14 @@ def test_flushdb_empties_one_database_and_flushall_all(kv: EngineClient) -> None
     kv.db.check()
 
 
-def test_a_flush_is_propagated_even_if_there_was_nothing_to_flush(kv: EngineClient) -> None:
+def test_flushdb_and_flushall_are_propagated_even_without_keys(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("FLUSHDB")
     kv("FLUSHALL", "SYNC")
     assert sent == [[b"FLUSHDB"], [b"FLUSHALL", b"SYNC"]]
 
 
-def test_a_flush_takes_one_way_only(kv: EngineClient) -> None:
+def test_flushdb_and_flushall_refuse_invalid_options(kv: EngineClient) -> None:
     kv("SET", "a", "1")
     for words in (["FLUSHALL", "SOON"], ["FLUSHDB", "SYNC", "ASYNC"]):
         with refused("ERR syntax error"):
@@ -89,7 +89,7 @@ def test_swapdb_serves_the_blocked_clients_of_its_first_database_first(kv, numbe
     assert [message[-1] for message in decode_all(listener.taken())] == [b"for %d" % number for number in numbers]
 
 
-def test_swapdb_inside_a_transaction_counts_from_there_on(kv: EngineClient) -> None:
+def test_swapdb_in_a_transaction_applies_to_the_following_commands(kv: EngineClient) -> None:
     kv("SET", "a", "in zero")
     kv("MULTI")
     kv("SWAPDB", 0, 1)
@@ -117,11 +117,11 @@ def test_swapdb_names_the_index_that_is_wrong(kv: EngineClient) -> None:
 # ---- TIME and SHUTDOWN
 
 
-def test_time_is_seconds_and_microseconds(kv: EngineClient) -> None:
+def test_time_returns_seconds_and_microseconds(kv: EngineClient) -> None:
     assert kv("TIME") == [str(BEGIN // 1000), "7"]
 
 
-def test_shutdown_is_what_the_world_does(kv: EngineClient) -> None:
+def test_shutdown_passes_its_options_to_the_process(kv: EngineClient) -> None:
     assert kv.raw("SHUTDOWN") == b""
     assert kv.raw("SHUTDOWN", "NOSAVE", "NOW", "FORCE") == b""
     assert kv.raw("SHUTDOWN", "SAVE") == b""
@@ -132,7 +132,7 @@ def test_shutdown_is_what_the_world_does(kv: EngineClient) -> None:
     ]
 
 
-def test_shutdown_abort_stands_alone(kv: EngineClient) -> None:
+def test_shutdown_refuses_conflicting_options_and_abort_without_a_shutdown(kv: EngineClient) -> None:
     with refused("ERR No shutdown in progress."):
         kv("SHUTDOWN", "ABORT")
     for words in (["ABORT", "NOW"], ["SAVE", "NOSAVE"], ["SLOWLY"]):
@@ -220,7 +220,7 @@ def test_config_get_finds_options_by_name_and_by_pattern(kv: EngineClient) -> No
     assert "maxmemory" in kv("CONFIG", "GET", "MAXMEM*")
 
 
-def test_config_set_changes_all_or_nothing_and_the_world_hears_of_it(kv: EngineClient) -> None:
+def test_config_set_changes_all_options_or_none_and_tells_the_process(kv: EngineClient) -> None:
     assert kv("CONFIG", "SET", "maxclients", 77, "timeout", 5) == "OK"
     assert kv.world.asked == [("options_changed", ["maxclients", "timeout"])]
     with pytest.raises(ReplyError):
@@ -230,7 +230,7 @@ def test_config_set_changes_all_or_nothing_and_the_world_hears_of_it(kv: EngineC
         kv("CONFIG", "SET", "maxclients", 88, "timeout")
 
 
-def test_a_change_that_the_world_cannot_make_is_taken_back(kv: EngineClient) -> None:
+def test_config_set_is_rolled_back_if_the_process_cannot_apply_it(kv: EngineClient) -> None:
     def impossible(names: object) -> None:
         raise OSError(98, "Address already in use")
 
@@ -252,7 +252,7 @@ def test_config_rewrite_needs_a_file(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("words", [("LOAD", "a.so"), ("LOADEX", "a.so"), ("UNLOAD", "a")])
-def test_module_is_closed_unless_an_option_opens_it_and_then_nothing_can_be_loaded(words: tuple[str, ...]) -> None:
+def test_module_load_and_unload_are_refused_unless_enabled_and_fail_for_unknown_modules(words: tuple[str, ...]) -> None:
     kv = EngineClient()
     with pytest.raises(ReplyError, match=r"^ERR MODULE command not allowed"):
         kv("MODULE", *words)
@@ -261,32 +261,32 @@ def test_module_is_closed_unless_an_option_opens_it_and_then_nothing_can_be_load
         kv("MODULE", *words)
 
 
-def test_everybody_may_ask_which_modules_there_are(kv: EngineClient) -> None:
+def test_module_list_is_always_allowed(kv: EngineClient) -> None:
     assert ["name", "vectorset", "ver", 1, "path", "", "args", []] in kv("MODULE", "LIST")
 
 
 # ---- DEBUG
 
 
-def test_debug_is_closed_unless_an_option_opens_it() -> None:
+def test_debug_is_refused_unless_enabled() -> None:
     kv = EngineClient()
     with pytest.raises(ReplyError, match=r"^ERR DEBUG command not allowed"):
         kv("DEBUG", "SLEEP", 0)
 
 
-def test_debug_sleep_stops_the_world(kv: EngineClient) -> None:
+def test_debug_sleep_blocks_the_node(kv: EngineClient) -> None:
     assert kv("DEBUG", "SLEEP", "0.5") == "OK"
     assert kv("DEBUG", "SLEEP", "a while") == "OK"
     assert kv.world.asked == [("sleep", 0.5)]
 
 
-def test_what_follows_a_long_command_in_its_batch_finds_that_time_passed(kv: EngineClient) -> None:
+def test_time_advances_within_a_pipeline_after_debug_sleep(kv: EngineClient) -> None:
     kv("SET", "name", "ada", "PX", 100)
     replies = kv.pipeline(["DEBUG", "SLEEP", "0.2"], ["GET", "name"], ["TTL", "name"])
     assert decode_all(replies)[1:] == [None, -2]
 
 
-def test_a_client_that_a_long_transaction_wakes_does_not_get_what_has_expired_in_it(
+def test_brpop_does_not_get_a_list_that_expired_during_a_long_transaction(
     kv: EngineClient, other: EngineClient
 ) -> None:
     other.send("BRPOP", "tasks", 0)
@@ -306,7 +306,7 @@ def test_debug_set_active_expire_stops_the_background_cycle(kv: EngineClient) ->
     assert kv("DBSIZE") == 0
 
 
-def test_debug_populate_makes_keys_where_there_are_none(kv: EngineClient) -> None:
+def test_debug_populate_creates_only_missing_keys(kv: EngineClient) -> None:
     kv("SET", "key:1", "mine")
     assert kv("DEBUG", "POPULATE", 3) == "OK"
     assert kv("MGET", "key:0", "key:1", "key:2") == ["value:0", "mine", "value:2"]
@@ -318,7 +318,7 @@ def test_debug_populate_makes_keys_where_there_are_none(kv: EngineClient) -> Non
         kv("DEBUG", "POPULATE", -1)
 
 
-def test_debug_object_reports_how_a_value_is_held(kv: EngineClient) -> None:
+def test_debug_object_reports_the_encoding(kv: EngineClient) -> None:
     kv("SET", "a", "12")
     kv.wait(3000)
     shown = kv("DEBUG", "OBJECT", "a")
@@ -329,7 +329,7 @@ def test_debug_object_reports_how_a_value_is_held(kv: EngineClient) -> None:
         kv("DEBUG", "OBJECT", "b")
 
 
-def test_debug_error_is_an_error_of_ones_own(kv: EngineClient) -> None:
+def test_debug_error_returns_the_given_error(kv: EngineClient) -> None:
     with refused("TEAPOT short and stout"):
         kv("DEBUG", "ERROR", "TEAPOT short and stout")
 
@@ -356,13 +356,13 @@ def test_debug_digest_of_large_scores_is_that_of_redis_server(kv: EngineClient) 
     assert kv("DEBUG", "DIGEST-VALUE", "z") == ["b9d38864e70e882a4d9dd1f81b9b47139f41c495"]
 
 
-def test_debug_knows_what_it_does_not_know(kv: EngineClient) -> None:
+def test_debug_rejects_unknown_subcommands(kv: EngineClient) -> None:
     for words in (["JMAP"], ["SLEEP"], ["DIGEST", "x"]):
         with refused(f"ERR unknown subcommand or wrong number of arguments for '{words[0]}'. Try DEBUG HELP."):
             kv("DEBUG", *words)
 
 
-def test_debug_plays_a_bad_network(kv: EngineClient) -> None:
+def test_debug_partition_and_delay_clients_reach_the_process(kv: EngineClient) -> None:
     assert kv("DEBUG", "PARTITION", "a" * 40) == "OK"
     assert kv("DEBUG", "PARTITION") == "OK"
     assert kv("DEBUG", "DELAY-CLIENTS", 250) == "OK"

@@ -16,14 +16,14 @@ def test_sadd_reports_how_many_members_are_new(kv: EngineClient) -> None:
     assert kv("SCARD", "s") == 3
 
 
-def test_an_add_that_adds_nothing_sends_no_event(kv: EngineClient) -> None:
+def test_sadd_of_existing_members_publishes_no_event(kv: EngineClient) -> None:
     kv("SADD", "s", "a")
     events, sent = kv.events(), kv.propagated()
     assert kv("SADD", "s", "a") == 0
     assert (events, sent) == ([], [])
 
 
-def test_a_set_is_gone_once_its_last_member_is_removed(kv: EngineClient) -> None:
+def test_srem_of_the_last_member_deletes_the_key(kv: EngineClient) -> None:
     kv("SADD", "s", "a", "b")
     events = kv.events()
     assert kv("SREM", "s", "a", "nope", "b", "a") == 2
@@ -31,7 +31,7 @@ def test_a_set_is_gone_once_its_last_member_is_removed(kv: EngineClient) -> None
     assert kv("EXISTS", "s") == 0
 
 
-def test_membership_is_reported_for_one_and_for_many(kv: EngineClient) -> None:
+def test_sismember_and_smismember_report_membership(kv: EngineClient) -> None:
     kv("SADD", "s", "1", "2")
     assert kv("SISMEMBER", "s", "1") == 1
     assert kv("SISMEMBER", "s", "01") == 0
@@ -39,14 +39,14 @@ def test_membership_is_reported_for_one_and_for_many(kv: EngineClient) -> None:
     assert kv("SMISMEMBER", "nokey", "1") == [0]
 
 
-def test_members_are_a_set_in_resp3(kv: EngineClient) -> None:
+def test_smembers_and_spop_return_a_set_in_resp3(kv: EngineClient) -> None:
     kv("SADD", "s", "a")
     assert kv.other(resp3=True).raw("SMEMBERS", "s") == b"~1\r\n$1\r\na\r\n"
     assert kv.raw("SMEMBERS", "s") == b"*1\r\n$1\r\na\r\n"
     assert kv.other(resp3=True).raw("SPOP", "nokey", 1) == b"~0\r\n"
 
 
-def test_spop_takes_out_what_it_returns_and_propagates_that(kv: EngineClient) -> None:
+def test_spop_removes_a_member_and_propagates_srem(kv: EngineClient) -> None:
     kv("SADD", "s", "a", "b", "c")
     sent = kv.propagated()
     taken = kv("SPOP", "s")
@@ -83,7 +83,7 @@ def test_spop_of_all_deletes_the_key(kv: EngineClient) -> None:
     assert sent == [[b"DEL", b"s"]]
 
 
-def test_srandmember_takes_nothing_out(kv: EngineClient) -> None:
+def test_srandmember_removes_no_member(kv: EngineClient) -> None:
     kv("SADD", "s", "a", "b", "c")
     assert kv("SRANDMEMBER", "s") in ("a", "b", "c")
     assert len(set(kv("SRANDMEMBER", "s", 2))) == 2
@@ -111,7 +111,7 @@ def test_smove_refuses_a_destination_of_another_type(kv: EngineClient) -> None:
     assert kv("SMOVE", "nokey", "name", "a") == 0
 
 
-def test_sets_are_combined_by_intersection_union_and_difference(kv: EngineClient) -> None:
+def test_sinter_sunion_and_sdiff_combine_sets(kv: EngineClient) -> None:
     kv("SADD", "a", 1, 2, 3)
     kv("SADD", "b", 2, 3, 4, "x")
     kv("SADD", "c", 3, "x")
@@ -124,7 +124,7 @@ def test_sets_are_combined_by_intersection_union_and_difference(kv: EngineClient
     assert kv("SINTERCARD", 2, "a", "b", "LIMIT", 1) == 1
 
 
-def test_a_stored_result_replaces_whatever_was_there(kv: EngineClient) -> None:
+def test_sunionstore_replaces_a_destination_of_any_type(kv: EngineClient) -> None:
     kv("SADD", "a", 1, 2)
     kv("SET", "target", "text", "EX", 100)
     assert kv("SUNIONSTORE", "target", "a", "nokey") == 2
@@ -132,7 +132,7 @@ def test_a_stored_result_replaces_whatever_was_there(kv: EngineClient) -> None:
     assert kv("TTL", "target") == -1
 
 
-def test_an_empty_result_deletes_the_destination(kv: EngineClient) -> None:
+def test_sinterstore_with_an_empty_result_deletes_the_destination(kv: EngineClient) -> None:
     kv("SADD", "a", 1)
     kv("SET", "target", "text")
     events = kv.events()
@@ -141,7 +141,7 @@ def test_an_empty_result_deletes_the_destination(kv: EngineClient) -> None:
     assert kv("EXISTS", "target") == 0
 
 
-def test_algebra_with_a_wrong_type_changes_nothing(kv: EngineClient) -> None:
+def test_set_store_commands_change_nothing_if_a_key_has_another_type(kv: EngineClient) -> None:
     kv("SADD", "a", 1)
     kv("SET", "name", "ada")
     for command in ("SINTERSTORE", "SUNIONSTORE", "SDIFFSTORE"):
@@ -150,7 +150,7 @@ def test_algebra_with_a_wrong_type_changes_nothing(kv: EngineClient) -> None:
     assert kv("EXISTS", "target") == 0
 
 
-def test_the_encoding_follows_what_is_added(kv: EngineClient) -> None:
+def test_sadd_converts_the_encoding_as_members_require(kv: EngineClient) -> None:
     kv("SADD", "s", *range(512))
     assert kv("OBJECT", "ENCODING", "s") == "intset"
     kv("SADD", "s", 512)
@@ -188,13 +188,13 @@ def test_sscan_returns_every_member(kv: EngineClient) -> None:
         (("SSCAN", "a", 0, "NOVALUES"), "ERR NOVALUES option can only be used in HSCAN"),
     ],
 )
-def test_what_set_commands_refuse(kv: EngineClient, words: tuple[str | int, ...], text: str) -> None:
+def test_set_commands_refuse_invalid_arguments(kv: EngineClient, words: tuple[str | int, ...], text: str) -> None:
     kv("SADD", "a", 1)
     with refused(text):
         kv(*words)
 
 
-def test_an_empty_result_deletes_its_key_even_if_the_time_of_that_has_passed(kv: EngineClient) -> None:
+def test_sinterstore_with_an_empty_result_deletes_an_expired_destination(kv: EngineClient) -> None:
     kv("SADD", "old", "a")
     kv("PEXPIRE", "old", 1)
     told = kv.events()

@@ -9,32 +9,32 @@ from shardkv.keyspace.slots import key_slot
 from tests.support.engine_client import EngineClient, refused
 
 
-def test_elements_are_sorted_as_numbers(kv: EngineClient) -> None:
+def test_sort_compares_elements_as_numbers(kv: EngineClient) -> None:
     kv("RPUSH", "l", 10, 9, -1.5, 100)
     assert kv("SORT", "l") == ["-1.5", "9", "10", "100"]
     assert kv("SORT_RO", "l", "DESC") == ["100", "10", "9", "-1.5"]
 
 
-def test_texts_need_alpha(kv: EngineClient) -> None:
+def test_sort_needs_alpha_for_text(kv: EngineClient) -> None:
     kv("SADD", "s", "pear", "apple")
     with refused("ERR One or more scores can't be converted into double"):
         kv("SORT", "s")
     assert kv("SORT", "s", "ALPHA") == ["apple", "pear"]
 
 
-def test_equal_numbers_are_sorted_as_texts(kv: EngineClient) -> None:
+def test_sort_orders_equal_numbers_as_text(kv: EngineClient) -> None:
     kv("RPUSH", "l", "1.0", "1", "01")
     assert kv("SORT", "l") == ["01", "1", "1.0"]
 
 
-def test_limit_takes_a_piece(kv: EngineClient) -> None:
+def test_sort_limit_returns_a_range(kv: EngineClient) -> None:
     kv("RPUSH", "l", *range(10))
     assert kv("SORT", "l", "LIMIT", 2, 3) == ["2", "3", "4"]
     assert kv("SORT", "l", "LIMIT", 8, -1) == ["8", "9"]
     assert kv("SORT", "l", "LIMIT", 20, 3) == []
 
 
-def test_by_looks_at_other_keys_and_fields(kv: EngineClient) -> None:
+def test_sort_by_reads_weights_from_other_keys_and_fields(kv: EngineClient) -> None:
     kv("RPUSH", "l", "a", "b", "c")
     kv("MSET", "weight_a", 3, "weight_b", 1)
     assert kv("SORT", "l", "BY", "weight_*") == ["c", "b", "a"]
@@ -42,7 +42,7 @@ def test_by_looks_at_other_keys_and_fields(kv: EngineClient) -> None:
     assert kv("SORT", "l", "BY", "info_*->age") == ["a", "b", "c"]
 
 
-def test_get_returns_what_other_keys_hold(kv: EngineClient) -> None:
+def test_sort_get_returns_the_values_of_other_keys(kv: EngineClient) -> None:
     kv("RPUSH", "l", 2, 1)
     kv("SET", "name_1", "one")
     kv("HSET", "info_2", "name", "two")
@@ -50,7 +50,7 @@ def test_get_returns_what_other_keys_hold(kv: EngineClient) -> None:
     assert got == ["1", "one", None, None, "2", None, "two", None]
 
 
-def test_by_a_constant_keeps_the_order_that_there_is(kv: EngineClient) -> None:
+def test_sort_by_a_constant_keeps_the_existing_order(kv: EngineClient) -> None:
     kv("RPUSH", "l", 3, 1, 2)
     assert kv("SORT", "l", "BY", "nosort") == ["3", "1", "2"]
     assert kv("SORT", "l", "BY", "nosort", "DESC", "LIMIT", 0, 2) == ["2", "1"]
@@ -58,13 +58,13 @@ def test_by_a_constant_keeps_the_order_that_there_is(kv: EngineClient) -> None:
     assert kv("SORT", "z", "BY", "nosort", "DESC") == ["a", "b"]
 
 
-def test_a_set_that_is_stored_unsorted_is_sorted_all_the_same(kv: EngineClient) -> None:
+def test_sort_store_orders_a_set_even_by_a_constant(kv: EngineClient) -> None:
     kv("SADD", "s", "c", "a", "b")
     assert kv("SORT", "s", "BY", "nosort", "STORE", "d") == 3
     assert kv("LRANGE", "d", 0, -1) == ["a", "b", "c"]
 
 
-def test_store_makes_a_list(kv: EngineClient) -> None:
+def test_sort_store_creates_a_list(kv: EngineClient) -> None:
     kv("RPUSH", "l", 3, 1, 2)
     kv("SET", "d", "x", "EX", 100)
     events, sent = kv.events(), kv.propagated()
@@ -75,19 +75,19 @@ def test_store_makes_a_list(kv: EngineClient) -> None:
     assert sent == [[b"SORT", b"l", b"STORE", b"d", b"GET", b"#", b"GET", b"none_*"]]
 
 
-def test_store_of_nothing_deletes_the_target(kv: EngineClient) -> None:
+def test_sort_store_with_an_empty_result_deletes_the_destination(kv: EngineClient) -> None:
     kv("SET", "d", "x")
     assert kv("SORT", "nobody", "STORE", "d") == 0
     assert kv("EXISTS", "d") == 0
 
 
-def test_a_sorted_set_that_was_sorted_is_no_listpack_any_more(kv: EngineClient) -> None:
+def test_sort_converts_a_sorted_set_to_a_skiplist(kv: EngineClient) -> None:
     kv("ZADD", "z", 2, 1, 1, 2)
     assert kv("SORT", "z") == ["1", "2"]
     assert kv("OBJECT", "ENCODING", "z") == "skiplist"
 
 
-def test_only_some_types_can_be_sorted(kv: EngineClient) -> None:
+def test_sort_refuses_other_types_and_sort_ro_refuses_store(kv: EngineClient) -> None:
     kv("SET", "s", "x")
     with refused("WRONGTYPE Operation against a key holding the wrong kind of value"):
         kv("SORT", "s")
@@ -95,7 +95,7 @@ def test_only_some_types_can_be_sorted(kv: EngineClient) -> None:
         kv("SORT_RO", "l", "STORE", "d")
 
 
-def test_in_a_cluster_patterns_stay_in_the_slot_of_the_key(kv: EngineClient) -> None:
+def test_sort_in_a_cluster_refuses_patterns_outside_the_slot_of_the_key(kv: EngineClient) -> None:
     kv("RPUSH", "{x}l", 1)
     kv.engine.sharding.cluster = _Anything()
     denied = "option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots."
@@ -106,7 +106,7 @@ def test_in_a_cluster_patterns_stay_in_the_slot_of_the_key(kv: EngineClient) -> 
     assert kv("SORT", "{x}l", "BY", "{x}w_*", "GET", "#", "GET", "{x}*", "GET", "{x}h*->f") == ["1", None, None]
 
 
-def test_the_slot_of_a_pattern() -> None:
+def test_a_sort_pattern_has_a_slot_only_if_no_wildcard_can_change_it() -> None:
     assert pattern_slot(b"{tag}*") == key_slot(b"tag")
     assert pattern_slot(b"plain") == key_slot(b"plain")
     assert pattern_slot(b"*{tag}") is None
@@ -121,7 +121,7 @@ class _Anything:
         raise AssertionError(name)
 
 
-def test_texts_compare_by_the_locale_unless_they_are_stored(kv: EngineClient) -> None:
+def test_sort_alpha_uses_the_locale_unless_it_stores(kv: EngineClient) -> None:
     kv.engine.keys.collation = lambda text: text.lower().decode()
     kv("RPUSH", "list", "b", "A", "c", "B")
     assert kv("SORT", "list", "ALPHA") == ["A", "b", "B", "c"]
@@ -130,7 +130,7 @@ def test_texts_compare_by_the_locale_unless_they_are_stored(kv: EngineClient) ->
     assert kv("LRANGE", "stored", 0, -1) == ["A", "B", "b", "c"]
 
 
-def test_numbers_are_decimal_and_may_be_too_large(kv: EngineClient) -> None:
+def test_sort_accepts_only_decimal_numbers_and_allows_overflow(kv: EngineClient) -> None:
     kv("RPUSH", "l", "1e400", "", 2, "-inf", "1e-400")
     assert kv("SORT", "l") == ["-inf", "", "1e-400", "2", "1e400"]
     for word in ("0x1", " 1", "x"):

@@ -9,25 +9,25 @@ from tests.support.engine_client import EngineClient, decode, plain, refused
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 
 
-def test_members_stand_in_the_order_of_their_scores(kv: EngineClient) -> None:
+def test_zrange_orders_members_by_score(kv: EngineClient) -> None:
     assert kv("ZADD", "race", 3, "carol", 1, "ada", 2, "bob") == 3
     assert kv("ZRANGE", "race", 0, -1) == ["ada", "bob", "carol"]
     assert kv("ZRANGE", "race", 0, 0, "REV", "WITHSCORES") == ["carol", "3"]
 
 
-def test_members_of_equal_score_stand_in_the_order_of_their_bytes(kv: EngineClient) -> None:
+def test_zrange_orders_members_of_equal_score_by_their_bytes(kv: EngineClient) -> None:
     kv("ZADD", "race", 0, "b", 0, "a", 0, "B")
     assert kv("ZRANGE", "race", 0, -1) == ["B", "a", "b"]
 
 
-def test_pairs_are_nested_in_resp3(kv: EngineClient) -> None:
+def test_zrange_withscores_and_zpopmin_nest_pairs_in_resp3(kv: EngineClient) -> None:
     kv("ZADD", "race", 1.5, "ada")
     new = kv.other(resp3=True)
     assert new.raw("ZRANGE", "race", 0, -1, "WITHSCORES") == b"*1\r\n*2\r\n$3\r\nada\r\n,1.5\r\n"
     assert new.raw("ZPOPMIN", "race") == b"*2\r\n$3\r\nada\r\n,1.5\r\n"
 
 
-def test_a_score_is_written_in_its_shortest_form(kv: EngineClient) -> None:
+def test_zmscore_returns_scores_in_their_shortest_form(kv: EngineClient) -> None:
     kv("ZADD", "race", 0.1, "ada", 3, "bob", "1e300", "carol", "-inf", "dora")
     assert kv("ZMSCORE", "race", "ada", "bob", "carol", "dora", "eve") == ["0.1", "3", "1e+300", "-inf", None]
 
@@ -41,13 +41,13 @@ def test_zadd_changes_only_what_its_options_allow(kv: EngineClient) -> None:
     assert kv("ZRANGE", "race", 0, -1, "WITHSCORES") == ["bob", "2", "ada", "4"]
 
 
-def test_zadd_incr_adds_to_the_score_if_it_may(kv: EngineClient) -> None:
+def test_zadd_incr_adds_to_the_score_if_its_options_allow(kv: EngineClient) -> None:
     assert kv("ZADD", "race", "INCR", 2.5, "ada") == "2.5"
     assert kv("ZADD", "race", "GT", "INCR", -1, "ada") is None
     assert kv("ZINCRBY", "race", 1, "ada") == "3.5"
 
 
-def test_infinities_of_both_signs_have_no_sum(kv: EngineClient) -> None:
+def test_zincrby_refuses_to_add_opposite_infinities(kv: EngineClient) -> None:
     kv("ZADD", "race", "inf", "ada")
     with refused("ERR resulting score is not a number (NaN)"):
         kv("ZINCRBY", "race", "-inf", "ada")
@@ -61,7 +61,7 @@ def test_a_refused_zadd_changes_nothing(kv: EngineClient) -> None:
     assert kv("EXISTS", "race") == 0
 
 
-def test_a_rank_may_come_with_its_score(kv: EngineClient) -> None:
+def test_zrank_withscore_also_returns_the_score(kv: EngineClient) -> None:
     kv("ZADD", "race", 1, "ada", 2, "bob")
     assert kv("ZRANK", "race", "bob", "WITHSCORE") == [1, "2"]
     assert kv("ZREVRANK", "race", "bob") == 0
@@ -69,14 +69,14 @@ def test_a_rank_may_come_with_its_score(kv: EngineClient) -> None:
     assert kv.raw("ZRANK", "race", "eve", "WITHSCORE") == b"*-1\r\n"
 
 
-def test_ranges_by_score_may_leave_their_ends_out(kv: EngineClient) -> None:
+def test_zrange_byscore_and_zcount_accept_exclusive_bounds(kv: EngineClient) -> None:
     kv("ZADD", "race", 1, "a", 2, "b", 3, "c", "inf", "d")
     assert kv("ZRANGE", "race", "(1", "3", "BYSCORE") == ["b", "c"]
     assert kv("ZRANGE", "race", "+inf", "(1", "BYSCORE", "REV", "LIMIT", 1, 2) == ["c", "b"]
     assert kv("ZCOUNT", "race", "-inf", "(inf") == 3
 
 
-def test_ranges_by_member_want_equal_scores(kv: EngineClient) -> None:
+def test_lex_range_commands_select_among_members_of_equal_score(kv: EngineClient) -> None:
     kv("ZADD", "words", 0, "a", 0, "b", 0, "c", 0, "d")
     assert kv("ZRANGE", "words", "[b", "(d", "BYLEX") == ["b", "c"]
     assert kv("ZRANGEBYLEX", "words", "-", "+", "LIMIT", 1, 2) == ["b", "c"]
@@ -85,14 +85,14 @@ def test_ranges_by_member_want_equal_scores(kv: EngineClient) -> None:
     assert kv("ZREMRANGEBYLEX", "words", "[b", "[c") == 2
 
 
-def test_pops_take_from_the_end_they_name(kv: EngineClient) -> None:
+def test_zpopmax_and_zmpop_pop_from_the_requested_end(kv: EngineClient) -> None:
     kv("ZADD", "race", 1, "a", 2, "b", 3, "c")
     assert kv("ZPOPMAX", "race", 2) == ["c", "3", "b", "2"]
     assert kv("ZMPOP", 2, "none", "race", "MIN", "COUNT", 5) == ["race", [["a", "1"]]]
     assert kv("EXISTS", "race") == 0
 
 
-def test_unions_weigh_and_combine(kv: EngineClient) -> None:
+def test_zunion_zinter_and_zdiff_combine_scores(kv: EngineClient) -> None:
     kv("ZADD", "one", 1, "a", 2, "b")
     kv("ZADD", "two", 10, "b", 20, "c")
     assert kv("ZUNION", 2, "one", "two", "WITHSCORES") == ["a", "1", "b", "12", "c", "20"]
@@ -106,13 +106,13 @@ def test_unions_weigh_and_combine(kv: EngineClient) -> None:
     assert kv("ZINTERCARD", 2, "one", "one", "LIMIT", 1) == 1
 
 
-def test_a_plain_set_counts_as_having_scores_of_one(kv: EngineClient) -> None:
+def test_zunion_gives_the_members_of_a_set_a_score_of_one(kv: EngineClient) -> None:
     kv("SADD", "set", "a", "b")
     kv("ZADD", "sorted", 5, "a")
     assert kv("ZUNION", 2, "set", "sorted", "WITHSCORES") == ["b", "1", "a", "6"]
 
 
-def test_a_store_replaces_whatever_is_there(kv: EngineClient) -> None:
+def test_zunionstore_and_zinterstore_replace_the_destination(kv: EngineClient) -> None:
     kv("SET", "target", "text", "EX", 100)
     kv("ZADD", "race", 1, "a")
     assert kv("ZUNIONSTORE", "target", 1, "race") == 1
@@ -121,7 +121,7 @@ def test_a_store_replaces_whatever_is_there(kv: EngineClient) -> None:
     assert kv("EXISTS", "target") == 0
 
 
-def test_a_large_sorted_set_is_scanned_in_steps(kv: EngineClient) -> None:
+def test_zscan_pages_a_large_sorted_set(kv: EngineClient) -> None:
     for start in range(0, 5000, 100):
         pairs = [word for number in range(start, start + 100) for word in (number, f"m{number}")]
         kv("ZADD", "race", *pairs)
@@ -137,7 +137,7 @@ def test_a_large_sorted_set_is_scanned_in_steps(kv: EngineClient) -> None:
     assert kv("ZRANK", "race", "m4321") == 4321
 
 
-def test_random_members_are_members(kv: EngineClient) -> None:
+def test_zrandmember_returns_existing_members(kv: EngineClient) -> None:
     kv("ZADD", "race", 1, "a", 2, "b", 3, "c")
     assert kv("ZRANDMEMBER", "race") in {"a", "b", "c"}
     assert len(set(kv("ZRANDMEMBER", "race", 2))) == 2
@@ -146,14 +146,14 @@ def test_random_members_are_members(kv: EngineClient) -> None:
     assert len(kv("ZRANDMEMBER", "race", 2, "WITHSCORES")) == 4
 
 
-def test_sorted_sets_refuse_a_key_that_holds_a_string(kv: EngineClient) -> None:
+def test_sorted_set_commands_refuse_a_key_that_holds_a_string(kv: EngineClient) -> None:
     kv("SET", "name", "ada")
     for words in (("ZADD", "name", 1, "x"), ("ZPOPMIN", "name"), ("ZRANGE", "name", 0, 1), ("ZUNION", 1, "name")):
         with refused(WRONG_TYPE):
             kv(*words)
 
 
-def test_the_encoding_is_a_listpack_up_to_128_short_members(kv: EngineClient) -> None:
+def test_zadd_keeps_a_listpack_up_to_128_short_members(kv: EngineClient) -> None:
     for number in range(128):
         kv("ZADD", "race", number, f"m{number}")
     assert kv("OBJECT", "ENCODING", "race") == "listpack"
@@ -168,13 +168,13 @@ def test_the_encoding_is_a_listpack_up_to_128_short_members(kv: EngineClient) ->
 # ---- waiting
 
 
-def test_a_blocked_pop_takes_the_lowest_of_what_is_added(kv: EngineClient, other: EngineClient) -> None:
+def test_a_blocked_bzpopmin_returns_the_lowest_added_member(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BZPOPMIN", "race", 0)
     assert other("ZADD", "race", 2, "b", 1, "a") == 2
     assert kv.taken() == b"*3\r\n$4\r\nrace\r\n$1\r\na\r\n$1\r\n1\r\n"
 
 
-def test_a_blocked_pop_takes_several_if_it_asked_for_them(kv: EngineClient, other: EngineClient) -> None:
+def test_a_blocked_bzmpop_returns_up_to_count_members(kv: EngineClient, other: EngineClient) -> None:
     sent = kv.propagated()
     kv.send("BZMPOP", 0, 1, "race", "MAX", "COUNT", 2)
     other("ZADD", "race", 1, "a", 2, "b", 3, "c")
@@ -182,7 +182,7 @@ def test_a_blocked_pop_takes_several_if_it_asked_for_them(kv: EngineClient, othe
     assert sent[1:] == [[b"ZPOPMAX", b"race", b"2"]]
 
 
-def test_a_wait_for_a_sorted_set_is_not_ended_by_a_list(kv: EngineClient, other: EngineClient) -> None:
+def test_a_list_does_not_wake_bzpopmax(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BZPOPMAX", "race", 0.1)
     other("RPUSH", "race", "a")
     assert kv.taken() == b""
@@ -240,12 +240,12 @@ def test_a_store_over_a_key_of_another_type_does_not_wake_bzpopmin(kv: EngineCli
 
 
 @pytest.mark.parametrize("end", ["0x1", " 1", "( 1"])
-def test_an_end_of_a_range_is_a_decimal_number(kv: EngineClient, end: str) -> None:
+def test_zrangebyscore_accepts_only_decimal_bounds(kv: EngineClient, end: str) -> None:
     with refused("ERR min or max is not a float"):
         kv("ZRANGEBYSCORE", "z", end, "inf")
 
 
-def test_a_scan_reports_all_digits_of_scores_only_where_the_set_is_a_skiplist(kv: EngineClient) -> None:
+def test_zscan_returns_all_digits_of_scores_only_for_a_skiplist(kv: EngineClient) -> None:
     kv("ZADD", "z", 0.1, "a")
     assert kv("ZSCAN", "z", 0) == ["0", ["a", "0.1"]]
     kv("ZADD", "z", 0.1, "a" * 65)

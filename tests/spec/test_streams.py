@@ -51,12 +51,12 @@ def test_xadd_goes_on_counting_when_the_clock_is_behind(kv: EngineClient) -> Non
     assert kv("XADD", "x", "*", "f", "v") == f"{BEGIN + 1000}-8"
 
 
-def test_a_sequence_can_be_left_to_the_server(kv: EngineClient) -> None:
+def test_xadd_generates_the_sequence_of_a_partial_id(kv: EngineClient) -> None:
     assert [kv("XADD", "x", "5-*", "f", "v") for _ in range(3)] == ["5-0", "5-1", "5-2"]
     assert kv("XADD", "y", "0-*", "f", "v") == "0-1"
 
 
-def test_ids_only_grow(kv: EngineClient) -> None:
+def test_xadd_refuses_an_id_that_is_not_greater_than_the_last(kv: EngineClient) -> None:
     kv("XADD", "x", "5-1", "f", "v")
     with refused("ERR The ID specified in XADD is equal or smaller than the target stream top item"):
         kv("XADD", "x", "5-1", "f", "v")
@@ -72,14 +72,14 @@ def test_a_refused_xadd_makes_no_key(kv: EngineClient) -> None:
     assert kv("EXISTS", "x") == 0
 
 
-def test_an_empty_stream_stays(kv: EngineClient) -> None:
+def test_xdel_of_the_last_entry_keeps_the_key(kv: EngineClient) -> None:
     kv("XADD", "x", "1-1", "f", "v")
     assert kv("XDEL", "x", "1-1") == 1
     assert kv("EXISTS", "x") == 1
     assert kv("XLEN", "x") == 0
 
 
-def test_approximate_trimming_takes_whole_nodes_only(kv: EngineClient) -> None:
+def test_approximate_xtrim_removes_only_whole_nodes(kv: EngineClient) -> None:
     for number in range(1, 251):
         kv("XADD", "x", number, "f", "v")
     assert kv("XTRIM", "x", "MAXLEN", "~", 100) == 100
@@ -90,13 +90,13 @@ def test_approximate_trimming_takes_whole_nodes_only(kv: EngineClient) -> None:
     assert kv("XRANGE", "x", "-", "+", "COUNT", 1) == [["200-0", ["f", "v"]]]
 
 
-def test_a_range_may_leave_its_ends_out(filled: EngineClient) -> None:
+def test_xrange_accepts_exclusive_bounds(filled: EngineClient) -> None:
     assert [id for id, _ in filled("XRANGE", "x", "(1-1", "(4-1")] == ["2-1", "3-1"]
     assert [id for id, _ in filled("XREVRANGE", "x", "+", "(3", "COUNT", 2)] == ["5-1", "4-1"]
     assert [id for id, _ in filled("XRANGE", "x", "2", "3")] == ["2-1", "3-1"]
 
 
-def test_xread_gives_what_is_behind_an_id_of_each_stream(filled: EngineClient) -> None:
+def test_xread_returns_the_entries_after_the_id_of_each_stream(filled: EngineClient) -> None:
     filled("XADD", "y", "1-1", "g", "w")
     assert filled("XREAD", "COUNT", 1, "STREAMS", "x", "y", "3-1", 0) == [
         ["x", [["4-1", ["f", "4"]]]],
@@ -114,13 +114,13 @@ def test_xread_can_ask_for_the_last_entry(filled: EngineClient) -> None:
 # ---- waiting
 
 
-def test_a_waiting_reader_is_given_what_is_added_next(kv: EngineClient, other: EngineClient) -> None:
+def test_a_blocked_xread_returns_the_next_added_entry(kv: EngineClient, other: EngineClient) -> None:
     kv.send("XREAD", "BLOCK", 0, "STREAMS", "x", "y", "$", "$")
     other("XADD", "y", "1-1", "f", "v")
     assert got(kv) == [["y", [["1-1", ["f", "v"]]]]]
 
 
-def test_a_waiting_reader_is_given_all_of_a_transaction(kv: EngineClient, other: EngineClient) -> None:
+def test_a_blocked_xread_returns_all_entries_of_a_transaction(kv: EngineClient, other: EngineClient) -> None:
     kv.send("XREAD", "BLOCK", 0, "STREAMS", "x", "y", "$", "$")
     other("MULTI")
     other("XADD", "x", "1-1", "f", "v")
@@ -130,7 +130,7 @@ def test_a_waiting_reader_is_given_all_of_a_transaction(kv: EngineClient, other:
     assert [(name, len(entries)) for name, entries in got(kv)] == [("x", 1), ("y", 2)]
 
 
-def test_a_waiting_reader_gets_null_when_the_time_is_over(kv: EngineClient) -> None:
+def test_xread_returns_null_at_its_timeout(kv: EngineClient) -> None:
     kv.send("XREAD", "BLOCK", 100, "STREAMS", "x", "$")
     kv.wait(99)
     assert kv.taken() == b""
@@ -138,13 +138,13 @@ def test_a_waiting_reader_gets_null_when_the_time_is_over(kv: EngineClient) -> N
     assert kv.taken() == b"*-1\r\n"
 
 
-def test_nothing_blocks_inside_a_transaction(kv: EngineClient) -> None:
+def test_xread_does_not_block_in_a_transaction(kv: EngineClient) -> None:
     kv("MULTI")
     kv("XREAD", "BLOCK", 0, "STREAMS", "x", "$")
     assert kv("EXEC") == [None]
 
 
-def test_another_type_of_value_wakes_no_reader(kv: EngineClient, other: EngineClient) -> None:
+def test_a_key_of_another_type_does_not_wake_xread(kv: EngineClient, other: EngineClient) -> None:
     kv.send("XREAD", "BLOCK", 0, "STREAMS", "x", "$")
     other("SET", "x", "v")
     assert kv.taken() == b""
@@ -153,7 +153,7 @@ def test_another_type_of_value_wakes_no_reader(kv: EngineClient, other: EngineCl
     assert got(kv) == [["x", [["1-1", ["f", "v"]]]]]
 
 
-def test_waiting_consumers_are_served_in_their_order(filled: EngineClient, other: EngineClient) -> None:
+def test_xreadgroup_serves_blocked_consumers_in_order(filled: EngineClient, other: EngineClient) -> None:
     filled("XGROUP", "SETID", "x", "g", "$")
     third = filled.other()
     filled.send("XREADGROUP", "GROUP", "g", "ann", "COUNT", 1, "BLOCK", 0, "STREAMS", "x", ">")
@@ -167,7 +167,7 @@ def test_waiting_consumers_are_served_in_their_order(filled: EngineClient, other
 
 
 @pytest.mark.parametrize("ending", [("DEL", "x"), ("XGROUP", "DESTROY", "x", "g"), ("RENAME", "x", "y")])
-def test_a_blocked_consumer_gets_an_error_when_its_group_is_deleted(
+def test_a_blocked_xreadgroup_fails_when_its_group_is_deleted(
     filled: EngineClient, other: EngineClient, ending: tuple[str, ...]
 ) -> None:
     filled("XGROUP", "SETID", "x", "g", "$")
@@ -177,9 +177,7 @@ def test_a_blocked_consumer_gets_an_error_when_its_group_is_deleted(
         got(filled)
 
 
-def test_a_blocked_consumer_gets_an_error_for_a_value_of_another_type(
-    filled: EngineClient, other: EngineClient
-) -> None:
+def test_a_blocked_xreadgroup_fails_when_its_key_gets_another_type(filled: EngineClient, other: EngineClient) -> None:
     filled("XGROUP", "SETID", "x", "g", "$")
     filled.send("XREADGROUP", "GROUP", "g", "ann", "BLOCK", 0, "STREAMS", "x", ">")
     other("SET", "x", "v")
@@ -190,7 +188,7 @@ def test_a_blocked_consumer_gets_an_error_for_a_value_of_another_type(
 # ---- groups
 
 
-def test_each_entry_goes_to_one_consumer_of_a_group(filled: EngineClient) -> None:
+def test_xreadgroup_delivers_each_entry_to_one_consumer(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "COUNT", 2, "STREAMS", "x", ">")
     filled("XREADGROUP", "GROUP", "g", "bob", "STREAMS", "x", ">")
     owners = [owner for _, owner, _ in pending(filled)]
@@ -199,7 +197,7 @@ def test_each_entry_goes_to_one_consumer_of_a_group(filled: EngineClient) -> Non
     assert filled("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">") is None
 
 
-def test_a_consumer_can_read_again_what_is_pending_for_it(filled: EngineClient) -> None:
+def test_xreadgroup_with_an_id_returns_the_consumers_pending_entries(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "COUNT", 2, "STREAMS", "x", ">")
     filled("XDEL", "x", "1-1")
     assert filled("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", 0) == [["x", [["1-1", None], ["2-1", ["f", "2"]]]]]
@@ -213,13 +211,13 @@ def test_xack_removes_entries_from_the_pending_list(filled: EngineClient) -> Non
     assert len(pending(filled)) == 3
 
 
-def test_noack_leaves_nothing_pending(filled: EngineClient) -> None:
+def test_xreadgroup_noack_leaves_nothing_pending(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "NOACK", "STREAMS", "x", ">")
     assert pending(filled) == []
     assert group(filled)["entries-read"] == 5
 
 
-def test_idle_entries_can_be_claimed(filled: EngineClient) -> None:
+def test_xclaim_transfers_idle_entries(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
     filled.wait(1000)
     assert filled("XCLAIM", "x", "g", "bob", 2000, "1-1") == []
@@ -229,7 +227,7 @@ def test_idle_entries_can_be_claimed(filled: EngineClient) -> None:
     assert pending(filled)[:2] == [["1-1", "bob", 2], ["2-1", "bob", 9]]
 
 
-def test_xautoclaim_goes_through_what_is_pending_and_clears_what_was_deleted(filled: EngineClient) -> None:
+def test_xautoclaim_claims_pending_entries_and_drops_deleted_ones(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
     filled("XDEL", "x", "2-1")
     assert filled("XAUTOCLAIM", "x", "g", "bob", 0, 0, "COUNT", 3, "JUSTID") == ["4-1", ["1-1", "3-1"], ["2-1"]]
@@ -245,7 +243,7 @@ def test_xautoclaim_looks_at_ten_entries_for_each_it_may_claim(kv: EngineClient)
     assert kv("XAUTOCLAIM", "x", "g", "bob", 1000, 0, "COUNT", 2) == ["21-0", [], []]
 
 
-def test_the_pending_entries_of_a_deleted_consumer_go_with_it(filled: EngineClient) -> None:
+def test_xgroup_delconsumer_removes_its_pending_entries(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
     assert filled("XGROUP", "DELCONSUMER", "x", "g", "ann") == 5
     assert pending(filled) == []
@@ -254,13 +252,13 @@ def test_the_pending_entries_of_a_deleted_consumer_go_with_it(filled: EngineClie
 # ---- XINFO
 
 
-def test_the_lag_of_a_group_is_what_it_has_not_read(filled: EngineClient) -> None:
+def test_xinfo_groups_reports_unread_entries_as_lag(filled: EngineClient) -> None:
     assert group(filled)["lag"] == 5
     filled("XREADGROUP", "GROUP", "g", "ann", "COUNT", 2, "STREAMS", "x", ">")
     assert (group(filled)["entries-read"], group(filled)["lag"]) == (2, 3)
 
 
-def test_the_lag_is_unknown_behind_a_gap(filled: EngineClient) -> None:
+def test_xinfo_groups_reports_an_unknown_lag_after_xdel_of_an_unread_entry(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "COUNT", 2, "STREAMS", "x", ">")
     filled("XDEL", "x", "4-1")
     assert group(filled)["lag"] is None
@@ -268,13 +266,13 @@ def test_the_lag_is_unknown_behind_a_gap(filled: EngineClient) -> None:
     assert (group(filled)["entries-read"], group(filled)["lag"]) == (5, 0)
 
 
-def test_the_lag_is_all_of_a_trimmed_stream_that_is_left(filled: EngineClient) -> None:
+def test_xinfo_groups_reports_the_remaining_entries_as_lag_after_xtrim(filled: EngineClient) -> None:
     filled("XREADGROUP", "GROUP", "g", "ann", "COUNT", 1, "STREAMS", "x", ">")
     filled("XTRIM", "x", "MAXLEN", 2)
     assert group(filled)["lag"] == 2
 
 
-def test_xinfo_reports_when_a_consumer_asked_and_when_it_got_something(filled: EngineClient) -> None:
+def test_xinfo_consumers_reports_idle_and_inactive_times(filled: EngineClient) -> None:
     kv = EngineClient(filled.engine, resp3=True)
     kv("XREADGROUP", "GROUP", "g", "ann", "STREAMS", "x", ">")
     kv("XGROUP", "CREATECONSUMER", "x", "g", "bob")
@@ -287,7 +285,7 @@ def test_xinfo_reports_when_a_consumer_asked_and_when_it_got_something(filled: E
     ]
 
 
-def test_xinfo_stream_full_reports_all(filled: EngineClient) -> None:
+def test_xinfo_stream_full_reports_entries_groups_and_consumers(filled: EngineClient) -> None:
     kv = EngineClient(filled.engine, resp3=True)
     kv("XREADGROUP", "GROUP", "g", "ann", "COUNT", 1, "STREAMS", "x", ">")
     told = kv("XINFO", "STREAM", "x", "FULL", "COUNT", 1)
@@ -302,7 +300,7 @@ def test_xinfo_stream_full_reports_all(filled: EngineClient) -> None:
 # ---- consequences
 
 
-def test_replicas_get_what_xadd_came_to(kv: EngineClient) -> None:
+def test_xadd_is_propagated_with_its_resulting_id_and_trim(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("XADD", "x", "*", "f", "v")
     kv("XADD", "x", "MAXLEN", "~", 1, "LIMIT", 5, f"{BEGIN}-*", "f", "v")
@@ -312,7 +310,7 @@ def test_replicas_get_what_xadd_came_to(kv: EngineClient) -> None:
     ]
 
 
-def test_a_primary_may_say_a_limit_on_an_exact_trim(kv: EngineClient) -> None:
+def test_xadd_from_a_primary_accepts_limit_with_an_exact_trim(kv: EngineClient) -> None:
     kv.session.is_primary = True
     kv.session.refresh()
     kv.send("XADD", "x", "MAXLEN", "=", 0, "LIMIT", 5, "1-1", "f", "v")
@@ -322,7 +320,7 @@ def test_a_primary_may_say_a_limit_on_an_exact_trim(kv: EngineClient) -> None:
     assert kv("XLEN", "x") == 0
 
 
-def test_replicas_get_the_position_of_a_group_and_what_is_pending(filled: EngineClient) -> None:
+def test_xreadgroup_propagates_the_group_position_and_pending_entries(filled: EngineClient) -> None:
     sent = filled.propagated()
     filled("XREADGROUP", "GROUP", "g", "ann", "COUNT", 1, "STREAMS", "x", ">")
     claim = f"XCLAIM x g ann 0 1-1 TIME {BEGIN} RETRYCOUNT 1 FORCE JUSTID LASTID 1-1"
@@ -335,7 +333,7 @@ def test_replicas_get_the_position_of_a_group_and_what_is_pending(filled: Engine
     ]
 
 
-def test_a_replica_that_is_fed_so_has_the_same_groups(filled: EngineClient) -> None:
+def test_propagated_stream_commands_give_a_replica_the_same_groups(filled: EngineClient) -> None:
     replica = EngineClient()
     for number in range(1, 6):
         replica("XADD", "x", f"{number}-1", "f", number)
@@ -353,7 +351,7 @@ def test_a_replica_that_is_fed_so_has_the_same_groups(filled: EngineClient) -> N
     assert group(replica) == group(filled)
 
 
-def test_events_are_reported_in_order(kv: EngineClient) -> None:
+def test_stream_commands_publish_events_in_order(kv: EngineClient) -> None:
     told = kv.events()
     kv("XGROUP", "CREATE", "x", "g", "$", "MKSTREAM")
     kv("XADD", "x", "1-1", "f", "v")
@@ -371,7 +369,7 @@ def test_events_are_reported_in_order(kv: EngineClient) -> None:
     ]
 
 
-def test_the_digest_distinguishes_streams(kv: EngineClient) -> None:
+def test_debug_digest_value_distinguishes_streams(kv: EngineClient) -> None:
     kv.engine.config.enable_debug_command = "yes"
     kv("XADD", "x", "1-1", "f", "v")
     kv("XADD", "y", "1-1", "f", "w")
@@ -380,7 +378,7 @@ def test_the_digest_distinguishes_streams(kv: EngineClient) -> None:
     assert one == three != two
 
 
-def test_a_key_of_another_type_wakes_no_client_but_fails_the_read_of_the_others(kv: EngineClient) -> None:
+def test_a_woken_xread_fails_if_another_of_its_keys_has_changed_type(kv: EngineClient) -> None:
     waiting = kv.other()
     waiting.send("XREAD", "BLOCK", 0, "STREAMS", "x", "y", "9-9", "0")
     kv("SET", "y", "text")
@@ -390,9 +388,7 @@ def test_a_key_of_another_type_wakes_no_client_but_fails_the_read_of_the_others(
 
 
 @pytest.mark.parametrize("flush", [("FLUSHALL", "ASYNC"), ("FLUSHDB",), ("DEL", "events")])
-def test_a_group_that_goes_ends_the_waits_of_its_readers(
-    kv: EngineClient, other: EngineClient, flush: tuple[str]
-) -> None:
+def test_del_and_flushes_unblock_xreadgroup(kv: EngineClient, other: EngineClient, flush: tuple[str]) -> None:
     kv("XGROUP", "CREATE", "events", "g", "0", "MKSTREAM")
     kv.send("XREADGROUP", "GROUP", "g", "me", "BLOCK", 0, "STREAMS", "events", ">")
     other(*flush)
@@ -400,7 +396,7 @@ def test_a_group_that_goes_ends_the_waits_of_its_readers(
     assert kv.taken().startswith(b"-NOGROUP No such key 'events' or consumer group 'g'")
 
 
-def test_a_flush_leaves_clients_blocked_on_missing_keys(kv: EngineClient, other: EngineClient) -> None:
+def test_flushall_leaves_clients_blocked_on_missing_keys(kv: EngineClient, other: EngineClient) -> None:
     kv.send("BLPOP", "list", 0)
     other("SET", "a", 1)
     other("FLUSHALL")
@@ -409,7 +405,7 @@ def test_a_flush_leaves_clients_blocked_on_missing_keys(kv: EngineClient, other:
     assert kv.taken() == b"*2\r\n$4\r\nlist\r\n$1\r\nx\r\n"
 
 
-def test_no_group_has_read_more_than_there_was(kv: EngineClient) -> None:
+def test_xgroup_caps_entriesread_at_the_number_of_added_entries(kv: EngineClient) -> None:
     kv("XADD", "s", "1-1", "a", 1)
     kv("XGROUP", "CREATE", "s", "g", 0, "ENTRIESREAD", 10)
     kv("XGROUP", "CREATE", "new", "g", 0, "MKSTREAM", "ENTRIESREAD", 10)

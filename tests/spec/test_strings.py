@@ -11,18 +11,18 @@ WRONGTYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 NO_INTEGER = "ERR value is not an integer or out of range"
 
 
-def test_a_string_is_read_as_it_was_set(kv: EngineClient) -> None:
+def test_get_returns_what_set_has_stored(kv: EngineClient) -> None:
     assert kv("SET", "name", "ada") == "OK"
     assert kv("GET", "name") == "ada"
 
 
-def test_any_bytes_make_a_string(kv: EngineClient) -> None:
+def test_set_and_get_are_binary_safe(kv: EngineClient) -> None:
     every = bytes(range(256))
     kv("SET", every, every)
     assert kv.raw("GET", every) == b"$256\r\n" + every + b"\r\n"
 
 
-def test_a_key_that_is_not_there_is_null(kv: EngineClient) -> None:
+def test_get_of_a_missing_key_returns_null(kv: EngineClient) -> None:
     assert kv.raw("GET", "nobody") == b"$-1\r\n"
     assert kv.other(resp3=True).raw("GET", "nobody") == b"_\r\n"
 
@@ -35,18 +35,18 @@ def test_set_clears_the_expiry_without_keepttl(kv: EngineClient) -> None:
     assert kv("TTL", "k") == -1
 
 
-def test_set_nx_sets_only_what_is_not_there(kv: EngineClient) -> None:
+def test_set_nx_sets_only_a_missing_key(kv: EngineClient) -> None:
     assert kv("SET", "k", "first", "NX") == "OK"
     assert kv("SET", "k", "second", "NX") is None
     assert kv("GET", "k") == "first"
 
 
-def test_set_xx_sets_only_what_is_there(kv: EngineClient) -> None:
+def test_set_xx_sets_only_an_existing_key(kv: EngineClient) -> None:
     assert kv("SET", "k", "v", "XX") is None
     assert kv("EXISTS", "k") == 0
 
 
-def test_set_get_answers_with_the_value_before(kv: EngineClient) -> None:
+def test_set_get_returns_the_old_value(kv: EngineClient) -> None:
     assert kv("SET", "k", "one", "GET") is None
     assert kv("SET", "k", "two", "GET") == "one"
     assert kv("SET", "k", "three", "NX", "GET") == "two"
@@ -67,7 +67,7 @@ def test_delifeq_compares_before_it_deletes(kv: EngineClient) -> None:
     assert kv("EXISTS", "lock") == 0
 
 
-def test_a_string_with_an_expiry_is_gone_after_it(kv: EngineClient) -> None:
+def test_setex_and_psetex_make_a_key_expire(kv: EngineClient) -> None:
     kv("SETEX", "k", 10, "v")
     kv("PSETEX", "p", 1500, "v")
     kv.wait(1500)
@@ -79,7 +79,7 @@ def test_a_string_with_an_expiry_is_gone_after_it(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("words", [("EX", 0), ("PX", -1), ("EX", 2**63 - 1), ("PXAT", 0)])
-def test_an_expiry_must_lie_within_reason(kv: EngineClient, words: tuple[str, int]) -> None:
+def test_set_refuses_an_expiry_out_of_range(kv: EngineClient, words: tuple[str, int]) -> None:
     with refused("ERR invalid expire time in 'set' command"):
         kv("SET", "k", "v", *words)
     assert kv("EXISTS", "k") == 0
@@ -95,7 +95,7 @@ def test_getex_sets_and_clears_the_expiry(kv: EngineClient) -> None:
     assert kv("EXISTS", "k") == 0
 
 
-def test_getdel_and_getset_answer_with_the_value_before(kv: EngineClient) -> None:
+def test_getdel_and_getset_return_the_old_value(kv: EngineClient) -> None:
     assert kv("GETSET", "k", "v") is None
     assert kv("GETSET", "k", "w") == "v"
     assert kv("GETDEL", "k") == "w"
@@ -127,7 +127,7 @@ def test_appending_to_a_large_string_does_not_copy_it(kv: EngineClient) -> None:
     assert kv.db.get(b"log") is held
 
 
-def test_what_was_read_in_a_transaction_is_not_changed_by_what_follows_in_it(kv: EngineClient) -> None:
+def test_append_does_not_change_an_earlier_reply_of_get(kv: EngineClient) -> None:
     kv("APPEND", "k", "a")
     kv("APPEND", "k", "b")
     assert kv.pipeline(["GET", "k"], ["APPEND", "k", "c"]) == b"$2\r\nab\r\n:3\r\n"
@@ -140,7 +140,7 @@ def test_setrange_fills_a_gap_with_zero_bytes(kv: EngineClient) -> None:
     assert kv("EXISTS", "nobody") == 0
 
 
-def test_a_string_cannot_outgrow_the_largest_bulk() -> None:
+def test_setrange_and_append_refuse_to_exceed_proto_max_bulk_len() -> None:
     config = Config()
     config.proto_max_bulk_len = 1024 * 1024
     kv = EngineClient(config=config)
@@ -161,7 +161,7 @@ def test_getrange_counts_from_both_ends(kv: EngineClient) -> None:
     assert kv("SUBSTR", "k", 5, 6) == "is"
 
 
-def test_counting_starts_from_zero(kv: EngineClient) -> None:
+def test_incr_and_decr_start_from_zero(kv: EngineClient) -> None:
     assert kv("INCR", "n") == 1
     assert kv("INCRBY", "n", 41) == 42
     assert kv("DECR", "n") == 41
@@ -169,7 +169,7 @@ def test_counting_starts_from_zero(kv: EngineClient) -> None:
     assert kv("GET", "n") == "-1"
 
 
-def test_a_counter_stays_within_64_bits(kv: EngineClient) -> None:
+def test_incr_and_decrby_refuse_to_overflow_64_bits(kv: EngineClient) -> None:
     kv("SET", "n", 2**63 - 1)
     with refused("ERR increment or decrement would overflow"):
         kv("INCR", "n")
@@ -179,14 +179,14 @@ def test_a_counter_stays_within_64_bits(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("text", ["", " 1", "1 ", "01", "+1", "1.0", "x", str(2**63)])
-def test_only_an_integer_in_its_plain_form_can_be_counted(kv: EngineClient, text: str) -> None:
+def test_incr_accepts_only_a_canonical_integer(kv: EngineClient, text: str) -> None:
     kv("SET", "n", text)
     with refused(NO_INTEGER):
         kv("INCR", "n")
     assert kv("GET", "n") == text
 
 
-def test_incrbyfloat_adds_without_noise(kv: EngineClient) -> None:
+def test_incrbyfloat_shows_no_rounding_error(kv: EngineClient) -> None:
     assert kv("INCRBYFLOAT", "x", "10.5") == "10.5"
     assert kv("INCRBYFLOAT", "x", "0.1") == "10.6"
     assert kv("INCRBYFLOAT", "x", "-10.6") == "0"
@@ -205,7 +205,7 @@ def test_lcs_finds_what_two_strings_have_in_common(kv: EngineClient) -> None:
     }
 
 
-def test_lcs_refuses_a_table_that_would_not_fit() -> None:
+def test_lcs_refuses_strings_that_need_too_much_memory() -> None:
     config = Config()
     config.proto_max_bulk_len = 1024 * 1024
     kv = EngineClient(config=config)
@@ -243,7 +243,7 @@ class NoString:
         "INCRBYFLOAT k 1",
     ],
 )
-def test_a_key_of_another_type_is_refused_and_left_alone(kv: EngineClient, request_: str) -> None:
+def test_string_commands_refuse_a_key_of_another_type(kv: EngineClient, request_: str) -> None:
     held = NoString()
     kv.db.put(b"k", held)
     with refused(WRONGTYPE):

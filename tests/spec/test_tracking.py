@@ -47,14 +47,16 @@ def test_a_client_gets_no_invalidation_for_keys_that_it_has_not_read(kv: EngineC
     assert told(cache) == []
 
 
-def test_every_key_of_a_reading_command_is_remembered(kv: EngineClient, cache: EngineClient) -> None:
+def test_tracking_remembers_every_key_of_a_read(kv: EngineClient, cache: EngineClient) -> None:
     cache("MGET", "a", "b")
     cache("STRLEN", "c")
     kv("MSET", "a", 1, "b", 2, "c", 3)
     assert told(cache) == [["a"], ["b"], ["c"]]
 
 
-def test_a_table_that_may_hold_less_forgets_the_oldest_keys_at_once(kv: EngineClient, cache: EngineClient) -> None:
+def test_lowering_tracking_table_max_keys_invalidates_the_oldest_keys_at_once(
+    kv: EngineClient, cache: EngineClient
+) -> None:
     read(cache, "a", "b", "c")
     kv("CONFIG", "SET", "tracking-table-max-keys", 1)
     assert told(cache) == [["a"], ["b"]]
@@ -62,7 +64,7 @@ def test_a_table_that_may_hold_less_forgets_the_oldest_keys_at_once(kv: EngineCl
     assert told(cache) == [["c"]]
 
 
-def test_an_expired_key_is_reported(kv: EngineClient, cache: EngineClient) -> None:
+def test_tracking_invalidates_an_expired_key(kv: EngineClient, cache: EngineClient) -> None:
     kv("SET", "name", "ada", "PX", 10)
     read(cache, "name")
     kv.engine.keys.expiring.step(kv.now + 11, 1.0)
@@ -70,7 +72,7 @@ def test_an_expired_key_is_reported(kv: EngineClient, cache: EngineClient) -> No
 
 
 @pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB"])
-def test_a_flush_makes_everything_invalid(kv: EngineClient, cache: EngineClient, flush: str) -> None:
+def test_flushall_and_flushdb_invalidate_all_keys(kv: EngineClient, cache: EngineClient, flush: str) -> None:
     read(cache, "name")
     kv(flush)
     assert told(cache) == [None]
@@ -78,13 +80,13 @@ def test_a_flush_makes_everything_invalid(kv: EngineClient, cache: EngineClient,
     assert told(cache) == []
 
 
-def test_ones_own_changes_are_reported_after_the_reply(cache: EngineClient) -> None:
+def test_tracking_invalidates_a_clients_own_write_after_the_reply(cache: EngineClient) -> None:
     read(cache, "name")
     cache.send("SET", "name", "ada")
     assert cache.taken() == b"+OK\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$4\r\nname\r\n"
 
 
-def test_with_noloop_ones_own_changes_are_not_reported(kv: EngineClient, cache: EngineClient) -> None:
+def test_tracking_noloop_skips_a_clients_own_writes(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "NOLOOP")
     read(cache, "name")
     cache("SET", "name", "ada")
@@ -103,7 +105,7 @@ def test_keys_read_in_a_transaction_are_tracked(kv: EngineClient, cache: EngineC
     assert told(cache) == [["name"]]
 
 
-def test_with_optin_only_what_follows_caching_yes_is_remembered(kv: EngineClient, cache: EngineClient) -> None:
+def test_tracking_optin_remembers_only_reads_after_client_caching_yes(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "OPTIN")
     read(cache, "a")
     cache("CLIENT", "CACHING", "YES")
@@ -112,7 +114,7 @@ def test_with_optin_only_what_follows_caching_yes_is_remembered(kv: EngineClient
     assert told(cache) == [["b"]]
 
 
-def test_caching_yes_covers_a_whole_transaction(kv: EngineClient, cache: EngineClient) -> None:
+def test_client_caching_yes_covers_a_whole_transaction(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "OPTIN")
     cache("CLIENT", "CACHING", "YES")
     cache("MULTI")
@@ -123,7 +125,7 @@ def test_caching_yes_covers_a_whole_transaction(kv: EngineClient, cache: EngineC
     assert told(cache) == [["a"], ["b"]]
 
 
-def test_caching_no_inside_a_transaction_ends_with_it(kv: EngineClient, cache: EngineClient) -> None:
+def test_client_caching_no_inside_a_transaction_ends_with_it(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "OPTOUT")
     for request in ("MULTI", "CLIENT CACHING NO", "GET a", "EXEC", "GET b"):
         cache(*request.split())
@@ -131,7 +133,7 @@ def test_caching_no_inside_a_transaction_ends_with_it(kv: EngineClient, cache: E
     assert told(cache) == [["b"]]
 
 
-def test_with_optout_what_follows_caching_no_is_not_remembered(kv: EngineClient, cache: EngineClient) -> None:
+def test_tracking_optout_skips_reads_after_client_caching_no(kv: EngineClient, cache: EngineClient) -> None:
     cache("CLIENT", "TRACKING", "ON", "OPTOUT")
     cache("CLIENT", "CACHING", "NO")
     read(cache, "a", "b")
@@ -139,14 +141,14 @@ def test_with_optout_what_follows_caching_no_is_not_remembered(kv: EngineClient,
     assert told(cache) == [["b"]]
 
 
-def test_a_broadcast_reports_all_keys_with_a_prefix_once_a_round(kv: EngineClient) -> None:
+def test_tracking_bcast_reports_the_keys_of_a_prefix_once_per_round(kv: EngineClient) -> None:
     cache = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "user:", "PREFIX", "item:")
     kv.pipeline(["SET", "user:2", 1], ["SET", "item:1", 1], ["SET", "user:1", 1], ["SET", "user:2", 2], ["SET", "x", 1])
     assert told(cache) == [["item:1"], ["user:1", "user:2"]]
 
 
-def test_a_broadcast_without_prefix_reports_every_key(kv: EngineClient) -> None:
+def test_tracking_bcast_without_a_prefix_reports_every_key(kv: EngineClient) -> None:
     cache = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
     cache("SET", "a", 1)
@@ -154,7 +156,7 @@ def test_a_broadcast_without_prefix_reports_every_key(kv: EngineClient) -> None:
     assert told(cache) == [["b"]]
 
 
-def test_a_broadcast_outlives_the_client_that_was_to_be_woken_for_it(kv: EngineClient) -> None:
+def test_tracking_bcast_reaches_the_other_clients_if_one_disconnects(kv: EngineClient) -> None:
     first, second = kv.other(resp3=True), kv.other(resp3=True)
     for client in (first, second):
         client("CLIENT", "TRACKING", "ON", "BCAST")
@@ -165,7 +167,7 @@ def test_a_broadcast_outlives_the_client_that_was_to_be_woken_for_it(kv: EngineC
     assert told(second) == [["a"]]
 
 
-def test_a_resp2_client_names_another_connection_that_listens(kv: EngineClient) -> None:
+def test_tracking_redirect_sends_invalidations_to_a_subscriber(kv: EngineClient) -> None:
     cache, ear = kv.other(), kv.other()
     ear.send("SUBSCRIBE", "__redis__:invalidate")
     ear.taken()
@@ -179,7 +181,7 @@ def test_a_resp2_client_names_another_connection_that_listens(kv: EngineClient) 
     ]
 
 
-def test_a_client_hears_when_the_connection_it_named_is_gone(kv: EngineClient, cache: EngineClient) -> None:
+def test_tracking_reports_a_broken_redirect(kv: EngineClient, cache: EngineClient) -> None:
     ear = kv.other(resp3=True)
     cache("CLIENT", "TRACKING", "ON", "REDIRECT", ear.session.id)
     read(cache, "name")
@@ -190,7 +192,7 @@ def test_a_client_hears_when_the_connection_it_named_is_gone(kv: EngineClient, c
     assert cache("CLIENT", "TRACKINGINFO")["flags"] == {"on", "broken_redirect"}
 
 
-def test_too_many_keys_are_forgotten_from_the_oldest_on() -> None:
+def test_a_full_tracking_table_invalidates_its_oldest_keys() -> None:
     config = Config()
     config.tracking_table_max_keys = 2
     kv = EngineClient(config=config)
@@ -201,7 +203,7 @@ def test_too_many_keys_are_forgotten_from_the_oldest_on() -> None:
     assert cache.taken() == b"_\r\n>2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\na\r\n"
 
 
-def test_how_a_client_is_tracked_can_be_asked_for(kv: EngineClient) -> None:
+def test_client_trackinginfo_and_getredir_report_the_settings(kv: EngineClient) -> None:
     assert kv("CLIENT", "TRACKINGINFO") == ["flags", ["off"], "redirect", -1, "prefixes", []]
     assert kv("CLIENT", "GETREDIR") == -1
     kv("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "b", "PREFIX", "a")
@@ -209,14 +211,14 @@ def test_how_a_client_is_tracked_can_be_asked_for(kv: EngineClient) -> None:
     assert kv("CLIENT", "GETREDIR") == 0
 
 
-def test_a_client_that_is_no_longer_tracked_hears_nothing(kv: EngineClient, cache: EngineClient) -> None:
+def test_client_tracking_off_stops_invalidations(kv: EngineClient, cache: EngineClient) -> None:
     read(cache, "name")
     cache("CLIENT", "TRACKING", "OFF")
     kv("SET", "name", "ada")
     assert cache.taken() == b""
 
 
-def test_reset_ends_tracking_as_well(kv: EngineClient, cache: EngineClient) -> None:
+def test_reset_turns_tracking_off(kv: EngineClient, cache: EngineClient) -> None:
     read(cache, "name")
     cache("RESET")
     kv("SET", "name", "ada")
@@ -224,7 +226,7 @@ def test_reset_ends_tracking_as_well(kv: EngineClient, cache: EngineClient) -> N
     assert not kv.engine.observers.interests.observed
 
 
-def test_the_mode_is_changed_only_by_way_of_off(cache: EngineClient) -> None:
+def test_client_tracking_must_be_off_before_its_mode_changes(cache: EngineClient) -> None:
     with refused(
         "ERR You can't switch BCAST mode on/off before disabling tracking for this client, "
         "and then re-enabling it with a different mode."
@@ -255,7 +257,7 @@ def test_bcast_counts_a_blocked_pop_as_that_clients_own_write(kv: EngineClient) 
     assert told == Push((b"invalidate", [b"tasks"]))
 
 
-def test_the_end_of_a_group_is_no_change_to_caches_or_watchers(kv: EngineClient, cache: EngineClient) -> None:
+def test_xgroup_destroy_affects_neither_tracking_nor_watch(kv: EngineClient, cache: EngineClient) -> None:
     kv("XGROUP", "CREATE", "log", "g", "$", "MKSTREAM")
     cache("WATCH", "log")
     assert cache("XLEN", "log") == 0

@@ -8,7 +8,7 @@ from shardkv.errors import ReplyError
 from tests.support.engine_client import EngineClient, refused
 
 
-def test_commands_are_queued_and_run_as_one(kv: EngineClient, other: EngineClient) -> None:
+def test_multi_queues_commands_and_exec_runs_them(kv: EngineClient, other: EngineClient) -> None:
     assert kv("MULTI") == "OK"
     assert kv("SET", "name", "ada") == "QUEUED"
     assert kv("GET", "name") == "QUEUED"
@@ -16,12 +16,12 @@ def test_commands_are_queued_and_run_as_one(kv: EngineClient, other: EngineClien
     assert kv("EXEC") == ["OK", "ada"]
 
 
-def test_an_empty_transaction_answers_nothing(kv: EngineClient) -> None:
+def test_exec_of_an_empty_transaction_returns_an_empty_array(kv: EngineClient) -> None:
     kv("MULTI")
     assert kv("EXEC") == []
 
 
-def test_a_command_that_fails_does_not_stop_the_others(kv: EngineClient) -> None:
+def test_exec_continues_after_a_command_fails(kv: EngineClient) -> None:
     kv("SET", "name", "ada")
     kv("MULTI")
     kv("INCR", "name")
@@ -40,7 +40,7 @@ def test_discard_forgets_what_was_queued(kv: EngineClient) -> None:
 
 
 @pytest.mark.parametrize("words", [["NOSUCH"], ["GET"], ["SHUTDOWN"]])
-def test_a_command_that_is_refused_spoils_the_transaction(kv: EngineClient, words: list[str]) -> None:
+def test_a_command_refused_in_multi_aborts_exec(kv: EngineClient, words: list[str]) -> None:
     kv("MULTI")
     with pytest.raises(ReplyError):
         kv(*words)
@@ -63,7 +63,7 @@ def test_misplaced_transaction_commands_are_refused_without_aborting(kv: EngineC
     assert kv("EXEC") == []
 
 
-def test_select_inside_a_transaction_counts_from_there_on(kv: EngineClient) -> None:
+def test_select_in_a_transaction_applies_to_the_following_commands(kv: EngineClient) -> None:
     kv("MULTI")
     kv("SELECT", 2)
     kv("SET", "name", "ada")
@@ -76,7 +76,7 @@ def test_select_inside_a_transaction_counts_from_there_on(kv: EngineClient) -> N
 # ---- WATCH
 
 
-def test_a_watched_key_that_changes_stops_the_transaction(kv: EngineClient, other: EngineClient) -> None:
+def test_exec_fails_if_a_watched_key_has_changed(kv: EngineClient, other: EngineClient) -> None:
     kv("WATCH", "stock")
     other("SET", "stock", "3")
     kv("MULTI")
@@ -85,7 +85,7 @@ def test_a_watched_key_that_changes_stops_the_transaction(kv: EngineClient, othe
     assert kv("GET", "bought") is None
 
 
-def test_a_transaction_that_was_stopped_can_be_tried_again(kv: EngineClient, other: EngineClient) -> None:
+def test_a_transaction_can_be_retried_after_watch_has_aborted_it(kv: EngineClient, other: EngineClient) -> None:
     kv("WATCH", "stock")
     other("SET", "stock", "3")
     kv("MULTI")
@@ -105,7 +105,7 @@ def test_any_removal_of_a_watched_key_aborts_exec(kv: EngineClient, other: Engin
     assert kv("EXEC") is None
 
 
-def test_a_flush_does_not_break_the_watch_of_a_key_that_was_not_there(kv: EngineClient, other: EngineClient) -> None:
+def test_flushall_does_not_break_the_watch_of_a_missing_key(kv: EngineClient, other: EngineClient) -> None:
     kv("WATCH", "stock")
     other("FLUSHALL")
     kv("MULTI")
@@ -113,7 +113,7 @@ def test_a_flush_does_not_break_the_watch_of_a_key_that_was_not_there(kv: Engine
 
 
 @pytest.mark.parametrize("words", [["FLUSHALL"], ["FLUSHDB"], ["SWAPDB", "0", "1"], ["GET", "stock"]])
-def test_a_key_that_had_expired_before_was_as_good_as_none(
+def test_watch_treats_an_already_expired_key_as_missing(
     kv: EngineClient, other: EngineClient, words: list[str]
 ) -> None:
     kv("SET", "stock", "3", "PX", 10)
@@ -125,7 +125,7 @@ def test_a_key_that_had_expired_before_was_as_good_as_none(
 
 
 @pytest.mark.parametrize(("milliseconds", "broken"), [(1000, True), (10, False)])
-def test_databases_that_change_places_break_the_watch_of_a_key_that_comes_alive(
+def test_swapdb_breaks_the_watch_of_a_key_that_it_brings_in(
     kv: EngineClient, other: EngineClient, milliseconds: int, broken: bool
 ) -> None:
     other("SELECT", 1)
@@ -157,7 +157,7 @@ def test_unwatch_and_discard_forget_the_watches(kv: EngineClient, other: EngineC
         assert kv("EXEC") == []
 
 
-def test_effects_of_a_transaction_go_out_as_one(kv: EngineClient) -> None:
+def test_exec_propagates_its_writes_as_one_transaction(kv: EngineClient) -> None:
     sent = kv.propagated()
     kv("MULTI")
     kv("SET", "a", "1")
