@@ -149,3 +149,13 @@ def test_the_usual_acknowledgement_is_read_in_compiled_code():
     data = pack_request((b"REPLCONF", b"ACK", b"7")) + pack_request((b"REPLCONF", b"ACK", b"9", b"FACK", b"7"))
     assert primary.fast_path.take_acks(primary.links[0], data, 0, 0.0)
     assert (primary.acks.safe, primary.links[0].replica.aof_acked) == (9, 7)
+
+
+def test_an_acknowledgement_beyond_64_bits_releases_no_reply():
+    primary = Primary(compiled=True)
+    primary.step("order", AwaitCopies((COPIES[0],), 0, inf))
+    primary.step("write", pack_request((b"SET", b"a", b"1")))
+    primary.step("reply", (0, pack_request((b"GET", b"a"))))
+    primary.engine.run(primary.links[0], [[b"REPLCONF", b"ACK", b"9" * 19]])
+    assert list(primary.due()) == []
+    assert primary.links[0].replica.acked == 0

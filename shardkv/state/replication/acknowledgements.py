@@ -76,8 +76,8 @@ class Acknowledgements:
                     pass
                 case _:
                     break
-            if not (offset.isdigit() and fsynced.isdigit()):
-                break
+            if not (offset.isdigit() and fsynced.isdigit()) or len(offset) > 18 or len(fsynced) > 18:
+                break  # the command checks that the numbers fit into 64 bits
             self.acknowledged(session, int(offset), int(fsynced))
             at += 1
         if at > start:
