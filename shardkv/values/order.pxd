@@ -14,6 +14,10 @@ cdef struct Block:
     Element *member[ROOM]
 
 
+cdef struct Ranked:
+    double score
+    Element *member
+
 cdef class Order:
     cdef CompactBuckets scores  #: has the elements that are shared; may be None
     cdef Block **blocks
@@ -37,3 +41,6 @@ cdef class Order:
     cdef void count(self, int block, int more) noexcept
     cdef void recount(self) noexcept
     cdef void forget(self) noexcept
+
+
+cdef Order build_order(CompactBuckets scores, Ranked *entries)

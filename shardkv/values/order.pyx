@@ -44,10 +44,6 @@ cdef void release_block(Order order, Block *block) noexcept:
     free_block(&order.held, block)
 
 
-cdef struct Ranked:
-    double score
-    Element *member
-
 ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
 
 
@@ -57,10 +53,16 @@ cdef int compare_ranked(const Ranked *one, const Ranked *other) noexcept:
     return compare(one.member, key_of(other.member).start, key_of(other.member).size)
 
 
-cdef int fill(Order order, Ranked *entries, Py_ssize_t count) except -1:
-    """Give an empty order these sorted entries, and share their elements."""
+cdef Order build_order(CompactBuckets scores, Ranked *entries):
+    """Build the order of a sorted set block by block. ``entries`` has all elements of ``scores``, sorted or not."""
+    cdef Order order = Order()
     cdef Block *block = order.blocks[0]
-    cdef Py_ssize_t at
+    cdef Py_ssize_t count = scores.count, at
+    order.scores = scores
+    for at in range(1, count):
+        if compare_ranked(&entries[at - 1], &entries[at]) > 0:
+            qsort(entries, count, sizeof(Ranked), <Comparison><void *>compare_ranked)
+            break
     for at in range(count):
         if block.count == ROOM - 1 and at < count - 1:  # As with ``insert``, only the last block can be full.
             block = <Block *>allocate_block(&order.held, sizeof(Block))
@@ -75,7 +77,7 @@ cdef int fill(Order order, Ranked *entries, Py_ssize_t count) except -1:
         block.count += 1
         order.size += 1
     order.recount()
-    return 0
+    return order
 
 
 cdef void discard_members(CompactBuckets scores, Block *block) noexcept:
@@ -138,7 +140,6 @@ cdef class Order:
     @staticmethod
     def of(CompactBuckets scores not None):
         """The order of all members of ``scores``, with which it shares them."""
-        cdef Order made = Order()
         cdef Ranked *entries = <Ranked *>PyMem_Malloc(scores.count * sizeof(Ranked))
         cdef Py_ssize_t index, place, count = 0
         cdef Element *element
@@ -153,12 +154,9 @@ cdef class Order:
                         raise ValueError("a member has no score, or is in an order already")
                     entries[count] = Ranked(float_of(element), element)
                     count += 1
-            qsort(entries, count, sizeof(Ranked), <Comparison><void *>compare_ranked)
-            made.scores = scores
-            fill(made, entries, count)
+            return build_order(scores, entries)
         finally:
             PyMem_Free(entries)
-        return made
 
     def __dealloc__(self):
         self.forget()

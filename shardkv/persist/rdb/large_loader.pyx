@@ -9,14 +9,12 @@ import sys
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.stdint cimport int64_t
-from libc.string cimport memcmp
 
 from ...values cimport compact_buckets as large
 from ...values.compact_buckets cimport CompactBuckets, Element
-from ...values.order cimport ROOM, Block, Order
+from ...values.order cimport Ranked, build_order
 from ...values.pack_format cimport PACK_END, element_integer, holds_text, is_listpack, next_element, pack_first
 from ...values.packs import LIST, adopt
-from ...values.pages cimport allocate_block
 from ...values.quicklist import COUNT_MAX
 
 if sys.byteorder != "little":
@@ -24,13 +22,9 @@ if sys.byteorder != "little":
 
 include "primitives.pxi"
 
-cdef extern from "stdlib.h":
-    void qsort(void *, size_t, size_t, int (*)(const void *, const void *) noexcept) noexcept
-
 cdef enum:
     BATCH = 16  #: rows whose buckets are fetched into the cache together
     CACHED = 1 << 14  #: the buckets of fewer rows stay in the cache
-    FILL = ROOM - 1  #: entries of a block, as when they are added in order
     DELETED = 1  # the flags of a stream's entry
     SAME_FIELDS = 2
     COUNTER_MAX = 1 << 16  #: more than a listpack that counts its elements has
@@ -78,9 +72,9 @@ cdef bint read_word(Source *source, large.Text *word, char *digits, list expande
     return True
 
 
-cdef CompactBuckets read_rows(int kind, Source *source, Element **members):
+cdef CompactBuckets read_rows(int kind, Source *source, Ranked *members):
     """The rows of a collection that was skimmed; None if one is damaged or repeated. ``members``, unless it is NULL,
-    receives the elements from its end to its start."""
+    receives the elements from its end to its start, because a sorted set is usually stored in descending order."""
     cdef large.Search[BATCH] searches
     cdef large.Text[BATCH] values
     cdef char[2 * BATCH][DIGITS_MAX] digits
@@ -115,56 +109,9 @@ cdef CompactBuckets read_rows(int kind, Source *source, Element **members):
             if made.count != rows - left:
                 return None
             if members != NULL:
-                members[left] = element
+                members[left] = Ranked(large.float_of(element), element)
         if expanded:
             del expanded[:]
-    return made
-
-
-# ---- the order of a sorted set
-
-cdef int compare_members(const void *first, const void *second) noexcept:
-    return compare((<Element **>first)[0], (<Element **>second)[0])
-
-
-cdef inline int compare(Element *one, Element *other) noexcept:
-    cdef double score = large.float_of(one), other_score = large.float_of(other)
-    if score != other_score:
-        return -1 if score < other_score else 1
-    cdef large.Text text = large.key_of(one), other_text = large.key_of(other)
-    cdef int way = memcmp(text.start, other_text.start, min(text.size, other_text.size))
-    return way if way else (text.size > other_text.size) - (text.size < other_text.size)
-
-
-cdef Order order_of(CompactBuckets scores, Element **members):
-    """The order of all elements, built block by block. They are usually stored in descending order."""
-    cdef Py_ssize_t count = scores.count, at
-    cdef int blocks = max(1, (count + FILL - 2) // FILL), room
-    cdef Order made = Order.over(scores, ())
-    cdef Block *block = made.blocks[0]
-    for at in range(1, count):
-        if compare(members[at - 1], members[at]) > 0:
-            qsort(members, count, sizeof(Element *), compare_members)
-            break
-    room = made.room
-    while room < blocks:
-        room *= 2
-    if not made.make_room(room):
-        raise MemoryError
-    for at in range(count):
-        if block.count == FILL and made.many < blocks:
-            block = <Block *>allocate_block(&made.held, sizeof(Block))
-            if block == NULL:
-                raise MemoryError
-            block.count = 0
-            made.blocks[made.many] = block
-            made.many += 1
-        members[at].flags |= large.SHARED
-        block.member[block.count] = members[at]
-        block.score[block.count] = made.last[made.many - 1] = large.float_of(members[at])
-        block.count += 1
-    made.size = count
-    made.recount()
     return made
 
 
@@ -172,21 +119,21 @@ def read_large(int kind, bytes data not None, Py_ssize_t start, is_large, limits
     """See ``rows.read_large``."""
     cdef Source source = source_of(data, start), ahead = source
     cdef Extent extent
-    cdef Element **members = NULL
+    cdef Ranked *members = NULL
     assert kind in (TYPE_SET, TYPE_HASH, TYPE_ZSET_2)
     if not skim(kind, &ahead, &extent) or not extent.rows:
         return None
     if not is_large(extent.rows, extent.longest, extent.total, limits):
         return None
     if kind == TYPE_ZSET_2:
-        members = <Element **>PyMem_Malloc(extent.rows * sizeof(Element *))
+        members = <Ranked *>PyMem_Malloc(extent.rows * sizeof(Ranked))
         if members == NULL:
             raise MemoryError
     try:
         elements = read_rows(kind, &source, members)
         if elements is None:
             return None
-        order = None if members == NULL else order_of(elements, members)
+        order = None if members == NULL else build_order(elements, members)
         return elements, order, len(data) - (source.end - source.at)
     finally:
         PyMem_Free(members)
