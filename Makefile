@@ -108,8 +108,10 @@ format: setup ## format the code
 collected:
 	@$(PYTEST) --collect-only $(TESTS) >/dev/null || true  # the run reports what is wrong
 
+# The shared fields are checked first, because a mismatch would crash the other tests.
 .PHONY: quick
-quick: setup lint types ## about a minute: lint, types, the command tests, and samples of the simulator and the property tests
+quick: setup lint types ## about a minute: lint, types, shared fields, the command tests, and samples of the simulator and the property tests
+	$(PYTEST) tests/repository/test_shared_fields.py
 	$(PYTEST) -n 2 -m "not long and not extended" $(QUICK_TESTS) $(ARGS)
 
 .PHONY: test

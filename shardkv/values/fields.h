@@ -5,42 +5,49 @@
 #include <Python.h>
 #include <structmember.h>
 
-/* The offset of the field `name` in instances of `type`; -1 with an exception if there is no such field.
+/* The offset of a field. Its types are the same to C, but Cython tells them apart (fields.pxd). */
+typedef struct {
+    Py_ssize_t offset;
+} Field;
+typedef Field BoolField, IntField, OptionalIntField, FloatField, BytesField, BytearrayField, StrField, TupleField,
+    ListField, OptionalListField, DictField, DequeField, ArrayField, ObjectField;
+
+/* Finds the field `name` in instances of `type`. Sets an exception if there is no such field.
 
    `annotation` is the field's type, as the compiled code relies on it. tests/repository/test_shared_fields.py compares
    it with the class. */
-static inline Py_ssize_t field_offset(PyObject *type, const char *name, const char *annotation) {
+static inline Field find_field(PyObject *type, const char *name, const char *annotation) {
     PyObject *found = PyObject_GetAttrString(type, name);
-    if (found == NULL) return -1;
+    if (found == NULL) return (Field){-1};
     if (Py_TYPE(found) != &PyMemberDescr_Type) {
         Py_DECREF(found);
         PyErr_Format(PyExc_TypeError, "%s of %R is not in __slots__", name, type);
-        return -1;
+        return (Field){-1};
     }
 #ifdef CHECKED_CASTS
-    return (Py_ssize_t)found; /* the sanitized build keeps the descriptor, which also knows the class */
+    return (Field){(Py_ssize_t)found}; /* the sanitized build keeps the descriptor, which also knows the class */
 #else
     Py_ssize_t offset = ((PyMemberDescrObject *)found)->d_member->offset;
     Py_DECREF(found);
-    return offset;
+    return (Field){offset};
 #endif
 }
 
-static inline PyObject **field_place(PyObject *object, Py_ssize_t offset) {
+static inline PyObject **field_place(PyObject *object, Field field) {
 #ifdef CHECKED_CASTS
-    PyMemberDescrObject *field = (PyMemberDescrObject *)offset;
-    if (!PyObject_TypeCheck(object, PyDescr_TYPE(field)))
-        wrong_cast(object, PyDescr_TYPE(field)->tp_name, field->d_member->name);
-    offset = field->d_member->offset;
+    PyMemberDescrObject *descriptor = (PyMemberDescrObject *)field.offset;
+    if (!PyObject_TypeCheck(object, PyDescr_TYPE(descriptor)))
+        wrong_cast(object, PyDescr_TYPE(descriptor)->tp_name, descriptor->d_member->name);
+    field.offset = descriptor->d_member->offset;
 #endif
-    return (PyObject **)((char *)object + offset);
+    return (PyObject **)((char *)object + field.offset);
 }
 
 /* A field's value: borrowed, NULL while it is not set. */
-static inline PyObject *field_get(PyObject *object, Py_ssize_t offset) { return *field_place(object, offset); }
+static inline PyObject *field_get(PyObject *object, Field field) { return *field_place(object, field); }
 
-static inline void field_set(PyObject *object, Py_ssize_t offset, PyObject *value) {
-    PyObject **place = field_place(object, offset), *old = *place;
+static inline void field_set(PyObject *object, Field field, PyObject *value) {
+    PyObject **place = field_place(object, field), *old = *place;
     Py_INCREF(value);
     *place = value;
     Py_XDECREF(old);
@@ -59,8 +66,8 @@ static inline long long int_value(PyObject *number) {
 }
 
 /* Adds to a field that holds an int. -1 with an exception when there is no memory for the sum. */
-static inline int field_add(PyObject *object, Py_ssize_t offset, long long more) {
-    PyObject **place = field_place(object, offset), *old = *place;
+static inline int field_add(PyObject *object, Field field, long long more) {
+    PyObject **place = field_place(object, field), *old = *place;
     PyObject *sum = PyLong_FromLongLong(int_value(old) + more);
     if (sum == NULL) return -1;
     *place = sum;
@@ -68,6 +75,34 @@ static inline int field_add(PyObject *object, Py_ssize_t offset, long long more)
     return 0;
 }
 
-static inline long long field_int(PyObject *object, Py_ssize_t offset) {
-    return int_value(field_get(object, offset));
+static inline long long field_int(PyObject *object, Field field) {
+    return int_value(field_get(object, field));
 }
+
+/* A field that is annotated as float may also hold an int. */
+static inline double field_float(PyObject *object, Field field) {
+    PyObject *number = field_get(object, field);
+    return PyFloat_CheckExact(number) ? PyFloat_AS_DOUBLE(number) : PyFloat_AsDouble(number);
+}
+
+/* A field's value as a new reference. The sanitized build checks that the value is of the class `name`. */
+static inline PyObject *field_instance(PyObject *object, Field field, const char *name) {
+#ifdef CHECKED_CASTS
+    checked_cast(field_get(object, field), name, ((PyMemberDescrObject *)field.offset)->d_member->name);
+#endif
+    return Py_NewRef(field_get(object, field));
+}
+
+#define field_reference(object, field) Py_NewRef(field_get(object, field))
+#define field_bytes(object, field) field_instance(object, field, "bytes")
+#define field_bytearray(object, field) field_instance(object, field, "bytearray")
+#define field_str(object, field) field_instance(object, field, "str")
+#define field_tuple(object, field) field_instance(object, field, "tuple")
+#define field_list(object, field) field_instance(object, field, "list")
+#define field_dict(object, field) field_instance(object, field, "dict")
+
+#define field_bool(object, field) (field_get(object, field) == Py_True)
+#define field_set_bool(object, field, value) field_set(object, field, (value) ? Py_True : Py_False)
+#define field_size(object, field) Py_SIZE(field_get(object, field))
+#define field_dict_size(object, field) PyDict_GET_SIZE(field_get(object, field))
+#define field_bytearray_data(object, field) PyByteArray_AS_STRING(field_get(object, field))

@@ -22,8 +22,7 @@ from posix.time cimport CLOCK_BOOTTIME, CLOCK_REALTIME
 from xxhash import xxh3_64
 
 from shardkv.engine.fast_path.borrowed cimport (
-    Py_None, Py_SIZE, Py_True, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyList_GET_SIZE,
-    field_add, field_get, field_int, field_offset, field_set,
+    PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, Py_None, Py_SIZE, Py_XDECREF,
 )
 from shardkv.engine.fast_path.core cimport FastPath
 from shardkv.engine.fast_path.quorum cimport FastPathQuorum
@@ -47,6 +46,14 @@ from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Locks
 from shardkv.state.statistics.stats import Stats
 from shardkv.resp.parser import RequestParser
+from shardkv.values.fields cimport (
+    BoolField, BytesField, DequeField, FloatField, IntField, ListField, ObjectField, OptionalIntField,
+    OptionalListField, TupleField, bool_field, borrow_bytes, borrow_deque, borrow_optional_list, bytes_field,
+    deque_field, field_add, field_bool, field_bytes, field_bytes_size, field_deque, field_deque_size, field_get,
+    field_int, field_list, field_list_size, field_optional_int, field_set, field_set_bytes, field_set_float,
+    field_set_int, field_tuple, float_field, int_field, list_field, object_field, optional_int_field,
+    optional_list_field, tuple_field,
+)
 
 from ..disk.aof_writer import AofWriter
 from .connection import Connection
@@ -63,24 +70,24 @@ cdef enum:
 
 assert ROUND == ROUND_MAX
 
-cdef Py_ssize_t ON_FAST_PATH = field_offset(Session, b"on_fast_path", b"bool")
-cdef Py_ssize_t WAITING = field_offset(Session, b"waiting", b"deque[list[bytes]]")
-cdef Py_ssize_t LAST_SEEN = field_offset(Session, b"last_seen", b"int")
-cdef Py_ssize_t OUT = field_offset(Session, b"out", b"list[bytes]")
-cdef Py_ssize_t QUERY_PENDING = field_offset(Session, b"query_pending", b"int")
-cdef Py_ssize_t FD = field_offset(Session, b"fd", b"int")
-cdef Py_ssize_t UNSENT = field_offset(Connection, b"unsent", b"deque[bytes]")
-cdef Py_ssize_t SESSION = field_offset(Connection, b"session", b"Session")
-cdef Py_ssize_t PARTIAL_REQUEST = field_offset(Connection, b"partial_request", b"bytes")
-cdef Py_ssize_t PREFETCHED = field_offset(Connection, b"prefetched", b"bytes")
-cdef Py_ssize_t SETTLED = field_offset(RequestParser, b"settled", b"bool")
-cdef Py_ssize_t BYTES_IN = field_offset(Stats, b"bytes_in", b"int")
-cdef Py_ssize_t BYTES_OUT = field_offset(Stats, b"bytes_out", b"int")
-cdef Py_ssize_t READS = field_offset(Stats, b"reads", b"int")
-cdef Py_ssize_t WRITES = field_offset(Stats, b"writes", b"int")
-cdef Py_ssize_t THREADED_READS = field_offset(Stats, b"threaded_reads", b"int")
-cdef Py_ssize_t THREADED_WRITES = field_offset(Stats, b"threaded_writes", b"int")
-cdef Py_ssize_t SOCK = field_offset(Connection, b"sock", b"socket.SocketType | SecureSocket")
+cdef BoolField ON_FAST_PATH = bool_field(Session, b"on_fast_path", b"bool")
+cdef DequeField WAITING = deque_field(Session, b"waiting", b"deque[list[bytes]]")
+cdef IntField LAST_SEEN = int_field(Session, b"last_seen", b"int")
+cdef ListField OUT = list_field(Session, b"out", b"list[bytes]")
+cdef IntField QUERY_PENDING = int_field(Session, b"query_pending", b"int")
+cdef IntField FD = int_field(Session, b"fd", b"int")
+cdef DequeField UNSENT = deque_field(Connection, b"unsent", b"deque[bytes]")
+cdef ObjectField SESSION = object_field(Connection, b"session", b"Session")
+cdef BytesField PARTIAL_REQUEST = bytes_field(Connection, b"partial_request", b"bytes")
+cdef BytesField PREFETCHED = bytes_field(Connection, b"prefetched", b"bytes")
+cdef BoolField SETTLED = bool_field(RequestParser, b"settled", b"bool")
+cdef IntField BYTES_IN = int_field(Stats, b"bytes_in", b"int")
+cdef IntField BYTES_OUT = int_field(Stats, b"bytes_out", b"int")
+cdef IntField READS = int_field(Stats, b"reads", b"int")
+cdef IntField WRITES = int_field(Stats, b"writes", b"int")
+cdef IntField THREADED_READS = int_field(Stats, b"threaded_reads", b"int")
+cdef IntField THREADED_WRITES = int_field(Stats, b"threaded_writes", b"int")
+cdef ObjectField SOCK = object_field(Connection, b"sock", b"socket.SocketType | SecureSocket")
 cdef object EMPTY = b""
 
 include "rounds_parts/secure.pxi"
@@ -336,15 +343,15 @@ cdef class Rounds(ClientTable):
         """Whether a client has no request to continue with, and its socket is the main thread's."""
         cdef int fd = field_int(session, FD)
         cdef Client *client = &self.clients[fd] if 0 <= fd < self.capacity else NULL
-        if client == NULL or client.session != session or client.place != MAIN or field_get(client.parser, SETTLED) != Py_True:
+        if client == NULL or client.session != session or client.place != MAIN or not field_bool(client.parser, SETTLED):
             return False
-        if field_get(session, ON_FAST_PATH) == Py_True:
-            return not Py_SIZE(field_get(session, WAITING))
+        if field_bool(session, ON_FAST_PATH):
+            return not field_deque_size(session, WAITING)
         return self.fast_path.is_blocked(session)
 
     cdef int send_session(self, PyObject *session) except -1:
         cdef int fd = field_int(session, FD)
-        cdef list out = <list>field_get(session, OUT)
+        cdef list out = field_list(session, OUT)
         cdef Py_ssize_t size = 0, sent
         cdef double now
         if not out or self.clients[fd].session != session:
@@ -360,7 +367,7 @@ cdef class Rounds(ClientTable):
             else:
                 sent = self.write(fd, <bytes>data, size)
             out.clear()
-            field_set(session, LAST_SEEN, self.fast_path.engine.time.now)
+            field_set_int(session, LAST_SEEN, self.fast_path.engine.time.now)
             if sent == size:
                 return 0
             out.append(data[sent:])
@@ -378,15 +385,15 @@ cdef class Rounds(ClientTable):
     cdef inline bint is_drained(self, Client *client) noexcept:
         """Whether Python has none of a client's input or output buffered."""
         return (
-            field_get(client.parser, SETTLED) == Py_True
-            and not Py_SIZE(field_get(client.connection, UNSENT))
-            and not PyBytes_GET_SIZE(field_get(client.connection, PREFETCHED))
-            and PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST)) <= KEPT_MOST  # ROOM holds no more
+            field_bool(client.parser, SETTLED)
+            and not field_deque_size(client.connection, UNSENT)
+            and not field_bytes_size(client.connection, PREFETCHED)
+            and field_bytes_size(client.connection, PARTIAL_REQUEST) <= KEPT_MOST  # ROOM holds no more
         )
 
     cdef inline size_t copy_partial(self, int fd, char *room) noexcept:
         """Copy a client's incomplete request to ``room``; returns its size."""
-        cdef PyObject *partial = field_get(self.clients[fd].connection, PARTIAL_REQUEST)
+        cdef PyObject *partial = borrow_bytes(self.clients[fd].connection, PARTIAL_REQUEST)
         if PyBytes_GET_SIZE(partial):
             memcpy(room, PyBytes_AS_STRING(partial), PyBytes_GET_SIZE(partial))
         return PyBytes_GET_SIZE(partial)
@@ -491,9 +498,9 @@ cdef class Rounds(ClientTable):
     cdef inline int add_turn(self, int fd, const char *start, size_t size) except -1:
         cdef Client *client = &self.clients[fd]
         cdef Turn *turn = &self.turns[self.count]
-        if PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST)):
-            field_set(client.connection, PARTIAL_REQUEST, EMPTY)
-            field_set(client.session, QUERY_PENDING, 0)
+        if field_bytes_size(client.connection, PARTIAL_REQUEST):
+            field_set_bytes(client.connection, PARTIAL_REQUEST, EMPTY)
+            field_set_int(client.session, QUERY_PENDING, 0)
         Py_INCREF(<object>client.session)  # another client's command may close this one
         Py_INCREF(<object>client.connection)
         turn.session = client.session
@@ -523,8 +530,8 @@ cdef class Rounds(ClientTable):
             for i in range(self.count):
                 turn = &self.turns[i]
                 if turn.rest != NULL:
-                    field_set(turn.owner, PARTIAL_REQUEST, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
-                    field_set(turn.session, QUERY_PENDING, turn.end - turn.rest)
+                    field_set_bytes(turn.owner, PARTIAL_REQUEST, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
+                    field_set_int(turn.session, QUERY_PENDING, turn.end - turn.rest)
                     if self.is_connected(i):
                         (<set>(<object>turn.session).notable).add(<object>turn.session)
             if PyDict_GET_SIZE(<PyObject *>self.woken):
@@ -552,7 +559,7 @@ cdef class Rounds(ClientTable):
         for i in range(self.count):
             turn = &self.turns[i]
             if turn.last > turn.first and self.is_connected(i):
-                (<object>field_get(turn.session, OUT)).insert(0, replies_of_turn(self, turn, 0))
+                field_list(turn.session, OUT).insert(0, replies_of_turn(self, turn, 0))
                 self.answered.append(<object>turn.owner)
                 turn.last = turn.first
         return 0
@@ -570,12 +577,12 @@ cdef class Rounds(ClientTable):
             if not size or not self.is_connected(i):
                 continue
             sent = 0
-            if size < self.fast_path.long_output and not (now and PyList_GET_SIZE(field_get(turn.session, OUT))):
+            if size < self.fast_path.long_output and not (now and field_list_size(turn.session, OUT)):
                 if now and hold(self, turn.owner, keys_of_turn(self, turn), reply, size, now):
                     continue
                 sent = self.write(self.fds[i], reply, size)
             if sent < size:
-                (<object>field_get(turn.session, OUT)).append(replies_of_turn(self, turn, sent))
+                field_list(turn.session, OUT).append(replies_of_turn(self, turn, sent))
                 self.sender.send(<object>turn.owner)
         return 0
 
@@ -583,7 +590,7 @@ cdef class Rounds(ClientTable):
         """Send, or pass the reply to the client's I/O thread. Returns the bytes accepted."""
         cdef Client *client = &self.clients[fd]
         cdef ssize_t sent
-        if Py_SIZE(field_get(client.connection, UNSENT)) or client.place == SENDING:
+        if field_deque_size(client.connection, UNSENT) or client.place == SENDING:
             return 0
         if client.place == RUNNING:
             client.place = SENDING

@@ -6,14 +6,15 @@ from ...commands import TABLE
 from ...values.compact_buckets cimport CompactBuckets, Search, prefetch_searches
 from ...values.packs import Collection
 from ...keyspace.table.compact cimport AS_OBJECT, Entry, KeyTable, find_entry, object_of
-from .borrowed cimport field_get, field_offset, type_of
+from ...values.fields cimport ObjectField, field_get, object_field
+from .borrowed cimport type_of
 from .core cimport CommandEntry, FastPath
 from .elements cimport as_text
 from .keyspace cimport first_key
 from .requests cimport Request
 
 cdef PyTypeObject *COLLECTION = <PyTypeObject *>Collection
-cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
+cdef ObjectField DATA = object_field(Collection, b"_data", b"Any")
 
 cdef enum:
     WINDOW = 32  #: requests that the fast path parses at once

@@ -9,11 +9,12 @@ from ...commands.arrays.reading import INFO_FIELDS, SLICES_PER_BLOCK
 from ...commands.arrays.searching import MAX_REGEX
 from ...errors import ReplyError
 from ...values.arrays import CHUNK, ArrayValue
-from ...values.regex_search import regex
-from .borrowed cimport (
-    Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_get, field_int,
-    field_offset, field_set, type_of,
+from ...values.fields cimport (
+    ArrayField, IntField, ListField, array_field, borrow_array, borrow_list, field_add, field_int, field_int_object,
+    field_set_int, int_field, list_field,
 )
+from ...values.regex_search import regex
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_SIZE, type_of
 from .core cimport FastPath
 from .keyspace cimport used
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
@@ -29,12 +30,12 @@ cdef enum:
     REPLY_MOST = 1 << 20  #: bytes
 
 cdef PyObject *ARRAY = <PyObject *>ArrayValue
-cdef Py_ssize_t FIRSTS = field_offset(ArrayValue, b"firsts", b"array[int]")
-cdef Py_ssize_t INDEXES = field_offset(ArrayValue, b"indexes", b"list[array[int]]")
-cdef Py_ssize_t CHUNKS = field_offset(ArrayValue, b"values", b"list[list[bytes]]")
-cdef Py_ssize_t COUNT = field_offset(ArrayValue, b"count", b"int")
-cdef Py_ssize_t SIZE = field_offset(ArrayValue, b"size", b"int")
-cdef Py_ssize_t CURSOR = field_offset(ArrayValue, b"cursor", b"int")
+cdef ArrayField FIRSTS = array_field(ArrayValue, b"firsts", b"array[int]")
+cdef ListField INDEXES = list_field(ArrayValue, b"indexes", b"list[array[int]]")
+cdef ListField CHUNKS = list_field(ArrayValue, b"values", b"list[list[bytes]]")
+cdef IntField COUNT = int_field(ArrayValue, b"count", b"int")
+cdef IntField SIZE = int_field(ArrayValue, b"size", b"int")
+cdef IntField CURSOR = int_field(ArrayValue, b"cursor", b"int")
 cdef Py_ssize_t CHUNK_MOST = CHUNK
 cdef object CURSOR_MOST = LLONG_MAX // 2
 #: Sums below this are exact, and printed without an exponent.
@@ -69,14 +70,14 @@ cdef Place place_of(PyObject *held, unsigned long long index) noexcept:
     """Where the element of this index is or would be."""
     cdef Place place
     place.held = held
-    place.chunk = max(count_below(field_get(held, FIRSTS), index + 1) - 1, 0)
-    place.at = count_below(PyList_GET_ITEM(field_get(held, INDEXES), place.chunk), index)
+    place.chunk = max(count_below(borrow_array(held, FIRSTS), index + 1) - 1, 0)
+    place.at = count_below(PyList_GET_ITEM(borrow_list(held, INDEXES), place.chunk), index)
     return place
 
 
 cdef inline bint step(Place *place, unsigned long long end) noexcept:
     """Take the next element, unless its index is above ``end``."""
-    cdef PyObject *indexes = field_get(place.held, INDEXES)
+    cdef PyObject *indexes = borrow_list(place.held, INDEXES)
     if place.at == Py_SIZE(PyList_GET_ITEM(indexes, place.chunk)):
         if place.chunk + 1 == PyList_GET_SIZE(indexes):
             return False
@@ -85,21 +86,21 @@ cdef inline bint step(Place *place, unsigned long long end) noexcept:
     place.index = numbers(PyList_GET_ITEM(indexes, place.chunk))[place.at]
     if place.index > end:
         return False
-    place.value = PyList_GET_ITEM(PyList_GET_ITEM(field_get(place.held, CHUNKS), place.chunk), place.at)
+    place.value = PyList_GET_ITEM(PyList_GET_ITEM(borrow_list(place.held, CHUNKS), place.chunk), place.at)
     place.at += 1
     return True
 
 
 cdef long long length_of(PyObject *held) noexcept:
     """Negative from 2**63 on."""
-    cdef PyObject *indexes = field_get(held, INDEXES)
+    cdef PyObject *indexes = borrow_list(held, INDEXES)
     cdef PyObject *last = PyList_GET_ITEM(indexes, PyList_GET_SIZE(indexes) - 1)
     return <long long>(numbers(last)[Py_SIZE(last) - 1] + 1)
 
 
 cdef long long cursor_of(PyObject *held) except? -1:
     """-1 if it is too large for these handlers."""
-    return field_int(held, CURSOR) if <object>field_get(held, CURSOR) < CURSOR_MOST else -1
+    return field_int(held, CURSOR) if field_int_object(held, CURSOR) < CURSOR_MOST else -1
 
 
 cdef inline bint is_array(Request *request) noexcept:
@@ -338,8 +339,8 @@ cdef int arop(FastPath fast_path, Request *request) except -1:
 cdef int put(PyObject *held, unsigned long long index, Word *given) except -1:
     """``ArrayValue.set``, which is called where a chunk is full or gets a new first index."""
     cdef Place place = place_of(held, index)
-    cdef PyObject *indexes = PyList_GET_ITEM(field_get(held, INDEXES), place.chunk)
-    cdef list values = <list>PyList_GET_ITEM(field_get(held, CHUNKS), place.chunk)
+    cdef PyObject *indexes = PyList_GET_ITEM(borrow_list(held, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(borrow_list(held, CHUNKS), place.chunk)
     cdef bytes value = given.text[: given.size]
     if place.at < Py_SIZE(indexes) and numbers(indexes)[place.at] == index:
         field_add(held, SIZE, given.size - len(<bytes>values[place.at]))
@@ -385,7 +386,7 @@ cdef int write_at_cursor(FastPath fast_path, Request *request, int first, long l
     for at in range(first, request.count):
         cursor = cursor % size + 1
         put(request.value, cursor - 1, &request.word[at])
-    field_set(request.value, CURSOR, cursor)
+    field_set_int(request.value, CURSOR, cursor)
     fast_path.changed(request, request.count - first)
     return add_reply_integer(fast_path, cursor - 1)
 
@@ -409,7 +410,7 @@ cdef int arseek(FastPath fast_path, Request *request) except -1:
     cdef long long index
     if not is_array(request) or not index_at(request, 2, &index):
         return FALLBACK
-    field_set(request.value, CURSOR, index)
+    field_set_int(request.value, CURSOR, index)
     fast_path.changed(request, 1)
     return add_reply_integer(fast_path, 1)
 
@@ -419,15 +420,15 @@ cdef long long delete_range(PyObject *held, long long start, long long end) exce
     cdef Place place = place_of(held, start)
     if not step(&place, end):
         return 0
-    cdef PyObject *indexes = PyList_GET_ITEM(field_get(held, INDEXES), place.chunk)
-    cdef list values = <list>PyList_GET_ITEM(field_get(held, CHUNKS), place.chunk)
+    cdef PyObject *indexes = PyList_GET_ITEM(borrow_list(held, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(borrow_list(held, CHUNKS), place.chunk)
     cdef Py_ssize_t at, size = 0, first = place.at - 1, after = count_below(indexes, end + 1)
     if after == len(values):
         return (<object>held).delete(start, end)
     for at in range(first, after):
         size += len(<bytes>values[at])
     del (<object>indexes)[first:after], values[first:after]
-    numbers(field_get(held, FIRSTS))[place.chunk] = numbers(indexes)[0]
+    numbers(borrow_array(held, FIRSTS))[place.chunk] = numbers(indexes)[0]
     field_add(held, SIZE, -size)
     field_add(held, COUNT, first - after)
     return after - first

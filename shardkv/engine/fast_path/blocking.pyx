@@ -21,10 +21,17 @@ from ...state.context import Context
 from ...state.observers.blocking import BlockedClients
 from ...state.observers.deadlines import OBSOLETE_KEPT, Deadlines
 from ...state.session import Blocked, Session, Waiters
+from ...values.fields cimport (
+    BoolField, DequeField, DictField, FloatField, IntField, ListField, ObjectField, OptionalIntField, TupleField,
+    bool_field, deque_field, dict_field, field, field_add, field_bool, field_deque, field_dict, field_dict_size,
+    field_float, field_get, field_int_object, field_list, field_optional_int, field_set, field_set_bool, field_set_int,
+    field_set_list, field_set_optional_int, field_set_tuple, field_tuple, float_field, int_field, list_field,
+    object_field, optional_int_field, tuple_field,
+)
 from ...values.lists import ListValue
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport PyList_GET_ITEM, field, field_add, field_offset, field_set
+from .borrowed cimport PyList_GET_ITEM
 from .core cimport CommandEntry, FastPath, Handler
 from .keyspace cimport is_locked
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk
@@ -169,7 +176,7 @@ cdef class Blocker:
             fast_path.called_python = True
             return self.plain(ctx, words)
         blocked = new_wait(ctx, tuple(keys), self.attempt)
-        field_set(<PyObject *>blocked, NEEDS_KEY, True)
+        field_set_bool(<PyObject *>blocked, NEEDS_KEY, True)
         self.waits.begin(ctx, blocked, True, <long long>ceil(<double>float(timeout) * 1000))
         return NO_REPLY
 

@@ -34,15 +34,5 @@ cdef extern from "cpython.h":
     bint PyDict_Next(PyObject *, Py_ssize_t *, PyObject **, PyObject **) noexcept
 
     # ---- ours (cpython.h)
-    Py_ssize_t field_offset(object type, const char *name, const char *annotation) except -1
-    PyObject *field_get(PyObject *, Py_ssize_t) noexcept
-    void field_set(PyObject *, Py_ssize_t, object) noexcept
-    int field_add(PyObject *, Py_ssize_t, long long) except -1
-    long long field_int(PyObject *, Py_ssize_t) noexcept
     object allocate_bytes(PyTypeObject *, Py_ssize_t)
     void list_set(PyObject *, Py_ssize_t, PyObject *) noexcept
-
-
-cdef inline object field(object owner, Py_ssize_t offset):
-    """``field_get`` for an object, as a new reference."""
-    return <object>field_get(<PyObject *>owner, offset)

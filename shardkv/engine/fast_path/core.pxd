@@ -23,7 +23,8 @@ cdef class CommandEntry:
 
     cdef Handler handler
     cdef readonly object command
-    cdef object run, name, stats
+    cdef object run, stats
+    cdef str name
     cdef list fine  #: and ``coarse``: the parts of its ``Durations``
     cdef dict coarse
     cdef long fewest, most

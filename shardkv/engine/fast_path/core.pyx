@@ -21,9 +21,8 @@ from ...keyspace.database import Database
 from ...keyspace.key_usage import READ_STAMPS_PAUSED, Modification
 from ...keyspace.slots import SLOT_COUNT
 from .borrowed cimport (
-    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError,
-    PyDict_Next, PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_SIZE,
-    Py_True, Py_XDECREF, field_add, field_get, field_int, field_offset, field_set,
+    PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_Next,
+    PyList_CheckExact, PyList_GET_ITEM, PyList_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact, Py_None, Py_XDECREF,
 )
 from .doubles cimport add_reply_double
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
@@ -64,6 +63,14 @@ from ...state.observers.watch import Watches
 from ...state.replication.propagation import Propagation
 from ...state.statistics.instruments import ALONE_SECONDS, EXACT_SECONDS
 from ...state.statistics.stats import Stats
+from ...values.fields cimport (
+    BoolField, DequeField, DictField, FloatField, IntField, ListField, ObjectField, OptionalListField, StrField,
+    TupleField, bool_field, borrow_dict, borrow_int, borrow_list, borrow_optional_list, deque_field, dict_field,
+    field_add, field_bool, field_deque, field_deque_size, field_dict, field_dict_size, field_float, field_get,
+    field_int, field_int_object, field_list, field_list_size, field_set, field_set_bool, field_set_float, field_set_int,
+    field_set_list, field_set_optional_list, field_set_str, field_tuple_size, float_field, int_field, list_field,
+    object_field, optional_list_field, str_field, tuple_field,
+)
 from ..gate_checks import SUBSCRIBER_COMMANDS
 from .events import EVENTS
 
@@ -104,7 +111,7 @@ ctypedef int (*UncheckedHandler)(FastPath fast_path, Request *request) noexcept
 
 
 cdef inline bint has_much_output(FastPath fast_path, Turn *turn) noexcept:
-    if turn.spilled and PyList_GET_SIZE(field_get(turn.session, SESSION.out)) > PIECES_MOST:
+    if turn.spilled and field_list_size(turn.session, SESSION.out) > PIECES_MOST:
         return True
     return fast_path.size - turn.first > OUTPUT_MOST
 
@@ -370,7 +377,7 @@ cdef class FastPath(Keyspace):
                         before = request.key = keys[objects] = <PyObject *>text
                         objects += 1
                         request.slot = slot_of(request.word[1].text, request.word[1].size)
-                        held = table_at(field_get(field_get(turn.session, SESSION.db), VALUES), request.slot)
+                        held = table_at(borrow_list(field_get(turn.session, SESSION.db), VALUES), request.slot)
                         request.table = held
                         lookups[seen].table = held
                         lookups[seen].key = Key(request.word[1].text, request.word[1].size)
@@ -461,7 +468,7 @@ cdef class FastPath(Keyspace):
 
     cpdef bint accepts(self, object session) noexcept:
         """Whether the fast path can run any of this session's requests now."""
-        if field_get(<PyObject *>session, SESSION.on_fast_path) == Py_True:
+        if field_bool(<PyObject *>session, SESSION.on_fast_path):
             return self.skips_checks or self.refuses_writes or self.readable_slots is not None
         return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
 
@@ -490,9 +497,9 @@ cdef class FastPath(Keyspace):
         slots = None
         self.gated = 0
         if not self.applying_stream:
-            if field_get(session, SESSION.on_fast_path) != Py_True or Py_SIZE(field_get(session, SESSION.waiting)):
+            if not field_bool(session, SESSION.on_fast_path) or field_deque_size(session, SESSION.waiting):
                 return False
-            if field_get(session, SESSION.readonly) == Py_True:
+            if field_bool(session, SESSION.readonly):
                 self.gated = NOT_A_READ
             if self.refuses_writes:
                 self.gated |= MAY_WRITE
@@ -502,9 +509,9 @@ cdef class FastPath(Keyspace):
                 if slots is None:
                     return False
                 self.gated = NOT_A_READ
-        if PyList_GET_SIZE(field_get(session, SESSION.out)):
+        if field_list_size(session, SESSION.out):
             turn.spilled = True
-        self.resp3 = field_get(session, SESSION.resp3) == Py_True
+        self.resp3 = field_bool(session, SESSION.resp3)
         self.stale = False
         if not self.open(field_get(session, SESSION.db)):
             self.stale = True
@@ -521,11 +528,11 @@ cdef class FastPath(Keyspace):
         """Whether a client is in MULTI, and no gate could reject what it queues."""
         return (
             self.skips_checks
-            and field_get(session, SESSION.queue) != Py_None
-            and field_get(session, SESSION.queues_on_fast_path) == Py_True
-            and field_get(session, SESSION.queue_broken) != Py_True
-            and field_get(session, SESSION.watch_broken) != Py_True
-            and not Py_SIZE(field_get(session, SESSION.waiting))
+            and borrow_optional_list(session, SESSION.queue) != Py_None
+            and field_bool(session, SESSION.queues_on_fast_path)
+            and not field_bool(session, SESSION.queue_broken)
+            and not field_bool(session, SESSION.watch_broken)
+            and not field_deque_size(session, SESSION.waiting)
         )
 
     cdef int execute(self, Turn *turn, Request *request) except -1:
@@ -729,7 +736,7 @@ cdef class FastPath(Keyspace):
             reached = self.apply_stream(session, data, begin, disagree)
         finally:
             begin_batch(self, batch_now(self), False)
-        del (<list>field_get(<PyObject *>session, SESSION.out))[:]
+        del field_list(<PyObject *>session, SESSION.out)[:]
         cdef Py_ssize_t done = reached[0]
         asked_at = None
         if self.propagation.asked != NULL:

@@ -3,8 +3,6 @@
 #define PY_SSIZE_T_CLEAN
 #include <Python.h>
 
-#include "fields.h"
-
 /* Sets a list item, unless it already has this value. */
 static inline void list_set(PyObject *list, Py_ssize_t place, PyObject *value) {
     PyObject *old = PyList_GET_ITEM(list, place);

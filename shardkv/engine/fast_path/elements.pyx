@@ -12,6 +12,7 @@ from ...values import random_picks
 from ...values.compact_buckets cimport (
     Bucket, CompactBuckets, Element, bytes_of, element_at, key_of, prefetch_elements, value_of,
 )
+from ...values.fields cimport IntField, ObjectField, field_get, field_int, int_field, object_field
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.pack_format cimport *
@@ -21,7 +22,7 @@ from ...values.pages cimport resize_block
 from ...values.quicklist import Quicklist
 from ...values.sets import SetValue
 from ...values.zsets import ZSetValue
-from .borrowed cimport field_get, field_int, field_offset, type_of
+from .borrowed cimport type_of
 from .keyspace cimport first_key, hit, used
 from .output cimport DONE, FALLBACK, add_reply_integer, add_reply_number
 from .requests cimport integer, word
@@ -38,8 +39,8 @@ CLASSES[<int>AS_LIST] = <PyObject *>ListValue
 CLASSES[<int>AS_SET] = CLASSES[<int>AS_INTSET] = <PyObject *>SetValue
 CLASSES[<int>AS_ZSET] = <PyObject *>ZSetValue
 CLASSES[<int>AS_HASH] = CLASSES[<int>AS_RECORD] = CLASSES[<int>AS_TIMED_HASH] = <PyObject *>HashValue
-cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
-cdef Py_ssize_t COUNT = field_offset(Quicklist, b"count", b"int")
+cdef ObjectField DATA = object_field(Collection, b"_data", b"Any")
+cdef IntField COUNT = int_field(Quicklist, b"count", b"int")
 cdef long SPARSE = random_picks.SPARSE
 
 

@@ -15,7 +15,12 @@ from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
 from ...state.mode import Mode
 from ...state.session import Blocked, Session
-from .borrowed cimport Py_None, field_add, field_get, field_int, field_offset, field_set
+from ...values.fields cimport (
+    BoolField, IntField, ListField, ObjectField, StrField, bool_field, field_add, field_get, field_int, field_list,
+    field_set, field_set_bool, field_set_int, field_set_list, field_set_str, int_field, list_field, object_field,
+    str_field,
+)
+from .borrowed cimport Py_None
 from .core cimport CommandEntry, FastPath
 from .requests cimport KEPT_MOST, Request, Turn, Word, new_request
 from .sessions cimport set_blocked
@@ -26,20 +31,20 @@ cdef enum:
     SPARE_MOST = 1024
 
 cdef Py_ssize_t REQUESTS_MOST = RUN_MAX, BYTES_MOST = RUN_BYTES
-cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
-cdef Py_ssize_t OUT = field_offset(Session, b"out", b"list[bytes]")
-cdef Py_ssize_t MODE = field_offset(Session, b"mode", b"Mode")
+cdef IntField INDEX = int_field(Database, b"index", b"int")
+cdef ObjectField DB = object_field(Session, b"db", b"Database")
+cdef ListField OUT = list_field(Session, b"out", b"list[bytes]")
+cdef ObjectField MODE = object_field(Session, b"mode", b"Mode")
 cdef object REDIRECTED = Mode.REDIRECTED, ENDPOINT = Mode.ENDPOINT
-cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
-cdef Py_ssize_t FORWARDED = field_offset(Session, b"forwarded", b"bool")
-cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands", b"int")
-cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
-cdef Py_ssize_t BLOCKED_DB = field_offset(Blocked, b"db", b"Database")
-cdef Py_ssize_t BLOCKED_COMMAND = field_offset(Blocked, b"command", b"Command")
-cdef Py_ssize_t BLOCKED_WORDS = field_offset(Blocked, b"words", b"list[bytes]")
-cdef Py_ssize_t BLOCKED_SINCE = field_offset(Blocked, b"since", b"int")
+cdef ObjectField TRACKING = object_field(Session, b"tracking", b"Tracking | None")
+cdef BoolField FORWARDED = bool_field(Session, b"forwarded", b"bool")
+cdef IntField COMMANDS = int_field(Session, b"commands", b"int")
+cdef StrField LAST_COMMAND = str_field(Session, b"last_command", b"str")
+cdef ObjectField BLOCKED = object_field(Session, b"blocked", b"Blocked | None")
+cdef ObjectField BLOCKED_DB = object_field(Blocked, b"db", b"Database")
+cdef ObjectField BLOCKED_COMMAND = object_field(Blocked, b"command", b"Command")
+cdef ListField BLOCKED_WORDS = list_field(Blocked, b"words", b"list[bytes]")
+cdef IntField BLOCKED_SINCE = int_field(Blocked, b"since", b"int")
 
 
 @cython.final
@@ -265,12 +270,12 @@ cdef class Forwarding:
         run.blocked = self.spare.pop() if self.spare else Blocked((), None, no_attempt, None, None, None, [], 0, elsewhere=True)
         field_set(<PyObject *>run.blocked, BLOCKED_DB, <object>field_get(session, DB))
         field_set(<PyObject *>run.blocked, BLOCKED_COMMAND, run.known.command)
-        field_set(<PyObject *>run.blocked, BLOCKED_WORDS, run.words)
-        field_set(<PyObject *>run.blocked, BLOCKED_SINCE, fast_path.engine_now)
+        field_set_list(<PyObject *>run.blocked, BLOCKED_WORDS, run.words)
+        field_set_int(<PyObject *>run.blocked, BLOCKED_SINCE, fast_path.engine_now)
         fast_path.sync(turn)
         field_add(session, COMMANDS, 1)
-        field_set(session, FORWARDED, True)
-        field_set(session, LAST_COMMAND, run.known.name)
+        field_set_bool(session, FORWARDED, True)
+        field_set_str(session, LAST_COMMAND, run.known.name)
         set_blocked(session, run.blocked)
         self.blocked[run.session] = run.blocked
         fast_path.stale, fast_path.stamped = True, False
@@ -281,7 +286,7 @@ cdef class Forwarding:
         del self.blocked[run.session]
         set_blocked(<PyObject *>run.session, None)
         if len(self.spare) < SPARE_MOST:
-            field_set(<PyObject *>run.blocked, BLOCKED_WORDS, None)
+            field_set_list(<PyObject *>run.blocked, BLOCKED_WORDS, None)
             self.spare.append(run.blocked)
         return 0
 
@@ -306,7 +311,7 @@ cdef class Forwarding:
             fast_path.engine.proxy.finish_run(session, requests, replies, in_doubt=run.in_doubt)
             return 0
         cdef bytes reply = replies[0] if len(replies) == 1 else b"".join(replies)
-        cdef list out = <list>field_get(<PyObject *>session, OUT)
+        cdef list out = field_list(<PyObject *>session, OUT)
         self.unblock(run)
         fast_path.count_calls(run.known, 1, 0)
         if len(reply) >= fast_path.large_reply:

@@ -6,10 +6,11 @@ from libc.stdint cimport int64_t, uint8_t
 from ...keyspace.table.compact cimport AS_OBJECT
 from ...resp.long_doubles import sum_of
 from ...values.compact_buckets cimport AS_BYTES, CompactBuckets
+from ...values.fields cimport ObjectField, field_get, object_field
 from ...values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX, HashValue
 from ...values.pack_format cimport *
 from ...values.pack_kernels cimport Small
-from .borrowed cimport Py_None, Py_XDECREF, field_get, field_offset
+from .borrowed cimport Py_None, Py_XDECREF
 from .core cimport FastPath
 from .elements cimport (
     Held, Spelled, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, edited, encode,
@@ -20,7 +21,7 @@ from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, word
 
-cdef Py_ssize_t TIMES = field_offset(HashValue, b"_times", b"Deadlines | None")
+cdef ObjectField TIMES = object_field(HashValue, b"_times", b"Deadlines | None")
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
 cdef enum:

@@ -11,10 +11,7 @@ from cpython.object cimport PyObject
 from libc.math cimport isnan
 from libc.string cimport memchr
 
-from .borrowed cimport (
-    Py_None, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, field_add,
-    field_get, field_offset,
-)
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyList_GET_ITEM
 from .core cimport NOT_A_READ, TAKES_MEMORY, CommandEntry, FastPath
 from .doubles cimport write_double
 from .lua cimport *
@@ -28,6 +25,9 @@ from hiredis import Reader
 from ...state.call import Call
 from ...state.session import Session
 from ...state.statistics.instruments import EXACT_SECONDS
+from ...values.fields cimport (
+    BoolField, IntField, ObjectField, bool_field, field_add, field_bool, field_get, int_field, object_field,
+)
 
 cdef enum:
     FEW = 64  #: words that have room on the C stack
@@ -40,9 +40,9 @@ cdef enum:
 cdef double PLAIN = 1e18
 cdef double EXACT = EXACT_SECONDS
 
-cdef Py_ssize_t ASKED = field_offset(Session, b"commands", b"int")
-cdef Py_ssize_t RESP3 = field_offset(Session, b"resp3", b"bool")
-cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
+cdef IntField ASKED = int_field(Session, b"commands", b"int")
+cdef BoolField RESP3 = bool_field(Session, b"resp3", b"bool")
+cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
 
 
 cdef list as_list(Word *words, int count):
@@ -227,7 +227,7 @@ cdef class FastPathNestedCalls:
         self.gated, self.wrote = 0, False
         try:
             for command, request in queue:
-                if answer_queued(self, request, field_get(<PyObject *>session, RESP3) == Py_True):
+                if answer_queued(self, request, field_bool(<PyObject *>session, RESP3)):
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
                     self.record_call()

@@ -12,9 +12,11 @@ from ...keyspace.table.compact cimport (
 )
 from ...persist.rdb.payload import SHORT_STRING, dump_short_string
 from ...values import packs
+from ...values.fields cimport (
+    BytearrayField, DictField, bytearray_field, dict_field, field_bytearray_data, field_dict_size,
+)
 from ...values.stored import type_name
 from ..cluster.restore_asking import ordinary_value
-from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyDict_GET_SIZE, field_get, field_offset
 from .core cimport FastPath
 from .keyspace cimport KEYS_MAX, is_reported, table_at, used
 from .many_keys cimport drop_keys, make_keys, seek_keys
@@ -23,8 +25,8 @@ from .requests cimport Request, Word, clear_requests, integer, is_word, new_requ
 
 cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
 cdef long long LATEST = LLONG_MAX // 4
-cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied", b"bytearray")
-cdef Py_ssize_t HIDDEN = field_offset(Database, b"hidden", b"dict[int, bool]")
+cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
+cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, bool]")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
     packs.ZSET: b"+zset\r\n",
@@ -230,7 +232,7 @@ cdef bint none_due(FastPath fast_path, Bucket *bucket) noexcept:
 
 cdef int scan(FastPath fast_path, Request *request) except -1:
     """SCAN of whole slots, without filters."""
-    cdef char *occupied = PyByteArray_AS_STRING(field_get(fast_path.db, OCCUPIED))
+    cdef char *occupied = field_bytearray_data(fast_path.db, OCCUPIED)
     cdef Bucket *buckets[PASSED]
     cdef int i, passed = 0
     cdef long long slot, wanted = 10
@@ -239,7 +241,7 @@ cdef int scan(FastPath fast_path, Request *request) except -1:
     cdef KeyTable table
     cdef Entry *entry
     cdef char[24] cursor
-    if fast_path.routing or PyDict_GET_SIZE(field_get(fast_path.db, HIDDEN)):
+    if fast_path.routing or field_dict_size(fast_path.db, HIDDEN):
         return FALLBACK
     if request.count != 2 and (request.count != 4 or not is_word(&request.word[2], b"COUNT", 5)):
         return FALLBACK
@@ -281,7 +283,7 @@ cdef int randomkey(FastPath fast_path, Request *request) except -1:
     cdef KeyTable table
     cdef int attempt
     live = (<object>fast_path.db).live
-    if fast_path.routing or not live or PyDict_GET_SIZE(field_get(fast_path.db, HIDDEN)):
+    if fast_path.routing or not live or field_dict_size(fast_path.db, HIDDEN):
         return FALLBACK
     rng = fast_path.engine.rng
     random = rng.random

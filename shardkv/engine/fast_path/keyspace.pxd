@@ -3,6 +3,7 @@
 from cpython.object cimport PyObject
 
 from ...keyspace.table.compact cimport Key
+from ...values.fields cimport IntField, ListField
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_CheckExact, PyList_GET_ITEM, list_set
 from .output cimport DONE, FALLBACK, Output
 from .requests cimport Request, Word
@@ -11,7 +12,9 @@ from .requests cimport Request, Word
 cdef enum:
     KEYS_MAX = 64  #: maximum keys that a handler looks up per request
 
-cdef Py_ssize_t VALUES, DIRTY  #: fields of a Database
+#: fields of a Database
+cdef IntField DIRTY
+cdef ListField VALUES
 
 
 cdef class Keyspace(Output):

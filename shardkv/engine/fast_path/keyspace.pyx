@@ -13,33 +13,36 @@ from ...keyspace.table.compact cimport (
     view_value, weigh_later,
 )
 from ...values.pack_format cimport AS_TIMED_HASH
-from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_CheckExact, field_add, field_get, field_int, field_offset, field_set,
-)
+from .borrowed cimport PyBytes_CheckExact, Py_None
 
 from ...keyspace.database import Database
 from ...keyspace.key_usage import Recency
 from ...keyspace.lazy_free import SMALL
 from ...keyspace.slot_tables import NO_SLOTS
 from ...keyspace.table.compact_pure import STAMP_MAX
+from ...values.fields cimport (
+    ArrayField, BytearrayField, IntField, ListField, ObjectField, array_field, borrow_array, borrow_bytearray,
+    borrow_int, borrow_list, bytearray_field, field_add, field_bytearray_data, field_get, field_int, field_list,
+    field_list_size, field_set_int, int_field, list_field, object_field,
+)
 from ...values.hashes import HashValue
 from ...values.packs import Collection
 
-VALUES = field_offset(Database, b"values", b"list[KeyTable]")
-DIRTY = field_offset(Database, b"dirty", b"int")
-cdef Py_ssize_t VOLATILE = field_offset(Database, b"volatile", b"bytearray")
-cdef Py_ssize_t ACCESS = field_offset(Database, b"access", b"list[int]")
-cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
-cdef Py_ssize_t CLOCK = field_offset(Database, b"clock", b"int")
-cdef Py_ssize_t NOW = field_offset(Database, b"now", b"int")
-cdef Py_ssize_t EXPIRING = field_offset(Database, b"expiring", b"int")
-cdef Py_ssize_t TALLY = field_offset(Database, b"tally", b"Tally")
-cdef Py_ssize_t USAGE = field_offset(Database, b"usage", b"Usage | None")
-cdef Py_ssize_t SIZE = field_offset(Database, b"size", b"int")
-cdef Py_ssize_t FILLED = field_offset(Database, b"filled", b"int")
-cdef Py_ssize_t PLACE = field_offset(Database, b"place", b"array[int]")
-cdef Py_ssize_t LIVE = field_offset(Database, b"live", b"list[int]")
-cdef Py_ssize_t OCCUPIED = field_offset(Database, b"occupied", b"bytearray")
+VALUES = list_field(Database, b"values", b"list[KeyTable]")
+DIRTY = int_field(Database, b"dirty", b"int")
+cdef BytearrayField VOLATILE = bytearray_field(Database, b"volatile", b"bytearray")
+cdef ListField ACCESS = list_field(Database, b"access", b"list[int]")
+cdef BytearrayField SERVED = bytearray_field(Database, b"served", b"bytearray")
+cdef IntField CLOCK = int_field(Database, b"clock", b"int")
+cdef IntField NOW = int_field(Database, b"now", b"int")
+cdef IntField EXPIRING = int_field(Database, b"expiring", b"int")
+cdef ObjectField TALLY = object_field(Database, b"tally", b"Tally")
+cdef ObjectField USAGE = object_field(Database, b"usage", b"Usage | None")
+cdef IntField SIZE = int_field(Database, b"size", b"int")
+cdef IntField FILLED = int_field(Database, b"filled", b"int")
+cdef ArrayField PLACE = array_field(Database, b"place", b"array[int]")
+cdef ListField LIVE = list_field(Database, b"live", b"list[int]")
+cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
 
 cdef PyObject *UNALLOCATED = <PyObject *>NO_SLOTS
 cdef Py_ssize_t SMALL_COLLECTION = SMALL
@@ -67,14 +70,14 @@ cdef inline int set_key(Request *request, Word *key) except -1:
 
 
 cdef inline uint16_t *places(PyObject *db) noexcept:
-    return (<array>field_get(db, PLACE)).data.as_ushorts
+    return (<array>borrow_array(db, PLACE)).data.as_ushorts
 
 
 cdef int mark_empty(PyObject *db, int slot) except -1:
     """``Database.emptied``. In a small database, most deletions empty a slot."""
-    cdef list live = <list>field_get(db, LIVE)
+    cdef list live = field_list(db, LIVE)
     cdef uint16_t index = places(db)[slot]
-    PyByteArray_AS_STRING(field_get(db, OCCUPIED))[slot] = 0
+    field_bytearray_data(db, OCCUPIED)[slot] = 0
     last = live.pop()
     if <int>last != slot:
         live[index], places(db)[<int>last] = last, index
@@ -94,10 +97,10 @@ cdef class Keyspace(Output):
         self.full = False
         if (self.pressed or is_near_limit(<Accounting>self.accounting)) and not self.keeps_keys and not self.make_room():
             return False
-        self.values = field_get(db, VALUES)
-        self.access = field_get(db, ACCESS)
-        self.clock = field_get(db, CLOCK)
-        self.served = PyByteArray_AS_STRING(field_get(db, SERVED))
+        self.values = borrow_list(db, VALUES)
+        self.access = borrow_list(db, ACCESS)
+        self.clock = borrow_int(db, CLOCK)
+        self.served = field_bytearray_data(db, SERVED)
         self.now = field_int(db, NOW)
         self.filled = field_int(db, FILLED)
         self.usage = field_get(db, USAGE)
@@ -224,7 +227,7 @@ cdef class Keyspace(Output):
 
     cdef int count_expiring(self, Request *request, int change) except -1:
         if change:
-            PyByteArray_AS_STRING(field_get(self.db, VOLATILE))[request.slot] = 1
+            field_bytearray_data(self.db, VOLATILE)[request.slot] = 1
             field_add(self.db, EXPIRING, change)
         return 0
 
@@ -234,13 +237,13 @@ cdef class Keyspace(Output):
         field_add(self.db, SIZE, 1)
         if count > self.filled:
             self.filled = count
-            field_set(self.db, FILLED, count)
+            field_set_int(self.db, FILLED, count)
         if count == 1:  # as SlotTables.grown
-            if field_get(self.db, OCCUPIED) == UNALLOCATED:
+            if borrow_bytearray(self.db, OCCUPIED) == UNALLOCATED:
                 (<object>self.db).allocate_maps()
-            places(self.db)[request.slot] = len(<list>field_get(self.db, LIVE))
-            (<list>field_get(self.db, LIVE)).append(request.slot)
-            PyByteArray_AS_STRING(field_get(self.db, OCCUPIED))[request.slot] = 1
+            places(self.db)[request.slot] = field_list_size(self.db, LIVE)
+            field_list(self.db, LIVE).append(request.slot)
+            field_bytearray_data(self.db, OCCUPIED)[request.slot] = 1
         return 0
 
     cdef int remove(self, Request *request) except -1:

@@ -4,10 +4,11 @@ from libc.stdint cimport uint8_t
 
 from ...keyspace.table.compact cimport AS_OBJECT
 from ...values import quicklist
+from ...values.fields cimport DequeField, IntField, deque_field, field_add, field_deque, int_field
 from ...values.pack_format cimport *
 from ...values.pack_kernels cimport Small, copy_of, packed_of, start_of
 from ...values.pages cimport block_room
-from .borrowed cimport Py_XDECREF, field_add, field_get, field_offset
+from .borrowed cimport Py_XDECREF
 from .core cimport FastPath
 from .elements cimport (
     MANY, Held, Spelled, add_reply_element, count_of, create, edited, encode, hold, hold_to_edit, insert_words, is_large,
@@ -18,9 +19,9 @@ from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, integer, is_word
 
-cdef Py_ssize_t NODES = field_offset(quicklist.Quicklist, b"nodes", b"deque[Pack]")
-cdef Py_ssize_t COUNT = field_offset(quicklist.Quicklist, b"count", b"int")
-cdef Py_ssize_t SIZE = field_offset(quicklist.Quicklist, b"size", b"int")
+cdef DequeField NODES = deque_field(quicklist.Quicklist, b"nodes", b"deque[Pack]")
+cdef IntField COUNT = int_field(quicklist.Quicklist, b"count", b"int")
+cdef IntField SIZE = int_field(quicklist.Quicklist, b"size", b"int")
 cdef long OVERHEAD = quicklist.OVERHEAD, NODE_BYTES = quicklist.NODE_BYTES
 
 
@@ -43,7 +44,7 @@ cdef bint stays(FastPath fast_path, Held *held, Word *words, int count) noexcept
 
 
 cdef inline object nodes_of(Held *held):
-    return <object>field_get(held.data, NODES)
+    return field_deque(held.data, NODES)
 
 
 cdef inline int hold_end(Held *held, bint left) except -1:

@@ -3,20 +3,24 @@
 from cpython.object cimport PyObject
 
 from ...state.session import NAME_BYTES, Session
-from .borrowed cimport Py_None, PyDict_GET_SIZE, field_get, field_offset, field_set
+from ...values.fields cimport (
+    BoolField, DictField, IntField, ObjectField, bool_field, dict_field, field_dict, field_dict_size, field_get,
+    field_set_bool, int_field, object_field,
+)
+from .borrowed cimport Py_None
 from .core cimport FastPath
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from .requests cimport Request, Word, word
 from .sessions cimport add_names_bytes
 
-cdef Py_ssize_t CHANNELS = field_offset(Session, b"channels", b"dict[bytes, None]")
-cdef Py_ssize_t PATTERNS = field_offset(Session, b"patterns", b"dict[bytes, None]")
-cdef Py_ssize_t SHARD_CHANNELS = field_offset(Session, b"shard_channels", b"dict[bytes, None]")
-cdef Py_ssize_t USER = field_offset(Session, b"user", b"User | None")
-cdef Py_ssize_t SUBSCRIBED_BYTES = field_offset(Session, b"subscribed_bytes", b"int")
-cdef Py_ssize_t TRACKING = field_offset(Session, b"tracking", b"Tracking | None")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
-cdef Py_ssize_t PLAIN = field_offset(Session, b"plain", b"bool")
+cdef DictField CHANNELS = dict_field(Session, b"channels", b"dict[bytes, None]")
+cdef DictField PATTERNS = dict_field(Session, b"patterns", b"dict[bytes, None]")
+cdef DictField SHARD_CHANNELS = dict_field(Session, b"shard_channels", b"dict[bytes, None]")
+cdef ObjectField USER = object_field(Session, b"user", b"User | None")
+cdef IntField SUBSCRIBED_BYTES = int_field(Session, b"subscribed_bytes", b"int")
+cdef ObjectField TRACKING = object_field(Session, b"tracking", b"Tracking | None")
+cdef BoolField RESTRICTED = bool_field(Session, b"restricted", b"bool")
+cdef BoolField PLAIN = bool_field(Session, b"plain", b"bool")
 cdef long NAME = NAME_BYTES
 
 
@@ -44,7 +48,7 @@ cdef int subscribe(FastPath fast_path, Request *request) except -1:
     if request.count != 2 or fast_path.clustered:
         return FALLBACK
     cdef bytes name = request.word[1].text[: request.word[1].size]
-    cdef dict own = <dict>field_get(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact
+    cdef dict own = field_dict(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact
     if name not in own:
         own[name] = None
         (<dict>subscribers.setdefault(name, {}))[<object>fast_path.session] = None
@@ -54,7 +58,7 @@ cdef int subscribe(FastPath fast_path, Request *request) except -1:
 
 cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
     """UNSUBSCRIBE of one channel, or of all if the client has at most one."""
-    cdef dict own = <dict>field_get(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact, sessions
+    cdef dict own = field_dict(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact, sessions
     if request.count > 2 or (request.count == 1 and len(own) > 1) or fast_path.clustered:
         return FALLBACK
     cdef bytes name = request.word[1].text[: request.word[1].size] if request.count == 2 else next(iter(own), None)
@@ -70,7 +74,7 @@ cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
 
 cdef int punsubscribe(FastPath fast_path, Request *request) except -1:
     """PUNSUBSCRIBE of a client without patterns. Libraries send it whenever they stop listening."""
-    if request.count > 1 or PyDict_GET_SIZE(field_get(fast_path.session, PATTERNS)) or fast_path.clustered:
+    if request.count > 1 or field_dict_size(fast_path.session, PATTERNS) or fast_path.clustered:
         return FALLBACK
     return confirm(fast_path, word(b"punsubscribe", 12), None)
 
@@ -78,17 +82,17 @@ cdef int punsubscribe(FastPath fast_path, Request *request) except -1:
 cdef int confirm(FastPath fast_path, Word verb, bytes name) except -1:
     """Reply with the number of subscriptions, after the part of ``Session.refresh`` that depends on it."""
     cdef PyObject *session = fast_path.session
-    cdef Py_ssize_t count = PyDict_GET_SIZE(field_get(session, CHANNELS)) + PyDict_GET_SIZE(field_get(session, PATTERNS))
-    cdef bint restricted = not fast_path.resp3 and (count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)))
+    cdef Py_ssize_t count = field_dict_size(session, CHANNELS) + field_dict_size(session, PATTERNS)
+    cdef bint restricted = not fast_path.resp3 and (count or field_dict_size(session, SHARD_CHANNELS))
     if not restricted and field_get(session, USER) != Py_None:
         restricted = not (<object>field_get(session, USER)).unrestricted
     cdef set subscribed = fast_path.messages.channels.subscribed
-    if count or PyDict_GET_SIZE(field_get(session, SHARD_CHANNELS)):
+    if count or field_dict_size(session, SHARD_CHANNELS):
         subscribed.add(<object>session)
     else:
         subscribed.discard(<object>session)
-    field_set(session, RESTRICTED, restricted)
-    field_set(session, PLAIN, not restricted and field_get(session, TRACKING) == Py_None)
+    field_set_bool(session, RESTRICTED, restricted)
+    field_set_bool(session, PLAIN, not restricted and field_get(session, TRACKING) == Py_None)
     add_reply(fast_path, b">3\r\n" if fast_path.resp3 else b"*3\r\n", 4)
     add_reply_bulk(fast_path, verb.text, verb.size)
     if name is None:

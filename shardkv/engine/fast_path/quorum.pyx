@@ -24,7 +24,13 @@ from ...state.replication.quorum_acks import QuorumAcks
 from ...state.replication.recent_writes import RecentWrites
 from ...state.session import Session
 from ...state.statistics.stats import CommandStats
-from .borrowed cimport Py_None, Py_True, field_add, field_get, field_int, field_offset, field_set
+from ...values.fields cimport (
+    ArrayField, BoolField, DequeField, DictField, FloatField, IntField, ListField, ObjectField, StrField, array_field,
+    bool_field, borrow_array, deque_field, dict_field, field_add, field_bool, field_deque, field_dict, field_float,
+    field_get, field_int, field_list, field_set_float, field_set_int, field_set_str, field_str, float_field, int_field,
+    list_field, object_field, str_field,
+)
+from .borrowed cimport Py_None
 from .requests cimport Request, Turn, cut, new_request, new_turn
 
 include "../../values/crc32.pxi"
@@ -32,38 +38,38 @@ include "../../values/crc32.pxi"
 cdef enum:
     WORDS = 4096  #: a longer request counts as concerning all keys
 
-cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order", b"AwaitCopies")
-cdef Py_ssize_t HOLDS = field_offset(QuorumAcks, b"holds", b"bool")
-cdef Py_ssize_t WRITTEN = field_offset(QuorumAcks, b"written", b"int")
-cdef Py_ssize_t RELEASED = field_offset(QuorumAcks, b"released", b"int")
-cdef Py_ssize_t AWAITED = field_offset(QuorumAcks, b"_awaited", b"list[Acked]")
-cdef Py_ssize_t BY_COPY = field_offset(QuorumAcks, b"_copies", b"dict[Copy, Acked]")
-cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies", b"tuple[Copy, ...] | None")
-cdef Py_ssize_t UNTIL = field_offset(AwaitCopies, b"until", b"float")
-cdef Py_ssize_t OFFSET = field_offset(Acked, b"offset", b"int")
-cdef Py_ssize_t MOVED = field_offset(Acked, b"moved", b"float")
-cdef Py_ssize_t TARGET = field_offset(Acked, b"target", b"int")
-cdef Py_ssize_t PASSED = field_offset(Acked, b"passed", b"float")
-cdef Py_ssize_t LOOK_AT = field_offset(Acked, b"look_at", b"float")
-cdef Py_ssize_t LOOKS = field_offset(Acked, b"looks", b"int")
-cdef Py_ssize_t SLOW_AT = field_offset(Acked, b"slow_at", b"float")
-cdef Py_ssize_t REFUSAL = field_offset(AwaitCopies, b"refusal", b"str")
-cdef Py_ssize_t HELD = field_offset(Recipient, b"held", b"int")
-cdef Py_ssize_t AWAITS = field_offset(Recipient, b"awaits", b"int")
-cdef Py_ssize_t FLOOR = field_offset(RecentWrites, b"floor", b"int")
-cdef Py_ssize_t TABLE = field_offset(RecentWrites, b"table", b"array[int]")
-cdef Py_ssize_t UNPARSED = field_offset(RecentWrites, b"unparsed", b"deque[tuple[int, bytes]]")
-cdef Py_ssize_t PHASE = field_offset(Replica, b"phase", b"Phase | None")
-cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack", b"bool")
-cdef Py_ssize_t COPY = field_offset(Replica, b"copy", b"tuple[str, str] | None")
-cdef Py_ssize_t HEARD = field_offset(Replica, b"heard", b"int")
-cdef Py_ssize_t ACKED = field_offset(Replica, b"acked", b"int")
-cdef Py_ssize_t AOF_ACKED = field_offset(Replica, b"aof_acked", b"int")
-cdef Py_ssize_t CALLS = field_offset(CommandStats, b"calls", b"int")
-cdef Py_ssize_t REPLICA = field_offset(Session, b"replica", b"Replica | None")
-cdef Py_ssize_t COMMANDS = field_offset(Session, b"commands", b"int")
-cdef Py_ssize_t LAST_SEEN = field_offset(Session, b"last_seen", b"int")
-cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
+cdef ObjectField ORDER = object_field(QuorumAcks, b"order", b"AwaitCopies")
+cdef BoolField HOLDS = bool_field(QuorumAcks, b"holds", b"bool")
+cdef IntField WRITTEN = int_field(QuorumAcks, b"written", b"int")
+cdef IntField RELEASED = int_field(QuorumAcks, b"released", b"int")
+cdef ListField AWAITED = list_field(QuorumAcks, b"_awaited", b"list[Acked]")
+cdef DictField BY_COPY = dict_field(QuorumAcks, b"_copies", b"dict[Copy, Acked]")
+cdef ObjectField COPIES = object_field(AwaitCopies, b"copies", b"tuple[Copy, ...] | None")
+cdef FloatField UNTIL = float_field(AwaitCopies, b"until", b"float")
+cdef IntField OFFSET = int_field(Acked, b"offset", b"int")
+cdef FloatField MOVED = float_field(Acked, b"moved", b"float")
+cdef IntField TARGET = int_field(Acked, b"target", b"int")
+cdef FloatField PASSED = float_field(Acked, b"passed", b"float")
+cdef FloatField LOOK_AT = float_field(Acked, b"look_at", b"float")
+cdef IntField LOOKS = int_field(Acked, b"looks", b"int")
+cdef FloatField SLOW_AT = float_field(Acked, b"slow_at", b"float")
+cdef StrField REFUSAL = str_field(AwaitCopies, b"refusal", b"str")
+cdef IntField HELD = int_field(Recipient, b"held", b"int")
+cdef IntField AWAITS = int_field(Recipient, b"awaits", b"int")
+cdef IntField FLOOR = int_field(RecentWrites, b"floor", b"int")
+cdef ArrayField TABLE = array_field(RecentWrites, b"table", b"array[int]")
+cdef DequeField UNPARSED = deque_field(RecentWrites, b"unparsed", b"deque[tuple[int, bytes]]")
+cdef ObjectField PHASE = object_field(Replica, b"phase", b"Phase | None")
+cdef BoolField START_ON_ACK = bool_field(Replica, b"start_on_ack", b"bool")
+cdef ObjectField COPY = object_field(Replica, b"copy", b"tuple[str, str] | None")
+cdef IntField HEARD = int_field(Replica, b"heard", b"int")
+cdef IntField ACKED = int_field(Replica, b"acked", b"int")
+cdef IntField AOF_ACKED = int_field(Replica, b"aof_acked", b"int")
+cdef IntField CALLS = int_field(CommandStats, b"calls", b"int")
+cdef ObjectField REPLICA = object_field(Session, b"replica", b"Replica | None")
+cdef IntField COMMANDS = int_field(Session, b"commands", b"int")
+cdef IntField LAST_SEEN = int_field(Session, b"last_seen", b"int")
+cdef StrField LAST_COMMAND = str_field(Session, b"last_command", b"str")
 
 cdef object ONLINE = Phase.ONLINE, append = deque.append, pop_first = deque.popleft
 cdef bytes ACK = b"\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n", FACK = b"$4\r\nFACK\r\n", ASKS = GETACK
@@ -90,34 +96,30 @@ cdef class Scopes:
         self.subcommands = {name: Scopes(each) for name, each in command.subcommands.items()} or None
 
 
-cdef inline double field_time(PyObject *owner, Py_ssize_t offset) noexcept:
-    return <double><object>field_get(owner, offset)
-
-
 cdef inline int pass_by(PyObject *known, long long offset, double now) except -1:
     """``Acked.pass_by``."""
-    if field_int(known, OFFSET) < offset and field_time(known, PASSED) == INFINITY:
-        field_set(known, TARGET, offset)
-        field_set(known, PASSED, now)
-        field_set(known, LOOK_AT, now + PACE - SECOND_LOOK)
+    if field_int(known, OFFSET) < offset and field_float(known, PASSED) == INFINITY:
+        field_set_int(known, TARGET, offset)
+        field_set_float(known, PASSED, now)
+        field_set_float(known, LOOK_AT, now + PACE - SECOND_LOOK)
     return 0
 
 
 cdef int compare(PyObject *known, dict copies, long long written) except -1:
     """``pace.compare``."""
     cdef long long offset = field_int(known, OFFSET)
-    cdef double now = field_time(known, MOVED), passed = field_time(known, PASSED)
+    cdef double now = field_float(known, MOVED), passed = field_float(known, PASSED)
     if passed != INFINITY and offset >= field_int(known, TARGET):
         if now - passed > PACE:
-            field_set(known, SLOW_AT, now)
-        field_set(known, PASSED, NEVER)
-        field_set(known, LOOK_AT, NEVER)
-        field_set(known, LOOKS, 0)
+            field_set_float(known, SLOW_AT, now)
+        field_set_float(known, PASSED, NEVER)
+        field_set_float(known, LOOK_AT, NEVER)
+        field_set_int(known, LOOKS, 0)
     for other in copies.values():
         if <PyObject *>other == known:
             continue
         pass_by(<PyObject *>other, min(offset, written), now)
-        pass_by(known, min(field_int(<PyObject *>other, OFFSET), written), field_time(<PyObject *>other, MOVED))
+        pass_by(known, min(field_int(<PyObject *>other, OFFSET), written), field_float(<PyObject *>other, MOVED))
     return 0
 
 
@@ -165,12 +167,12 @@ cdef class FastPathQuorum:
 
     cdef bint holds(self) except -1:
         """Whether a new reply may have to wait."""
-        return field_get(<PyObject *>self.acks, HOLDS) == Py_True or len(self.queue)
+        return field_bool(<PyObject *>self.acks, HOLDS) or len(self.queue)
 
     cdef long long safe(self) noexcept:
         """``QuorumAcks.safe``."""
         cdef PyObject *acks = <PyObject *>self.acks
-        cdef list awaited = <list>field_get(acks, AWAITED)
+        cdef list awaited = field_list(acks, AWAITED)
         if field_get(field_get(acks, ORDER), COPIES) == Py_None:
             return -1
         cdef long long lowest = field_int(<PyObject *>awaited[0], OFFSET) if awaited else field_int(acks, WRITTEN)
@@ -181,18 +183,18 @@ cdef class FastPathQuorum:
     cdef bint release(self, long long offset, double made) except -1:
         """``QuorumAcks.release``."""
         cdef PyObject *acks = <PyObject *>self.acks
-        if made >= field_time(field_get(acks, ORDER), UNTIL) or offset > self.safe():
+        if made >= field_float(field_get(acks, ORDER), UNTIL) or offset > self.safe():
             return False
         if offset > field_int(acks, RELEASED):
-            field_set(acks, RELEASED, offset)
+            field_set_int(acks, RELEASED, offset)
         return True
 
     cdef double look_at(self) noexcept:
         """When ``Downstream.check_pace`` is due."""
         cdef double due = INFINITY
-        if field_get(<PyObject *>self.acks, HOLDS) == Py_True:
-            for known in <list>field_get(<PyObject *>self.acks, AWAITED):
-                due = min(due, field_time(<PyObject *>known, LOOK_AT))
+        if field_bool(<PyObject *>self.acks, HOLDS):
+            for known in field_list(<PyObject *>self.acks, AWAITED):
+                due = min(due, field_float(<PyObject *>known, LOOK_AT))
         return due
 
     # ---- the keys of requests
@@ -254,17 +256,17 @@ cdef class FastPathQuorum:
     cdef long long last_write(self, list keys) except -1:
         """``QuorumAcks.last_write``."""
         cdef PyObject *recent = <PyObject *>self.recent
-        cdef array entries = <array>field_get(recent, TABLE)
+        cdef array entries = <array>borrow_array(recent, TABLE)
         cdef bytes data
         cdef long long offset, safe = self.safe()
         if not len(entries):
             return self.acks.last_write(keys)
         cdef long long *table = entries.data.as_longlongs
-        unparsed = <object>field_get(recent, UNPARSED)
+        unparsed = field_deque(recent, UNPARSED)
         while len(unparsed):
             offset, data = <tuple>pop_first(unparsed)
             if offset <= safe or not self.find_keys(data, <char *>data + len(data), None, table, offset):
-                field_set(recent, FLOOR, offset)
+                field_set_int(recent, FLOOR, offset)
         offset = field_int(recent, FLOOR)
         for data in keys:
             offset = max(offset, table[compute_crc32(data, len(data)) % TABLE_SIZE])
@@ -275,15 +277,15 @@ cdef class FastPathQuorum:
     cpdef bint may_send(self, double now) except -1:
         """``HeldReplies.may_send``."""
         cdef PyObject *acks = <PyObject *>self.acks
-        return not len(self.queue) and (field_get(acks, HOLDS) != Py_True or self.release(field_int(acks, WRITTEN), now))
+        return not len(self.queue) and (not field_bool(acks, HOLDS) or self.release(field_int(acks, WRITTEN), now))
 
     cpdef long long awaited_offset(self, object client, list keys, double now) except -2:
         """``HeldReplies.awaited_offset``."""
         cdef PyObject *acks = <PyObject *>self.acks
         cdef bint waits = field_int(<PyObject *>client, HELD) != 0
-        if (keys is not None and not keys) or <str>field_get(field_get(acks, ORDER), REFUSAL):
+        if (keys is not None and not keys) or field_str(field_get(acks, ORDER), REFUSAL):
             return field_int(<PyObject *>client, AWAITS) if waits else NO_WAIT
-        if keys is None or field_get(acks, HOLDS) != Py_True:
+        if keys is None or not field_bool(acks, HOLDS):
             return NO_WAIT if not waits and self.may_send(now) else field_int(acks, WRITTEN)
         cdef long long offset = self.last_write(keys)
         if waits:
@@ -295,7 +297,7 @@ cdef class FastPathQuorum:
         cdef Py_ssize_t size = len(self.queue), at = size
         cdef tuple before = None
         field_add(<PyObject *>client, HELD, len(data))
-        field_set(<PyObject *>client, AWAITS, offset)
+        field_set_int(<PyObject *>client, AWAITS, offset)
         while at:
             before = self.queue[at - 1]
             if <long long>before[0] <= offset:
@@ -325,11 +327,11 @@ cdef class FastPathQuorum:
         cdef const char *end = at + len(data)
         cdef long long offset = 0, fsynced = 0, number = 0, count = 0
         cdef bint has_fack
-        if replica == Py_None or field_get(<PyObject *>self.acks, HOLDS) != Py_True or self.waits or self.failover.waiting:
+        if replica == Py_None or not field_bool(<PyObject *>self.acks, HOLDS) or self.waits or self.failover.waiting:
             return False
-        if field_get(replica, PHASE) != <PyObject *>ONLINE or field_get(replica, START_ON_ACK) == Py_True:
+        if field_get(replica, PHASE) != <PyObject *>ONLINE or field_bool(replica, START_ON_ACK):
             return False
-        known = (<dict>field_get(<PyObject *>self.acks, BY_COPY)).get(<object>field_get(replica, COPY))
+        known = field_dict(<PyObject *>self.acks, BY_COPY).get(<object>field_get(replica, COPY))
         while known is not None and end - at > 2 and at[0] == c"*" and (at[1] == c"3" or at[1] == c"5"):
             has_fack = at[1] == c"5"
             at = after_number(after(at + 2, end, ACK), end, &number)
@@ -342,17 +344,17 @@ cdef class FastPathQuorum:
         if at != end or not count:
             return False
         heard = <object>now_ms
-        field_set(replica, HEARD, heard)
-        field_set(<PyObject *>session, LAST_SEEN, heard)
+        field_set_int(replica, HEARD, heard)
+        field_set_int(<PyObject *>session, LAST_SEEN, heard)
         if offset > field_int(replica, ACKED):
-            field_set(replica, ACKED, offset)
+            field_set_int(replica, ACKED, offset)
         if fsynced > field_int(replica, AOF_ACKED):
-            field_set(replica, AOF_ACKED, fsynced)
+            field_set_int(replica, AOF_ACKED, fsynced)
         if offset > field_int(<PyObject *>known, OFFSET):
-            field_set(<PyObject *>known, OFFSET, offset)
-            field_set(<PyObject *>known, MOVED, now)
-            compare(<PyObject *>known, <dict>field_get(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN))
+            field_set_int(<PyObject *>known, OFFSET, offset)
+            field_set_float(<PyObject *>known, MOVED, now)
+            compare(<PyObject *>known, field_dict(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN))
         field_add(<PyObject *>session, COMMANDS, count)
-        field_set(<PyObject *>session, LAST_COMMAND, "replconf")
+        field_set_str(<PyObject *>session, LAST_COMMAND, "replconf")
         field_add(<PyObject *>self.calls, CALLS, count)
         return True

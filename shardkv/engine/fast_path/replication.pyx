@@ -30,74 +30,74 @@ from ...state.replication.quorum_acks import QuorumAcks
 from ...state.replication.recent_writes import UNPARSED_MOST, RecentWrites
 from ...state.replication.upstream import Upstream
 from ...state.session import Session
-from .borrowed cimport (
-    Py_None, Py_True, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, field_add, field_get, field_int,
-    field_offset, field_set,
+from ...values.fields cimport (
+    ArrayField, BoolField, BytearrayField, DequeField, IntField, ListField, ObjectField, OptionalListField, StrField,
+    array_field, bool_field, bytearray_field, deque_field, field, field_add, field_array_size, field_bool,
+    field_bytearray, field_deque, field_get, field_int, field_int_object, field_list, field_list_size,
+    field_optional_list, field_set, field_set_bool, field_set_int, field_set_list, field_str, int_field, list_field,
+    object_field, optional_list_field, str_field,
 )
+from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_None
 from .requests cimport digits
 
 cdef extern from "Python.h":
     int PyByteArray_Resize(object buffer, Py_ssize_t size) except -1
 
-cdef Py_ssize_t PENDING = field_offset(Propagation, b"pending", b"list[tuple[int, list[bytes], int]]")
-cdef Py_ssize_t AUDIENCE = field_offset(Propagation, b"audience", b"int")
-cdef Py_ssize_t STREAM_SINK = field_offset(Propagation, b"stream_sink", b"Sink | None")
-cdef Py_ssize_t LISTENERS = field_offset(Propagation, b"listeners", b"list[Sink]")
-cdef Py_ssize_t RECORDER = field_offset(Propagation, b"recorder", b"Recorder | None")
-cdef Py_ssize_t RECORDS = field_offset(Recorder, b"pieces", b"list[bytes]")
-cdef Py_ssize_t RECORDED_DB = field_offset(Recorder, b"database", b"int")
-cdef Py_ssize_t OFFSET = field_offset(History, b"offset", b"int")
-cdef Py_ssize_t WRITTEN = field_offset(History, b"written", b"int")
-cdef Py_ssize_t BACKLOG = field_offset(History, b"backlog", b"Backlog | None")
-cdef Py_ssize_t SELECTED = field_offset(Stream, b"database", b"int")
-cdef Py_ssize_t TAIL = field_offset(Backlog, b"_tail", b"bytearray")
-cdef Py_ssize_t HELD = field_offset(Backlog, b"_held", b"int")
-cdef Py_ssize_t END = field_offset(Backlog, b"end", b"int")
+cdef ListField PENDING = list_field(Propagation, b"pending", b"list[tuple[int, list[bytes], int]]")
+cdef IntField AUDIENCE = int_field(Propagation, b"audience", b"int")
+cdef ObjectField STREAM_SINK = object_field(Propagation, b"stream_sink", b"Sink | None")
+cdef ListField LISTENERS = list_field(Propagation, b"listeners", b"list[Sink]")
+cdef ObjectField RECORDER = object_field(Propagation, b"recorder", b"Recorder | None")
+cdef ListField RECORDS = list_field(Recorder, b"pieces", b"list[bytes]")
+cdef IntField RECORDED_DB = int_field(Recorder, b"database", b"int")
+cdef IntField OFFSET = int_field(History, b"offset", b"int")
+cdef IntField WRITTEN = int_field(History, b"written", b"int")
+cdef ObjectField BACKLOG = object_field(History, b"backlog", b"Backlog | None")
+cdef IntField SELECTED = int_field(Stream, b"database", b"int")
+cdef BytearrayField TAIL = bytearray_field(Backlog, b"_tail", b"bytearray")
+cdef IntField HELD = int_field(Backlog, b"_held", b"int")
+cdef IntField END = int_field(Backlog, b"end", b"int")
 cdef Py_ssize_t BLOCK_BYTES = BLOCK
-cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t DB_DIRTY = field_offset(Database, b"dirty", b"int")
-cdef Py_ssize_t DB = field_offset(Call, b"db", b"Database")
-cdef Py_ssize_t DIRTY = field_offset(Call, b"dirty", b"int")
-cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects", b"Effects | None")
-cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
-cdef Py_ssize_t SESSION_WRITTEN = field_offset(Session, b"written", b"int")
-cdef Py_ssize_t SESSION_PERIOD = field_offset(Session, b"aof_period", b"int")
-cdef Py_ssize_t SYNCED = field_offset(Propagation, b"synced", b"SyncedWrites")
-cdef Py_ssize_t PERIOD = field_offset(SyncedWrites, b"period", b"int")
-cdef Py_ssize_t COMMAND = field_offset(Call, b"command", b"Command")
-cdef Py_ssize_t ROAMS = field_offset(Command, b"roams", b"bool")
-cdef Py_ssize_t ORDER = field_offset(QuorumAcks, b"order", b"AwaitCopies")
-cdef Py_ssize_t QUORUM_WRITTEN = field_offset(QuorumAcks, b"written", b"int")
-cdef Py_ssize_t HOLDS = field_offset(QuorumAcks, b"holds", b"bool")
-cdef Py_ssize_t RELEASED = field_offset(QuorumAcks, b"released", b"int")
-cdef Py_ssize_t RECENT = field_offset(QuorumAcks, b"recent", b"RecentWrites")
-cdef Py_ssize_t FLOOR = field_offset(RecentWrites, b"floor", b"int")
-cdef Py_ssize_t UNPARSED = field_offset(RecentWrites, b"unparsed", b"deque[tuple[int, bytes]]")
-cdef Py_ssize_t TABLE = field_offset(RecentWrites, b"table", b"array[int]")
+cdef IntField INDEX = int_field(Database, b"index", b"int")
+cdef IntField DB_DIRTY = int_field(Database, b"dirty", b"int")
+cdef ObjectField DB = object_field(Call, b"db", b"Database")
+cdef IntField DIRTY = int_field(Call, b"dirty", b"int")
+cdef OptionalListField EFFECTS = optional_list_field(Call, b"effects", b"Effects | None")
+cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
+cdef IntField SESSION_WRITTEN = int_field(Session, b"written", b"int")
+cdef IntField SESSION_PERIOD = int_field(Session, b"aof_period", b"int")
+cdef ObjectField SYNCED = object_field(Propagation, b"synced", b"SyncedWrites")
+cdef IntField PERIOD = int_field(SyncedWrites, b"period", b"int")
+cdef ObjectField COMMAND = object_field(Call, b"command", b"Command")
+cdef BoolField ROAMS = bool_field(Command, b"roams", b"bool")
+cdef ObjectField ORDER = object_field(QuorumAcks, b"order", b"AwaitCopies")
+cdef IntField QUORUM_WRITTEN = int_field(QuorumAcks, b"written", b"int")
+cdef BoolField HOLDS = bool_field(QuorumAcks, b"holds", b"bool")
+cdef IntField RELEASED = int_field(QuorumAcks, b"released", b"int")
+cdef ObjectField RECENT = object_field(QuorumAcks, b"recent", b"RecentWrites")
+cdef IntField FLOOR = int_field(RecentWrites, b"floor", b"int")
+cdef DequeField UNPARSED = deque_field(RecentWrites, b"unparsed", b"deque[tuple[int, bytes]]")
+cdef ArrayField TABLE = array_field(RecentWrites, b"table", b"array[int]")
 cdef Py_ssize_t KEPT_UNPARSED = UNPARSED_MOST
-cdef Py_ssize_t COPIES = field_offset(AwaitCopies, b"copies", b"tuple[Copy, ...] | None")
-cdef Py_ssize_t ASKED = field_offset(Downstream, b"_asked", b"bool")
-cdef Py_ssize_t REPLICA_ID = field_offset(Replica, b"id", b"int")
-cdef Py_ssize_t PHASE = field_offset(Replica, b"phase", b"Phase | None")
-cdef Py_ssize_t START_ON_ACK = field_offset(Replica, b"start_on_ack", b"bool")
-cdef Py_ssize_t DIVERGES = field_offset(Propagation, b"diverges", b"bool")
-cdef Py_ssize_t HISTORY_ID = field_offset(History, b"id", b"str")
-cdef Py_ssize_t KNOWN = field_offset(History, b"known", b"bool")
-cdef Py_ssize_t STREAM = field_offset(History, b"stream", b"Stream")
-cdef Py_ssize_t PIECES = field_offset(Stream, b"pieces", b"list[bytes]")
-cdef Py_ssize_t LINK_SESSION = field_offset(Upstream, b"session", b"Session")
-cdef Py_ssize_t SESSION_DB = field_offset(Session, b"db", b"Database")
-cdef Py_ssize_t MARKED_STREAM = field_offset(MarkWriter, b"stream", b"tuple[str, int] | tuple[()] | None")
-cdef Py_ssize_t MARKED_WRITTEN = field_offset(MarkWriter, b"written", b"int")
+cdef ObjectField COPIES = object_field(AwaitCopies, b"copies", b"tuple[Copy, ...] | None")
+cdef BoolField ASKED = bool_field(Downstream, b"_asked", b"bool")
+cdef IntField REPLICA_ID = int_field(Replica, b"id", b"int")
+cdef ObjectField PHASE = object_field(Replica, b"phase", b"Phase | None")
+cdef BoolField START_ON_ACK = bool_field(Replica, b"start_on_ack", b"bool")
+cdef BoolField DIVERGES = bool_field(Propagation, b"diverges", b"bool")
+cdef StrField HISTORY_ID = str_field(History, b"id", b"str")
+cdef BoolField KNOWN = bool_field(History, b"known", b"bool")
+cdef ObjectField STREAM = object_field(History, b"stream", b"Stream")
+cdef ListField PIECES = list_field(Stream, b"pieces", b"list[bytes]")
+cdef ObjectField LINK_SESSION = object_field(Upstream, b"session", b"Session")
+cdef ObjectField SESSION_DB = object_field(Session, b"db", b"Database")
+cdef ObjectField MARKED_STREAM = object_field(MarkWriter, b"stream", b"tuple[str, int] | tuple[()] | None")
+cdef IntField MARKED_WRITTEN = int_field(MarkWriter, b"written", b"int")
 
 cdef bytes MULTI = pack_request((b"MULTI",)), EXEC = pack_request((b"EXEC",)), ASKS = GETACK, PINGS = PING
 cdef list SELECTS = [select(index) for index in range(16)]
 cdef long ALL_SINKS = EVERYBODY, TO_AOF = AOF, TO_REPLICAS = REPLICAS
 cdef object ONLINE = Phase.ONLINE, append_chunk = deque.append, pop_chunk = deque.popleft
-
-
-cdef inline object field(object owner, Py_ssize_t offset):
-    return <object>field_get(<PyObject *>owner, offset)
 
 
 cdef bytes encode_words(object words):
@@ -135,23 +135,23 @@ cdef inline bint ends_with(bytes data, Py_ssize_t end, bytes tail) noexcept:
 cdef int note_writes(object acks, object offset, bytes data) except -1:
     """``QuorumAcks.wrote``."""
     recent = field(acks, RECENT)
-    unparsed = field(recent, UNPARSED)
+    unparsed = field_deque(<PyObject *>recent, UNPARSED)
     cdef long long safe = field_int(<PyObject *>acks, RELEASED)
-    field_set(<PyObject *>acks, QUORUM_WRITTEN, offset)
-    if field(acks, HOLDS) is True:
+    field_set_int(<PyObject *>acks, QUORUM_WRITTEN, offset)
+    if field_bool(<PyObject *>acks, HOLDS):
         while len(unparsed) and (<long long>(<tuple>unparsed[0])[0] <= safe or len(unparsed) >= KEPT_UNPARSED):
-            field_set(<PyObject *>recent, FLOOR, (<tuple>pop_chunk(unparsed))[0])
+            field_set_int(<PyObject *>recent, FLOOR, (<tuple>pop_chunk(unparsed))[0])
         append_chunk(unparsed, (offset, data))
-    elif len(unparsed) or len(field(recent, TABLE)):
+    elif len(unparsed) or field_array_size(<PyObject *>recent, TABLE):
         recent.begin(offset)
     else:
-        field_set(<PyObject *>recent, FLOOR, offset)
+        field_set_int(<PyObject *>recent, FLOOR, offset)
     return 0
 
 
 cdef int append_to_backlog(PyObject *backlog, bytes data) except -1:
     """``Backlog.append``, which is called only to complete a block."""
-    cdef bytearray tail = <bytearray>field_get(backlog, TAIL)
+    cdef bytearray tail = field_bytearray(backlog, TAIL)
     cdef Py_ssize_t before = len(tail), size = len(data)
     if before + size >= BLOCK_BYTES:
         (<object>backlog).append(data)
@@ -174,17 +174,17 @@ cdef class FastPathReplication:
     # ---- propagation
 
     cdef object offset(self):
-        return field(self.history, OFFSET)
+        return field_int_object(<PyObject *>self.history, OFFSET)
 
     cdef bint has_pending(self) noexcept:
-        return len(<list>field(self.plain, PENDING))
+        return field_list_size(<PyObject *>self.plain, PENDING)
 
     cdef void restore_audience(self) noexcept:
         """Undo ``redis.set_repl``."""
-        field_set(<PyObject *>self.plain, AUDIENCE, EVERYBODY)
+        field_set_int(<PyObject *>self.plain, AUDIENCE, EVERYBODY)
 
     cdef bint has_listeners(self) noexcept:
-        return len(<list>field(self.plain, LISTENERS))
+        return field_list_size(<PyObject *>self.plain, LISTENERS)
 
     cdef bint takes_messages(self) except -1:
         """Whether a message can be propagated like a write, if ``message_size`` is set."""
@@ -192,16 +192,16 @@ cdef class FastPathReplication:
 
     cdef int add(self, object database, object words) except -1:
         """``Propagation.add``, or ``add_message``."""
-        audience = TO_REPLICAS if self.message_size else field(self.plain, AUDIENCE)
+        audience = TO_REPLICAS if self.message_size else field_int_object(<PyObject *>self.plain, AUDIENCE)
         self.message_size = 0
         if self.sinks and audience:
-            (<list>field(self.plain, PENDING)).append((field(database, INDEX), words, audience))
+            field_list(<PyObject *>self.plain, PENDING).append((field_int_object(<PyObject *>database, INDEX), words, audience))
         return 0
 
     cdef int flush(self) except -1:
         """``Propagation.flush``."""
         if self.has_plain_sinks():
-            return self.send_pending(field(self.plain, PENDING), True)
+            return self.send_pending(field_list(<PyObject *>self.plain, PENDING), True)
         self.plain.flush()
         return 0
 
@@ -213,28 +213,28 @@ cdef class FastPathReplication:
             self.plain.send_encoded(database, data)
             return 0
         if message_size:
-            self.emit(field(database, INDEX), data[:message_size], TO_REPLICAS)
+            self.emit(field_int_object(<PyObject *>database, INDEX), data[:message_size], TO_REPLICAS)
             data = data[message_size:]
-        return self.emit(field(database, INDEX), data, ALL_SINKS) if data else 0
+        return self.emit(field_int_object(<PyObject *>database, INDEX), data, ALL_SINKS) if data else 0
 
     cdef int send_effects(self, object ctx, object words) except -1:
         """``Propagation.send_effects``."""
-        cdef list pending = field(self.plain, PENDING)
+        cdef list pending = field_list(<PyObject *>self.plain, PENDING)
         if not self.has_plain_sinks() or field_int(<PyObject *>self.plain, AUDIENCE) != ALL_SINKS:
             self.plain.send_effects(ctx, words)
             return 0
         if field_int(<PyObject *>ctx, DIRTY):
             field_add(field_get(<PyObject *>ctx, DB), DB_DIRTY, field_int(<PyObject *>ctx, DIRTY))
-            effects = field(ctx, EFFECTS)
-            pending += [(field(field(ctx, DB), INDEX), words)] if effects is None else effects
-        self.send_pending(pending, field_get(field_get(<PyObject *>ctx, COMMAND), ROAMS) != Py_True)
-        field_set(field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field(self.history, OFFSET))
-        field_set(field_get(<PyObject *>ctx, SESSION), SESSION_PERIOD, field(field(self.plain, SYNCED), PERIOD))
+            effects = field_optional_list(<PyObject *>ctx, EFFECTS)
+            pending += [(field_int_object(field_get(<PyObject *>ctx, DB), INDEX), words)] if effects is None else effects
+        self.send_pending(pending, not field_bool(field_get(<PyObject *>ctx, COMMAND), ROAMS))
+        field_set_int(field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field_int_object(<PyObject *>self.history, OFFSET))
+        field_set_int(field_get(<PyObject *>ctx, SESSION), SESSION_PERIOD, field_int_object(field_get(<PyObject *>self.plain, SYNCED), PERIOD))
         return 0
 
     cdef int send_pending(self, list pending, bint together) except -1:
         cdef tuple effect
-        field_set(<PyObject *>self.plain, PENDING, [])
+        field_set_list(<PyObject *>self.plain, PENDING, [])
         cdef bint between = together and len(pending) > 1
         if between:
             self.emit(None, MULTI, ALL_SINKS)
@@ -244,7 +244,7 @@ cdef class FastPathReplication:
 
     cdef bint has_plain_sinks(self) noexcept:
         """Whether every sink is the stream or the AOF's recorder."""
-        cdef list listeners = field(self.plain, LISTENERS)
+        cdef list listeners = field_list(<PyObject *>self.plain, LISTENERS)
         if len(listeners) > 1 or (listeners and listeners[0] is not field(self.plain, STREAM_SINK)):
             return False
         return len(self.sinks) == len(listeners) + (field_get(<PyObject *>self.plain, RECORDER) != Py_None)
@@ -254,14 +254,14 @@ cdef class FastPathReplication:
         cdef PyObject *recorder = field_get(<PyObject *>self.plain, RECORDER)
         if audience & TO_REPLICAS and self.has_listeners():
             if index is not None and <long>index != field_int(<PyObject *>self.stream, SELECTED):
-                field_set(<PyObject *>self.stream, SELECTED, index)
+                field_set_int(<PyObject *>self.stream, SELECTED, index)
                 self.feed(select_of(index))
             self.feed(data)
         if audience & TO_AOF and recorder != Py_None:
             if index is not None and <long>index != field_int(recorder, RECORDED_DB):
-                field_set(recorder, RECORDED_DB, index)
-                (<list>field_get(recorder, RECORDS)).append(select_of(index))
-            (<list>field_get(recorder, RECORDS)).append(data)
+                field_set_int(recorder, RECORDED_DB, index)
+                field_list(recorder, RECORDS).append(select_of(index))
+            field_list(recorder, RECORDS).append(data)
         return 0
 
     cdef int feed(self, bytes data) except -1:
@@ -274,16 +274,16 @@ cdef class FastPathReplication:
         """The sessions of the replicas; None if one is still synchronizing."""
         cdef list sessions = []
         for replica in self.replicas.values():
-            if field(replica, PHASE) is not ONLINE or field(replica, START_ON_ACK):
+            if field(replica, PHASE) is not ONLINE or field_bool(<PyObject *>replica, START_ON_ACK):
                 return None
-            sessions.append(self.sessions[field(replica, REPLICA_ID)])
+            sessions.append(self.sessions[field_int_object(<PyObject *>replica, REPLICA_ID)])
         return sessions
 
     cdef bytes gather(self):
         """``Downstream.flush``, except that the caller sends the returned bytes to ``streaming_sessions``."""
         cdef bint asks = bool(field(field(self.quorum_acks, ORDER), COPIES))
-        offset = field(self.history, OFFSET)
-        field_set(<PyObject *>self.downstream, ASKED, asks)
+        offset = field_int_object(<PyObject *>self.history, OFFSET)
+        field_set_bool(<PyObject *>self.downstream, ASKED, asks)
         if asks:
             self.feed(ASKS)
         cdef bytes data = b"".join(self.pieces)
@@ -309,7 +309,7 @@ cdef class FastPathReplication:
         while ends_with(data, end, ASKS) or ends_with(data, end, PINGS):
             end -= len(ASKS if ends_with(data, end, ASKS) else PINGS)
         if end:
-            field_set(<PyObject *>self.history, WRITTEN, field_int(<PyObject *>self.history, OFFSET) - len(data) + end)
+            field_set_int(<PyObject *>self.history, WRITTEN, field_int(<PyObject *>self.history, OFFSET) - len(data) + end)
         return 0
 
 
@@ -319,18 +319,18 @@ def aof_marks(replication, history, propagation, marks):
     cdef char *end
     cdef bytes data = b""
     upstream, encoder, stream = replication.feed_in, field(history, STREAM), ()
-    is_settled = replication.loaded is None and not <list>field(encoder, PIECES)
-    cdef long long written = field(history, WRITTEN) if is_settled else replication.written()
-    if field(propagation, DIVERGES) is not True:
+    is_settled = replication.loaded is None and not field_list(<PyObject *>encoder, PIECES)
+    cdef long long written = field_int_object(<PyObject *>history, WRITTEN) if is_settled else replication.written()
+    if not field_bool(<PyObject *>propagation, DIVERGES):
         if upstream is None and field(history, BACKLOG) is not None:
-            stream = field(history, HISTORY_ID), max(field_int(<PyObject *>encoder, SELECTED), 0)
-        elif upstream is not None and field(history, KNOWN) is True:
-            stream = field(history, HISTORY_ID), field(field(field(upstream, LINK_SESSION), SESSION_DB), INDEX)
+            stream = field_str(<PyObject *>history, HISTORY_ID), max(field_int(<PyObject *>encoder, SELECTED), 0)
+        elif upstream is not None and field_bool(<PyObject *>history, KNOWN):
+            stream = field_str(<PyObject *>history, HISTORY_ID), field_int_object(field_get(field_get(<PyObject *>upstream, LINK_SESSION), SESSION_DB), INDEX)
     if stream != field(marks, MARKED_STREAM):
         field_set(<PyObject *>marks, MARKED_STREAM, stream)
-        data = b"#R:%b:%d:%d\r\n" % (stream[0].encode(), field(history, OFFSET), stream[1]) if stream else b"#R:\r\n"
+        data = b"#R:%b:%d:%d\r\n" % (stream[0].encode(), field_int_object(<PyObject *>history, OFFSET), stream[1]) if stream else b"#R:\r\n"
     if written != field_int(<PyObject *>marks, MARKED_WRITTEN):
-        field_set(<PyObject *>marks, MARKED_WRITTEN, written)
+        field_set_int(<PyObject *>marks, MARKED_WRITTEN, written)
         if written:
             memcpy(text, b"#W:0", 4)
             end = digits(text + 4, written)

@@ -21,7 +21,12 @@ from ...scripting.shebang import ScriptFlags
 from ...state.call import Call
 from ...state.scripting.running import Running, RunningFunction
 from ...state.session import Session
-from .borrowed cimport field, field_offset, field_set
+from ...values.fields cimport (
+    BoolField, BytesField, FloatField, IntField, ListField, ObjectField, OptionalIntField, OptionalListField, StrField,
+    bool_field, bytes_field, field, field_bool, field_bytes, field_get, field_int_object, field_set, field_set_bool,
+    field_set_float, field_set_list, field_set_optional_int, field_set_optional_list, field_set_str, field_str,
+    float_field, int_field, list_field, object_field, optional_int_field, optional_list_field, str_field,
+)
 from .core cimport CommandEntry, FastPath
 from .inside cimport ANY_SLOT, FastPathNestedCalls
 from .lua cimport *
@@ -59,33 +64,33 @@ cdef int CROSSES_SLOTS = ScriptFlags.COMPATIBLE | ScriptFlags.ALLOW_CROSS_SLOT_K
 cdef object NOT_SIMPLE = object()
 cdef object SCRIPT_RUN = Running, FUNCTION_RUN = RunningFunction
 
-cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t DB = field_offset(Call, b"db", b"Database")
-cdef Py_ssize_t EFFECTS = field_offset(Call, b"effects", b"Effects | None")
-cdef Py_ssize_t SCRIPT_RESP3 = field_offset(Call, b"script_resp3", b"bool | None")
-cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
-cdef Py_ssize_t SCRIPT_DEBUG = field_offset(Session, b"script_debug", b"str")
-cdef Py_ssize_t KEPT = field_offset(Script, b"kept", b"bool")
-cdef Py_ssize_t RESTRICTED = field_offset(Session, b"restricted", b"bool")
-cdef Py_ssize_t SETTLED = field_offset(Script, b"settled", b"bool | None")
-cdef Py_ssize_t[16] RUNNING_FIELDS = [
-    field_offset(Running, b"name", b"str"),
-    field_offset(Running, b"words", b"list[bytes]"),
-    field_offset(Running, b"session", b"Session"),
-    field_offset(Running, b"started", b"float"),
-    field_offset(Running, b"flags", b"ScriptFlags"),
-    field_offset(Running, b"read_only", b"bool"),
-    field_offset(Running, b"free", b"bool"),
-    field_offset(Running, b"direct", b"bool"),
-    field_offset(Running, b"wrote", b"bool"),
-    field_offset(Running, b"slot", b"int | None"),
-    field_offset(Running, b"starved", b"bool"),
-    field_offset(Running, b"killed", b"bool"),
-    field_offset(Running, b"library", b"Library | None"),
-    field_offset(Running, b"patient", b"bool"),
-    field_offset(Running, b"journal", b"Journal | None"),
-    field_offset(Running, b"strayed", b"bool"),
-]
+cdef IntField INDEX = int_field(Database, b"index", b"int")
+cdef ObjectField DB = object_field(Call, b"db", b"Database")
+cdef OptionalListField EFFECTS = optional_list_field(Call, b"effects", b"Effects | None")
+cdef ObjectField SCRIPT_RESP3 = object_field(Call, b"script_resp3", b"bool | None")
+cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
+cdef StrField SCRIPT_DEBUG = str_field(Session, b"script_debug", b"str")
+cdef BoolField KEPT = bool_field(Script, b"kept", b"bool")
+cdef BoolField RESTRICTED = bool_field(Session, b"restricted", b"bool")
+cdef ObjectField SETTLED = object_field(Script, b"settled", b"bool | None")
+cdef StrField RUN_NAME = str_field(Running, b"name", b"str")
+cdef ListField RUN_WORDS = list_field(Running, b"words", b"list[bytes]")
+cdef ObjectField RUN_SESSION = object_field(Running, b"session", b"Session")
+cdef FloatField RUN_STARTED = float_field(Running, b"started", b"float")
+cdef ObjectField RUN_FLAGS = object_field(Running, b"flags", b"ScriptFlags")
+cdef BoolField RUN_READ_ONLY = bool_field(Running, b"read_only", b"bool")
+cdef BoolField RUN_FREE = bool_field(Running, b"free", b"bool")
+cdef BoolField RUN_DIRECT = bool_field(Running, b"direct", b"bool")
+cdef BoolField RUN_WROTE = bool_field(Running, b"wrote", b"bool")
+cdef OptionalIntField RUN_SLOT = optional_int_field(Running, b"slot", b"int | None")
+cdef BoolField RUN_STARVED = bool_field(Running, b"starved", b"bool")
+cdef BoolField RUN_KILLED = bool_field(Running, b"killed", b"bool")
+cdef ObjectField RUN_LIBRARY = object_field(Running, b"library", b"Library | None")
+cdef BoolField RUN_PATIENT = bool_field(Running, b"patient", b"bool")
+cdef OptionalListField RUN_JOURNAL = optional_list_field(Running, b"journal", b"Journal | None")
+cdef BoolField RUN_STRAYED = bool_field(Running, b"strayed", b"bool")
+cdef StrField SCRIPT_NAME = str_field(Script, b"name", b"str")
+cdef BytesField FUNCTION_NAME = bytes_field(Function, b"name", b"bytes")
 
 
 # ---- below a protected call
@@ -188,7 +193,9 @@ cdef class Launcher:
     cdef Source source
     cdef bint read_only
     cdef object plain, scripts, calls, config, readiness, stopwatch, sandbox, api
-    cdef Py_ssize_t name_at, flags_at, handle_at  #: fields of a Script or Function
+    # These are fields of a Function for FCALL, and otherwise of a Script.
+    cdef ObjectField flags_at
+    cdef IntField handle_at
     cdef object store, mark_used, could_take_over
     cdef dict cached
     cdef FastPathNestedCalls inside
@@ -200,13 +207,11 @@ cdef class Launcher:
         self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
         self.could_take_over = engine.sharding.could_take_over
         if source == BY_NAME:
-            self.name_at = field_offset(Function, b"name", b"bytes")
-            self.flags_at = field_offset(Function, b"flags", b"ScriptFlags")
-            self.handle_at = field_offset(Function, b"handle", b"int")
+            self.flags_at = object_field(Function, b"flags", b"ScriptFlags")
+            self.handle_at = int_field(Function, b"handle", b"int")
         else:
-            self.name_at = field_offset(Script, b"name", b"str")
-            self.flags_at = field_offset(Script, b"flags", b"ScriptFlags")
-            self.handle_at = field_offset(Script, b"handle", b"int")
+            self.flags_at = object_field(Script, b"flags", b"ScriptFlags")
+            self.handle_at = int_field(Script, b"handle", b"int")
         self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
         self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
 
@@ -219,22 +224,23 @@ cdef class Launcher:
         session, declared = field(ctx, SESSION), field(script, self.flags_at)
         cdef int flags = declared
         self.fast_path.route_for(<PyObject *>session)
-        launch.handle = field(script, self.handle_at) or self.sandbox.give_handle(script)
+        launch.handle = field_int_object(<PyObject *>script, self.handle_at) or self.sandbox.give_handle(script)
         if (
             not launch.handle
             or not (self.readiness.skips_checks or (self.fast_path.full and self.fast_path.skips_checks and self.fast_path.slot_counts is None and not self.fast_path.routing))
             or self.readiness.is_replica
-            or field(session, SCRIPT_DEBUG)
+            or field_str(<PyObject *>session, SCRIPT_DEBUG)
             or (flags & NO_CLUSTER and self.fast_path.clustered)
             or (self.read_only and not flags & (COMPATIBLE | NO_WRITES))
             or self.sandbox.limit != self.config.lua_memory_limit
         ):
             return self.fall_back(ctx, words)
-        name = field(script, self.name_at)
         if self.source == BY_NAME:
-            name = (<bytes>name).decode()
-        selected = field(field(ctx, DB), INDEX)
-        field_set(<PyObject *>ctx, EFFECTS, [])
+            name = field_bytes(<PyObject *>script, FUNCTION_NAME).decode()
+        else:
+            name = field_str(<PyObject *>script, SCRIPT_NAME)
+        selected = field_int_object(field_get(<PyObject *>ctx, DB), INDEX)
+        field_set_optional_list(<PyObject *>ctx, EFFECTS, [])
         field_set(<PyObject *>ctx, SCRIPT_RESP3, False)
         settled = self.source != BY_NAME and field(script, SETTLED) is True
         settled = settled and not ctx.inside and self.could_take_over(session, words)
@@ -249,7 +255,7 @@ cdef class Launcher:
             if not self.fast_path.skips_checks:
                 self.scripts.overtime.end()
             self.fast_path.propagation.restore_audience()
-            if field(field(ctx, DB), INDEX) is not selected:
+            if field_int_object(field_get(<PyObject *>ctx, DB), INDEX) is not selected:
                 ctx.db = session.db = ctx.database(selected)
         if settled and run.strayed:
             self.fast_path.called_python = True
@@ -265,7 +271,7 @@ cdef class Launcher:
             functions = <dict>self.store.registry.functions
             return functions.get(name) or functions.get(name.lower())
         script = self.cached.get(name)
-        if script is not None and not field(script, KEPT):
+        if script is not None and not field_bool(<PyObject *>script, KEPT):
             self.mark_used(script)
         return script
 
@@ -298,23 +304,33 @@ cdef class Launcher:
             needed += 2 * size_of(item_of(launch.words, i + 3)) + ELEMENT_BYTES
         return needed <= self.inside.call.ceiling
 
-    cdef object begin(self, name, words, session, declared, list journal, Launch *launch):
+    cdef object begin(self, str name, list words, session, declared, list journal, Launch *launch):
         """Returns the ``Running``."""
-        cdef int i, flags = declared, slot = ANY_SLOT
+        cdef int flags = declared, slot = ANY_SLOT
         if self.fast_path.clustered and launch.keys:
             slot = slot_of(text_of(item_of(launch.words, 3)), size_of(item_of(launch.words, 3)))
         cdef bint read_only = self.read_only or flags & NO_WRITES != 0
         cdef bint starved = self.fast_path.full and not flags & ALLOW_OOM
-        cdef bint free = not starved and not self.fast_path.routing and not field(session, RESTRICTED)
+        cdef bint free = not starved and not self.fast_path.routing and not field_bool(<PyObject *>session, RESTRICTED)
         cdef bint anywhere = journal is None and (not self.fast_path.routing or flags & CROSSES_SLOTS != 0)
         cdef bint direct = anywhere or slot != ANY_SLOT
         run = PyType_GenericAlloc(<PyTypeObject *>(FUNCTION_RUN if self.source == BY_NAME else SCRIPT_RUN), 0)
-        cdef tuple fields = (  # in the order of their declaration
-            name, words, session, self.stopwatch(), declared, read_only, free, direct, False,
-            None if slot == ANY_SLOT else slot, starved, False, None, False, journal, False,
-        )
-        for i in range(len(fields)):
-            field_set(<PyObject *>run, RUNNING_FIELDS[i], fields[i])
+        field_set_str(<PyObject *>run, RUN_NAME, name)
+        field_set_list(<PyObject *>run, RUN_WORDS, words)
+        field_set(<PyObject *>run, RUN_SESSION, session)
+        field_set_float(<PyObject *>run, RUN_STARTED, self.stopwatch())
+        field_set(<PyObject *>run, RUN_FLAGS, declared)
+        field_set_bool(<PyObject *>run, RUN_READ_ONLY, read_only)
+        field_set_bool(<PyObject *>run, RUN_FREE, free)
+        field_set_bool(<PyObject *>run, RUN_DIRECT, direct)
+        field_set_bool(<PyObject *>run, RUN_WROTE, False)
+        field_set_optional_int(<PyObject *>run, RUN_SLOT, None if slot == ANY_SLOT else slot)
+        field_set_bool(<PyObject *>run, RUN_STARVED, starved)
+        field_set_bool(<PyObject *>run, RUN_KILLED, False)
+        field_set(<PyObject *>run, RUN_LIBRARY, None)
+        field_set_bool(<PyObject *>run, RUN_PATIENT, False)
+        field_set_optional_list(<PyObject *>run, RUN_JOURNAL, journal)
+        field_set_bool(<PyObject *>run, RUN_STRAYED, False)
         self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
         self.inside.begin(run, direct, read_only, starved)

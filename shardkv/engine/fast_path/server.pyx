@@ -7,7 +7,12 @@ from ...resp.sizes import request_size
 from ...state.call import Call
 from ...state.clients.client_info import client_line, flags_of
 from ...state.session import FEW_NAMES_BYTES, SESSION_BYTES, Session
-from .borrowed cimport Py_None, Py_True, field_get, field_int, field_offset, field_set
+from ...values.fields cimport (
+    BoolField, BytesField, DictField, IntField, ListField, ObjectField, OptionalListField, StrField, bool_field,
+    borrow_optional_list, bytes_field, dict_field, field_bool, field_bytes, field_dict_size, field_get, field_int,
+    field_list, field_set, field_str, int_field, list_field, object_field, optional_list_field, str_field,
+)
+from .borrowed cimport Py_None
 from .core cimport CommandEntry, FastPath
 from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, digits
 from .requests cimport Request, Word, integer
@@ -22,58 +27,63 @@ cdef enum:
     SIZE_FIELDS = 3
 
 cdef struct ClientSlots:
-    Py_ssize_t id, address, local_address, fd, name, created, last_seen, channels, patterns, shard_channels, watching, queue
-    Py_ssize_t query_pending, unsent, unsent_peak, waiting_bytes, last_command, user, resp3, library_name, library_version
-    Py_ssize_t tracking, out
+    BoolField resp3
+    BytesField name, library_name, library_version
+    DictField channels, patterns, shard_channels, watching
+    IntField id, fd, created, last_seen, query_pending, unsent, unsent_peak, waiting_bytes
+    ListField out
+    ObjectField user, tracking
+    OptionalListField queue
+    StrField address, local_address, last_command
 
 cdef ClientSlots CLIENT
-CLIENT.id = field_offset(Session, b"id", b"int")
-CLIENT.address = field_offset(Session, b"address", b"str")
-CLIENT.local_address = field_offset(Session, b"local_address", b"str")
-CLIENT.fd = field_offset(Session, b"fd", b"int")
-CLIENT.name = field_offset(Session, b"name", b"bytes")
-CLIENT.created = field_offset(Session, b"created", b"int")
-CLIENT.last_seen = field_offset(Session, b"last_seen", b"int")
-CLIENT.channels = field_offset(Session, b"channels", b"dict[bytes, None]")
-CLIENT.patterns = field_offset(Session, b"patterns", b"dict[bytes, None]")
-CLIENT.shard_channels = field_offset(Session, b"shard_channels", b"dict[bytes, None]")
-CLIENT.watching = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
-CLIENT.queue = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
-CLIENT.query_pending = field_offset(Session, b"query_pending", b"int")
-CLIENT.unsent = field_offset(Session, b"unsent", b"int")
-CLIENT.unsent_peak = field_offset(Session, b"unsent_peak", b"int")
-CLIENT.waiting_bytes = field_offset(Session, b"waiting_bytes", b"int")
-CLIENT.last_command = field_offset(Session, b"last_command", b"str")
-CLIENT.user = field_offset(Session, b"user", b"User | None")
-CLIENT.resp3 = field_offset(Session, b"resp3", b"bool")
-CLIENT.library_name = field_offset(Session, b"library_name", b"bytes")
-CLIENT.library_version = field_offset(Session, b"library_version", b"bytes")
-CLIENT.tracking = field_offset(Session, b"tracking", b"Tracking | None")
-CLIENT.out = field_offset(Session, b"out", b"list[bytes]")
+CLIENT.id = int_field(Session, b"id", b"int")
+CLIENT.address = str_field(Session, b"address", b"str")
+CLIENT.local_address = str_field(Session, b"local_address", b"str")
+CLIENT.fd = int_field(Session, b"fd", b"int")
+CLIENT.name = bytes_field(Session, b"name", b"bytes")
+CLIENT.created = int_field(Session, b"created", b"int")
+CLIENT.last_seen = int_field(Session, b"last_seen", b"int")
+CLIENT.channels = dict_field(Session, b"channels", b"dict[bytes, None]")
+CLIENT.patterns = dict_field(Session, b"patterns", b"dict[bytes, None]")
+CLIENT.shard_channels = dict_field(Session, b"shard_channels", b"dict[bytes, None]")
+CLIENT.watching = dict_field(Session, b"watching", b"dict[tuple[int, bytes], bool]")
+CLIENT.queue = optional_list_field(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+CLIENT.query_pending = int_field(Session, b"query_pending", b"int")
+CLIENT.unsent = int_field(Session, b"unsent", b"int")
+CLIENT.unsent_peak = int_field(Session, b"unsent_peak", b"int")
+CLIENT.waiting_bytes = int_field(Session, b"waiting_bytes", b"int")
+CLIENT.last_command = str_field(Session, b"last_command", b"str")
+CLIENT.user = object_field(Session, b"user", b"User | None")
+CLIENT.resp3 = bool_field(Session, b"resp3", b"bool")
+CLIENT.library_name = bytes_field(Session, b"library_name", b"bytes")
+CLIENT.library_version = bytes_field(Session, b"library_version", b"bytes")
+CLIENT.tracking = object_field(Session, b"tracking", b"Tracking | None")
+CLIENT.out = list_field(Session, b"out", b"list[bytes]")
 #: What gives a client a letter in ``flags_of``, apart from waiting and subscriptions.
-cdef Py_ssize_t[FLAG_FIELDS] FLAGGED = [
-    field_offset(Session, b"is_replica", b"bool"),
-    field_offset(Session, b"is_primary", b"bool"),
-    field_offset(Session, b"postponed", b"bool"),
-    field_offset(Session, b"watch_broken", b"bool"),
-    field_offset(Session, b"close_after_reply", b"bool"),
-    field_offset(Session, b"unix_socket", b"bool"),
-    field_offset(Session, b"readonly", b"bool"),
-    field_offset(Session, b"no_evict", b"bool"),
-    field_offset(Session, b"no_touch", b"bool"),
-    field_offset(Session, b"imports", b"bool"),
+cdef BoolField[FLAG_FIELDS] FLAGGED = [
+    bool_field(Session, b"is_replica", b"bool"),
+    bool_field(Session, b"is_primary", b"bool"),
+    bool_field(Session, b"postponed", b"bool"),
+    bool_field(Session, b"watch_broken", b"bool"),
+    bool_field(Session, b"close_after_reply", b"bool"),
+    bool_field(Session, b"unix_socket", b"bool"),
+    bool_field(Session, b"readonly", b"bool"),
+    bool_field(Session, b"no_evict", b"bool"),
+    bool_field(Session, b"no_touch", b"bool"),
+    bool_field(Session, b"imports", b"bool"),
 ]
 #: The parts of ``Session.names_bytes``.
-cdef Py_ssize_t[SIZE_FIELDS] SIZES = [
-    field_offset(Session, b"subscribed_bytes", b"int"),
-    field_offset(Session, b"watched_bytes", b"int"),
-    field_offset(Session, b"fieldsets_bytes", b"int"),
+cdef IntField[SIZE_FIELDS] SIZES = [
+    int_field(Session, b"subscribed_bytes", b"int"),
+    int_field(Session, b"watched_bytes", b"int"),
+    int_field(Session, b"fieldsets_bytes", b"int"),
 ]
 cdef long BARE_SESSION = SESSION_BYTES, FEW_NAMES = FEW_NAMES_BYTES
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
-cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
-cdef Py_ssize_t CALL_DB = field_offset(Call, b"db", b"Database")
-cdef Py_ssize_t IN_SCRIPT = field_offset(Call, b"in_script", b"bool")
+cdef ObjectField BLOCKED = object_field(Session, b"blocked", b"Blocked | None")
+cdef ObjectField DB = object_field(Session, b"db", b"Database")
+cdef ObjectField CALL_DB = object_field(Call, b"db", b"Database")
+cdef BoolField IN_SCRIPT = bool_field(Call, b"in_script", b"bool")
 
 
 cdef inline bytes encoded(str text):
@@ -98,7 +108,7 @@ cdef int select(FastPath fast_path, Request *request) except -1:
     cdef list databases = <list>fast_path.databases
     if not integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
         return FALLBACK
-    if field_get(<PyObject *>fast_path.context, IN_SCRIPT) == Py_True:
+    if field_bool(<PyObject *>fast_path.context, IN_SCRIPT):
         return FALLBACK
     if index and (fast_path.clustered or fast_path.whole) and not fast_path.applying_stream:
         return FALLBACK
@@ -135,19 +145,19 @@ cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *reques
     cdef long long pending = field_int(session, CLIENT.query_pending), names = 0
     cdef bint has_flags = False
     cdef int i
-    if field_get(session, CLIENT.queue) != Py_None or field_get(session, CLIENT.tracking) != Py_None:
+    if borrow_optional_list(session, CLIENT.queue) != Py_None or field_get(session, CLIENT.tracking) != Py_None:
         return False
-    if <list>field_get(session, CLIENT.out) or field_int(session, CLIENT.unsent) or field_get(session, CLIENT.user) == Py_None:
+    if field_list(session, CLIENT.out) or field_int(session, CLIENT.unsent) or field_get(session, CLIENT.user) == Py_None:
         return False
     for i in range(FLAG_FIELDS):
-        has_flags |= field_get(session, FLAGGED[i]) == Py_True
+        has_flags |= field_bool(session, FLAGGED[i])
     for i in range(SIZE_FIELDS):
         names += field_int(session, SIZES[i])
     add_number(fast_path, b"id=", field_int(session, CLIENT.id))
-    add_text(fast_path, b" addr=", <object>field_get(session, CLIENT.address))
-    add_text(fast_path, b" laddr=", <object>field_get(session, CLIENT.local_address))
+    add_text(fast_path, b" addr=", field_str(session, CLIENT.address))
+    add_text(fast_path, b" laddr=", field_str(session, CLIENT.local_address))
     add_number(fast_path, b" fd=", field_int(session, CLIENT.fd))
-    add_text(fast_path, b" name=", <object>field_get(session, CLIENT.name))
+    add_text(fast_path, b" name=", field_bytes(session, CLIENT.name))
     add_number(fast_path, b" age=", floor_seconds(now - field_int(session, CLIENT.created)))
     add_number(fast_path, b" idle=", 0 if asks else floor_seconds(now - field_int(session, CLIENT.last_seen)))
     blocked = <object>field_get(session, BLOCKED)
@@ -156,10 +166,10 @@ cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *reques
     else:
         add_text(fast_path, b" flags=", "b" if blocked is not None else "P" if field_int(session, SIZES[0]) else "N")
     add_number(fast_path, b" db=", (<object>field_get(session, DB)).index)
-    add_number(fast_path, b" sub=", len(<dict>field_get(session, CLIENT.channels)))
-    add_number(fast_path, b" psub=", len(<dict>field_get(session, CLIENT.patterns)))
-    add_number(fast_path, b" ssub=", len(<dict>field_get(session, CLIENT.shard_channels)))
-    add_number(fast_path, b" multi=-1 watch=", len(<dict>field_get(session, CLIENT.watching)))
+    add_number(fast_path, b" sub=", field_dict_size(session, CLIENT.channels))
+    add_number(fast_path, b" psub=", field_dict_size(session, CLIENT.patterns))
+    add_number(fast_path, b" ssub=", field_dict_size(session, CLIENT.shard_channels))
+    add_number(fast_path, b" multi=-1 watch=", field_dict_size(session, CLIENT.watching))
     add_number(fast_path, b" qbuf=", pending + (request_size(fast_path.words_of(request)) if asks else 0))
     add_number(fast_path, b" qbuf-free=0 argv-mem=", arguments)
     add_number(fast_path, b" multi-mem=0 rbs=0 rbp=", field_int(session, CLIENT.unsent_peak))
@@ -168,12 +178,12 @@ cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *reques
     add_text(
         fast_path,
         b" events=r cmd=",
-        (<CommandEntry>request.known).name if asks else <object>field_get(session, CLIENT.last_command),
+        (<CommandEntry>request.known).name if asks else field_str(session, CLIENT.last_command),
     )
     add_text(fast_path, b" user=", (<object>field_get(session, CLIENT.user)).name)
-    add_number(fast_path, b" redir=-1 resp=", 2 + (field_get(session, CLIENT.resp3) == Py_True))
-    add_text(fast_path, b" lib-name=", <object>field_get(session, CLIENT.library_name))
-    add_text(fast_path, b" lib-ver=", <object>field_get(session, CLIENT.library_version))
+    add_number(fast_path, b" redir=-1 resp=", 2 + (field_bool(session, CLIENT.resp3)))
+    add_text(fast_path, b" lib-name=", field_bytes(session, CLIENT.library_name))
+    add_text(fast_path, b" lib-ver=", field_bytes(session, CLIENT.library_version))
     return add_reply(fast_path, b"\n", 1)
 
 

@@ -12,9 +12,12 @@ from ...errors import ReplyError
 from ...keyspace.database import Database
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Entry, Key, KeyTable, expiry_of, find_entry
-from .borrowed cimport (
-    Py_None, PyByteArray_AS_STRING, PyBytes_AS_STRING, allocate_bytes, field_get, field_int, field_offset, field_set,
+from ...values.fields cimport (
+    BytearrayField, DictField, IntField, ObjectField, OptionalListField, StrField, borrow_list, borrow_optional_list,
+    bytearray_field, dict_field, field_bytearray_data, field_dict, field_get, field_int, field_int_object,
+    field_optional_list, field_set_int, field_set_str, int_field, object_field, optional_list_field, str_field,
 )
+from .borrowed cimport PyBytes_AS_STRING, Py_None, allocate_bytes
 from .core cimport TAKES_MEMORY, CommandEntry, FastPath
 from .inside cimport FastPathNestedCalls
 from .keyspace cimport VALUES, table_at
@@ -22,16 +25,16 @@ from .output cimport FALLBACK, add_reply, digits
 from .requests cimport Request, Turn
 from .sessions cimport add_names_bytes, set_queue
 
-cdef Py_ssize_t SESSION = field_offset(Call, b"session", b"Session")
-cdef Py_ssize_t DB = field_offset(Session, b"db", b"Database")
-cdef Py_ssize_t SERVED = field_offset(Database, b"served", b"bytearray")
-cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
-cdef Py_ssize_t QUEUE_BYTES = field_offset(Session, b"queue_bytes", b"int")
-cdef Py_ssize_t WATCHING = field_offset(Session, b"watching", b"dict[tuple[int, bytes], bool]")
-cdef Py_ssize_t WATCHED_BYTES = field_offset(Session, b"watched_bytes", b"int")
-cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t NOW = field_offset(Database, b"now", b"int")
-cdef Py_ssize_t LAST_COMMAND = field_offset(Session, b"last_command", b"str")
+cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
+cdef ObjectField DB = object_field(Session, b"db", b"Database")
+cdef BytearrayField SERVED = bytearray_field(Database, b"served", b"bytearray")
+cdef OptionalListField QUEUE = optional_list_field(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef IntField QUEUE_BYTES = int_field(Session, b"queue_bytes", b"int")
+cdef DictField WATCHING = dict_field(Session, b"watching", b"dict[tuple[int, bytes], bool]")
+cdef IntField WATCHED_BYTES = int_field(Session, b"watched_bytes", b"int")
+cdef IntField INDEX = int_field(Database, b"index", b"int")
+cdef IntField NOW = int_field(Database, b"now", b"int")
+cdef StrField LAST_COMMAND = str_field(Session, b"last_command", b"str")
 
 cdef object EXEC = TABLE["exec"], ENCODED = Encoded
 cdef object CLIENT_CACHING = TABLE["client|caching"], CLIENT_REPLY = TABLE["client|reply"]
@@ -40,11 +43,11 @@ cdef long NAME = NAME_BYTES
 
 cdef int watch(FastPath fast_path, Request *request) except -1:
     """``Watches.add`` for one key, which has not expired."""
-    cdef dict watching = <dict>field_get(fast_path.session, WATCHING)
+    cdef dict watching = field_dict(fast_path.session, WATCHING)
     if request.count != 2 or fast_path.routing or not fast_path.engine.observers.observed.declared:
         return FALLBACK
     key = <object>request.key
-    place = (<object>field_get(fast_path.db, INDEX), key)
+    place = (field_int_object(fast_path.db, INDEX), key)
     if place not in watching:
         watching[place] = False
         (<dict>(<dict>fast_path.watches._by_key).setdefault(place, {}))[<object>fast_path.session] = None
@@ -55,7 +58,7 @@ cdef int watch(FastPath fast_path, Request *request) except -1:
 
 cdef int remove_watches(FastPath fast_path, PyObject *session) except -1:
     """``Watches.remove``."""
-    cdef dict watching = <dict>field_get(session, WATCHING), by_key = fast_path.watches._by_key, sessions
+    cdef dict watching = field_dict(session, WATCHING), by_key = fast_path.watches._by_key, sessions
     for place in watching:
         sessions = by_key[place]
         del sessions[<object>session]
@@ -70,7 +73,7 @@ cdef int remove_watches(FastPath fast_path, PyObject *session) except -1:
 
 cdef int multi(FastPath fast_path, Request *request) except -1:
     """Start queueing."""
-    if field_get(fast_path.session, QUEUE) != Py_None:
+    if borrow_optional_list(fast_path.session, QUEUE) != Py_None:
         return FALLBACK
     set_queue(fast_path.session, [])
     fast_path.stale = True
@@ -88,25 +91,25 @@ cdef int queue_up(FastPath fast_path, Turn *turn, Request *request) except -1:
         fast_path.pressed and (known.traits & TAKES_MEMORY or not fast_path.engine.keys.memory.refuses_only)
     ):
         return fast_path.perform(turn, words)
-    fast_path.served = PyByteArray_AS_STRING(field_get(field_get(turn.session, DB), SERVED))
+    fast_path.served = field_bytearray_data(field_get(turn.session, DB), SERVED)
     if not known.fewest <= request.count <= known.most or not fast_path.permits(turn.session, known, request):
         return fast_path.perform(turn, words)
     if known.queueable and (
         fast_path.served_here(request, known, words)
         or fast_path.engine.commands.routes.queues_anywhere(<object>turn.session, known.command)
     ):
-        (<list>field_get(turn.session, QUEUE)).append((known.command, words))
+        field_optional_list(turn.session, QUEUE).append((known.command, words))
         for i in range(request.count):
             fast_path.queued += request.word[i].size
-        field_set(turn.session, LAST_COMMAND, known.name)
+        field_set_str(turn.session, LAST_COMMAND, known.name)
         return add_reply(fast_path, b"+QUEUED\r\n", 9)
     if (
         known.command is EXEC
         and not fast_path.routing
-        and not affects_next_request(<list>field_get(turn.session, QUEUE))
+        and not affects_next_request(field_optional_list(turn.session, QUEUE))
     ):
         fast_path.queued = 0  # it is not kept
-        fast_path.ended = <object>field_get(turn.session, QUEUE)
+        fast_path.ended = field_optional_list(turn.session, QUEUE)
         try:
             return fast_path.invoke(turn, known, words)
         finally:
@@ -156,12 +159,12 @@ cdef class Executor:
             return self.plain(ctx, words)
         if self.fast_path.applying_stream:
             return self.apply(client, queue)
-        if <dict>field_get(session, WATCHING):
+        if field_dict(session, WATCHING):
             if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
                 return self.plain(ctx, words)
             remove_watches(self.fast_path, session)
         set_queue(session, None)
-        field_set(session, QUEUE_BYTES, 0)
+        field_set_int(session, QUEUE_BYTES, 0)
         cdef list replies = self.inside.execute(client, queue, self.run_queued)
         cdef Py_ssize_t size = 0
         for reply in replies:
@@ -183,10 +186,10 @@ cdef class Executor:
         cdef PyObject *db = field_get(session, DB)
         cdef Entry *entry
         cdef bytes key
-        for index, key in <dict>field_get(session, WATCHING):
-            if index != <object>field_get(db, INDEX):
+        for index, key in field_dict(session, WATCHING):
+            if index != field_int_object(db, INDEX):
                 return True
-            table = <KeyTable>table_at(field_get(db, VALUES), slot_of(key, len(key)))
+            table = <KeyTable>table_at(borrow_list(db, VALUES), slot_of(key, len(key)))
             entry = find_entry(table, Key(key, len(key)))
             if entry != NULL and entry.expires and expiry_of(entry)[0] < field_int(db, NOW):
                 return True

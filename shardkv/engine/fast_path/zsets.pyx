@@ -8,12 +8,12 @@ from libc.string cimport memmove
 from ...keyspace.table.compact cimport AS_OBJECT
 from ...values import random_picks
 from ...values.compact_buckets cimport AS_FLOAT, CompactBuckets, Element, Text, float_of, key_of
+from ...values.fields cimport ObjectField, field_get, object_field
 from ...values.geohash import LATITUDES, LONGITUDES
 from ...values.geohash import score_of as hash_of
 from ...values.order cimport ROOM, Order
 from ...values.pack_format cimport *
 from ...values.zsets import ZSetValue
-from .borrowed cimport field_get, field_offset
 from .core cimport FastPath
 from .doubles cimport add_reply_double, parse_double
 from .elements cimport (
@@ -28,7 +28,7 @@ from .requests cimport Request, Word, integer, is_word, word
 cdef extern from *:
     void prefetch_line "__builtin_prefetch"(const void *) noexcept
 
-cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order", b"Pack | Order")
+cdef ObjectField ORDER = object_field(ZSetValue, b"_order", b"Pack | Order")
 cdef long SPARSE = random_picks.SPARSE
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
 

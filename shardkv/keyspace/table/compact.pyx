@@ -17,7 +17,10 @@ from libc.string cimport memcpy, memmove, memset
 
 from ...values import stream_nodes, streams
 from ...values.compact_buckets cimport CompactBuckets
-from ...values.fields cimport field_get, field_offset
+from ...values.fields cimport (
+    DictField, IntField, ListField, ObjectField, borrow_list, dict_field, field_dict, field_get, field_int, field_list,
+    field_list_size, int_field, list_field, object_field,
+)
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.order cimport Order

@@ -29,7 +29,7 @@ cdef void move_owned(OwnedBlock owner, Walk *walk) noexcept:
 
 cdef bint move_short_stream(object stream, Walk *walk) except -1:
     """False for a longer one, which moves in steps of its own."""
-    cdef list nodes = <list>field_get(<PyObject *>stream, NODES)
+    cdef list nodes = field_list(<PyObject *>stream, NODES)
     if len(nodes) > FEW_NODES:
         return False
     for node in nodes:

@@ -3,7 +3,10 @@
 cdef enum:
     OBJECTS_AT_ONCE = 16
 
-cdef Py_ssize_t NODE_DATA = field_offset(stream_nodes.Node, b"data", b"bytes | Buffer")
+cdef extern from "fields.h":
+    PyObject **field_place(PyObject *, ObjectField) noexcept
+
+cdef ObjectField NODE_DATA = object_field(stream_nodes.Node, b"data", b"bytes | Buffer")
 
 
 cdef void prefetch_keys(Lookup *lookups, int count) noexcept:
@@ -42,7 +45,7 @@ cdef void prefetch_objects(Entry **entries, int count) noexcept:
         prefetch_line(reached[i])
     for i in range(count):
         if type_of(reached[i]) == STREAM:
-            reached[streams] = field_get(reached[i], NODES)
+            reached[streams] = borrow_list(reached[i], NODES)
             prefetch_line(reached[streams])
             streams += 1
     for i in range(streams):
@@ -53,7 +56,7 @@ cdef void prefetch_objects(Entry **entries, int count) noexcept:
     for i in range(filled):
         reached[i] = last_item(reached[i])[0]
         prefetch_line(reached[i])
-        prefetch_line(<char *>reached[i] + NODE_DATA)
+        prefetch_line(field_place(reached[i], NODE_DATA))
     for i in range(filled):
         prefetch_line(field_get(reached[i], NODE_DATA))
 

@@ -63,27 +63,27 @@ cdef class Tally:
 cdef Tally DISOWNED = Tally()
 
 cdef PyObject *STREAM = <PyObject *>streams.StreamValue
-cdef Py_ssize_t DATA = field_offset(Collection, b"_data", b"Any")
-cdef Py_ssize_t TIMES = field_offset(HashValue, b"_times", b"Deadlines | None")
-cdef Py_ssize_t ORDER = field_offset(ZSetValue, b"_order", b"Pack | Order")
-cdef Py_ssize_t LIST_SIZE = field_offset(Quicklist, b"size", b"int")
-cdef Py_ssize_t NODES = field_offset(streams.StreamValue, b"nodes", b"list[Node]")
-cdef Py_ssize_t HELD = field_offset(streams.StreamValue, b"_held", b"int")
-cdef Py_ssize_t GROUPS = field_offset(streams.StreamValue, b"groups", b"dict[bytes, Group]")
-cdef Py_ssize_t PRODUCERS = field_offset(streams.StreamValue, b"producers", b"Producers | None")
-cdef Py_ssize_t GROUPS_TOTAL = field_offset(streams.Group, b"total", b"GroupsTotal")
-cdef Py_ssize_t TOTAL_BYTES = field_offset(streams.GroupsTotal, b"bytes", b"int")
+cdef ObjectField DATA = object_field(Collection, b"_data", b"Any")
+cdef ObjectField TIMES = object_field(HashValue, b"_times", b"Deadlines | None")
+cdef ObjectField ORDER = object_field(ZSetValue, b"_order", b"Pack | Order")
+cdef IntField LIST_SIZE = int_field(Quicklist, b"size", b"int")
+cdef ListField NODES = list_field(streams.StreamValue, b"nodes", b"list[Node]")
+cdef IntField HELD = int_field(streams.StreamValue, b"_held", b"int")
+cdef DictField GROUPS = dict_field(streams.StreamValue, b"groups", b"dict[bytes, Group]")
+cdef ObjectField PRODUCERS = object_field(streams.StreamValue, b"producers", b"Producers | None")
+cdef ObjectField GROUPS_TOTAL = object_field(streams.Group, b"total", b"GroupsTotal")
+cdef IntField TOTAL_BYTES = int_field(streams.GroupsTotal, b"bytes", b"int")
 cdef int64_t COLLECTION_BYTES = OBJECT_BYTES, TEXT_BYTES = TEXT, BUFFER_BYTES = object_weight(bytearray(), None)
 cdef int64_t HOLE_BYTES = HOLE_MAX, STREAM_BYTES = streams.OVERHEAD, NODE_BYTES = streams.NODE_OVERHEAD
 
 
 cdef int64_t stream_weight(PyObject *value) except -1:
     """``StreamValue.memory`` of a stream without producers."""
-    cdef int64_t weight = STREAM_BYTES + NODE_BYTES * len(<object>field_get(value, NODES))
-    for group in (<dict>field_get(value, GROUPS)).values():
-        weight += <int64_t><object>field_get(field_get(<PyObject *>group, GROUPS_TOTAL), TOTAL_BYTES)
+    cdef int64_t weight = STREAM_BYTES + NODE_BYTES * field_list_size(value, NODES)
+    for group in field_dict(value, GROUPS).values():
+        weight += field_int(field_get(<PyObject *>group, GROUPS_TOTAL), TOTAL_BYTES)
         break  # all groups share the total
-    return weight + <int64_t><object>field_get(value, HELD) * 17 // 16
+    return weight + field_int(value, HELD) * 17 // 16
 
 
 cdef int64_t quick_weight(PyObject *value) except? -1:
@@ -98,7 +98,7 @@ cdef int64_t quick_weight(PyObject *value) except? -1:
         return stream_weight(value) if field_get(value, PRODUCERS) == <PyObject *>None else -1
     if kind == <PyObject *>LIST:
         data = field_get(value, DATA)
-        return COLLECTION_BYTES + <int64_t><object>field_get(data, LIST_SIZE) if type_of(data) == <PyObject *>QUICKLIST else -1
+        return COLLECTION_BYTES + field_int(data, LIST_SIZE) if type_of(data) == <PyObject *>QUICKLIST else -1
     if not (kind == <PyObject *>SET or kind == <PyObject *>ZSET or kind == <PyObject *>HASH):
         return -1
     data = field_get(value, DATA)

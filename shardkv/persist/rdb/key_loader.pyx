@@ -14,6 +14,11 @@ from libc.string cimport memcpy
 
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, KeyTable, store_bytes, store_value
+from ...values.fields cimport (
+    DictField, IntField, ListField, ObjectField, OptionalIntField, TupleField, dict_field, field_set, field_set_dict,
+    field_set_int, field_set_list, field_set_optional_int, field_set_tuple, int_field, list_field, object_field,
+    optional_int_field, tuple_field,
+)
 from ...values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX
 from ...values.listpack import Listpack
 from ...values.pack_format cimport *
@@ -22,7 +27,6 @@ from ...values.packs import LONGEST_MAX, ROWS_MAX
 from ...values.quicklist import node_limits
 from ...values.stream_nodes import Node
 from ...values.streams import StreamValue
-from ...values.fields cimport field_offset, field_set
 from .opcodes import VERSION_WRITTEN
 from .primitives import crc64
 
@@ -39,24 +43,24 @@ cdef PyTypeObject *STREAM = <PyTypeObject *>StreamValue
 cdef PyTypeObject *NODE = <PyTypeObject *>Node
 cdef PyTypeObject *LISTPACK = <PyTypeObject *>Listpack
 
-cdef Py_ssize_t STREAM_NODES = field_offset(StreamValue, b"nodes", b"list[Node]")
-cdef Py_ssize_t STREAM_GROUPS = field_offset(StreamValue, b"groups", b"dict[bytes, Group]")
-cdef Py_ssize_t STREAM_PRODUCERS = field_offset(StreamValue, b"producers", b"Producers | None")
-cdef Py_ssize_t STREAM_HELD = field_offset(StreamValue, b"_held", b"int")
-cdef Py_ssize_t STREAM_TOP = field_offset(StreamValue, b"_top", b"int | None")
-cdef Py_ssize_t STREAM_RADIX = field_offset(StreamValue, b"_radix", b"int | None")
-cdef Py_ssize_t STREAM_LENGTH = field_offset(StreamValue, b"length", b"int")
-cdef Py_ssize_t STREAM_LAST = field_offset(StreamValue, b"last_id", b"int")
-cdef Py_ssize_t STREAM_FIRST = field_offset(StreamValue, b"first_id", b"int")
-cdef Py_ssize_t STREAM_GONE = field_offset(StreamValue, b"max_deleted_id", b"int")
-cdef Py_ssize_t STREAM_ADDED = field_offset(StreamValue, b"entries_added", b"int")
-cdef Py_ssize_t NODE_FIRST = field_offset(Node, b"first", b"int")
-cdef Py_ssize_t NODE_LAST = field_offset(Node, b"last", b"int")
-cdef Py_ssize_t NODE_FIELDS = field_offset(Node, b"fields", b"tuple[bytes, ...]")
-cdef Py_ssize_t NODE_COUNT = field_offset(Node, b"count", b"int")
-cdef Py_ssize_t NODE_GONE = field_offset(Node, b"deleted", b"int")
-cdef Py_ssize_t NODE_DATA = field_offset(Node, b"data", b"bytes | Buffer")
-cdef Py_ssize_t NODE_SIZE = field_offset(Node, b"size", b"int")
+cdef ListField STREAM_NODES = list_field(StreamValue, b"nodes", b"list[Node]")
+cdef DictField STREAM_GROUPS = dict_field(StreamValue, b"groups", b"dict[bytes, Group]")
+cdef ObjectField STREAM_PRODUCERS = object_field(StreamValue, b"producers", b"Producers | None")
+cdef IntField STREAM_HELD = int_field(StreamValue, b"_held", b"int")
+cdef OptionalIntField STREAM_TOP = optional_int_field(StreamValue, b"_top", b"int | None")
+cdef OptionalIntField STREAM_RADIX = optional_int_field(StreamValue, b"_radix", b"int | None")
+cdef IntField STREAM_LENGTH = int_field(StreamValue, b"length", b"int")
+cdef IntField STREAM_LAST = int_field(StreamValue, b"last_id", b"int")
+cdef IntField STREAM_FIRST = int_field(StreamValue, b"first_id", b"int")
+cdef IntField STREAM_GONE = int_field(StreamValue, b"max_deleted_id", b"int")
+cdef IntField STREAM_ADDED = int_field(StreamValue, b"entries_added", b"int")
+cdef IntField NODE_FIRST = int_field(Node, b"first", b"int")
+cdef IntField NODE_LAST = int_field(Node, b"last", b"int")
+cdef TupleField NODE_FIELDS = tuple_field(Node, b"fields", b"tuple[bytes, ...]")
+cdef IntField NODE_COUNT = int_field(Node, b"count", b"int")
+cdef IntField NODE_GONE = int_field(Node, b"deleted", b"int")
+cdef ObjectField NODE_DATA = object_field(Node, b"data", b"bytes | Buffer")
+cdef IntField NODE_SIZE = int_field(Node, b"size", b"int")
 
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
@@ -249,15 +253,15 @@ cdef object read_stream(Source *source):
             return None
         number = number_of(&id)
         before, node = node, PyType_GenericAlloc(NODE, 0)
-        field_set(<PyObject *>node, NODE_FIRST, number)
-        field_set(<PyObject *>node, NODE_LAST, number)
-        field_set(<PyObject *>node, NODE_FIELDS, ())
-        field_set(<PyObject *>node, NODE_COUNT, present)
-        field_set(<PyObject *>node, NODE_GONE, gone)
+        field_set_int(<PyObject *>node, NODE_FIRST, number)
+        field_set_int(<PyObject *>node, NODE_LAST, number)
+        field_set_tuple(<PyObject *>node, NODE_FIELDS, ())
+        field_set_int(<PyObject *>node, NODE_COUNT, present)
+        field_set_int(<PyObject *>node, NODE_GONE, gone)
         field_set(<PyObject *>node, NODE_DATA, pack)
-        field_set(<PyObject *>node, NODE_SIZE, text.size)
+        field_set_int(<PyObject *>node, NODE_SIZE, text.size)
         if before is not None:
-            field_set(<PyObject *>before, NODE_LAST, number - 1)  # at most
+            field_set_int(<PyObject *>before, NODE_LAST, number - 1)  # at most
         found.append(node)
         entries += present
         held += text.size
@@ -269,19 +273,19 @@ cdef object read_stream(Source *source):
     if not read_length(source, &added) or not read_length(source, &groups) or groups:
         return None
     number = number_of(&last)
-    field_set(<PyObject *>node, NODE_LAST, number)  # at most
+    field_set_int(<PyObject *>node, NODE_LAST, number)  # at most
     made = PyType_GenericAlloc(STREAM, 0)
-    field_set(<PyObject *>made, STREAM_NODES, found)
-    field_set(<PyObject *>made, STREAM_GROUPS, {})
+    field_set_list(<PyObject *>made, STREAM_NODES, found)
+    field_set_dict(<PyObject *>made, STREAM_GROUPS, {})
     field_set(<PyObject *>made, STREAM_PRODUCERS, None)
-    field_set(<PyObject *>made, STREAM_HELD, held)
-    field_set(<PyObject *>made, STREAM_TOP, None if entries else 0)
-    field_set(<PyObject *>made, STREAM_RADIX, None)
-    field_set(<PyObject *>made, STREAM_LENGTH, entries)
-    field_set(<PyObject *>made, STREAM_LAST, number)
-    field_set(<PyObject *>made, STREAM_FIRST, number_of(&first))
-    field_set(<PyObject *>made, STREAM_GONE, number_of(&id))
-    field_set(<PyObject *>made, STREAM_ADDED, added)
+    field_set_int(<PyObject *>made, STREAM_HELD, held)
+    field_set_optional_int(<PyObject *>made, STREAM_TOP, None if entries else 0)
+    field_set_optional_int(<PyObject *>made, STREAM_RADIX, None)
+    field_set_int(<PyObject *>made, STREAM_LENGTH, entries)
+    field_set_int(<PyObject *>made, STREAM_LAST, number)
+    field_set_int(<PyObject *>made, STREAM_FIRST, number_of(&first))
+    field_set_int(<PyObject *>made, STREAM_GONE, number_of(&id))
+    field_set_int(<PyObject *>made, STREAM_ADDED, added)
     return made
 
 

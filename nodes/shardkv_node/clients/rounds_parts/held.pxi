@@ -1,7 +1,7 @@
 # Replies that wait for a quorum, and the acknowledgements that release them. Part of rounds.pyx.
 
-cdef Py_ssize_t HELD = field_offset(Connection, b"held", b"int")
-cdef Py_ssize_t IS_REPLICA = field_offset(Session, b"is_replica", b"bool")
+cdef IntField HELD = int_field(Connection, b"held", b"int")
+cdef BoolField IS_REPLICA = bool_field(Session, b"is_replica", b"bool")
 cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadReply
 
 
@@ -59,7 +59,7 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
         client == NULL
         or client.connection != connection
         or client.place == RUNNING  # the channel is needed for the next reply
-        or not (field_get(client.session, ON_FAST_PATH) == Py_True or rounds.fast_path.is_blocked(client.session))
+        or not (field_bool(client.session, ON_FAST_PATH) or rounds.fast_path.is_blocked(client.session))
         or len(data) >= rounds.fast_path.long_output
     ):
         return 0
@@ -72,10 +72,10 @@ cdef bint read_acks(Rounds rounds, int fd) except -1:
     cdef char[512] room
     cdef ssize_t got
     cdef bytes data
-    if field_get(client.session, IS_REPLICA) != Py_True or not rounds.quorum.holds() or not rounds.is_drained(client):
+    if not field_bool(client.session, IS_REPLICA) or not rounds.quorum.holds() or not rounds.is_drained(client):
         return False
     transactions = rounds.reactor.transactions
-    if PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST)) or (transactions and transactions.host.unlogged):
+    if field_bytes_size(client.connection, PARTIAL_REQUEST) or (transactions and transactions.host.unlogged):
         return False
     if client.secure:
         data = rounds.receive_secure(<object>client.connection)
@@ -92,5 +92,5 @@ cdef bint read_acks(Rounds rounds, int fd) except -1:
         rounds.bytes_in += len(data)
         rounds.reads += 1
         return True
-    field_set(client.connection, PREFETCHED, data)
+    field_set_bytes(client.connection, PREFETCHED, data)
     return False

@@ -1,15 +1,15 @@
 # A replica's link to its primary: apply the stream, write the AOF, acknowledge. Part of rounds.pyx.
 
-cdef Py_ssize_t STREAM_IN = field_offset(Stats, b"replication_bytes_in", b"int")
-cdef Py_ssize_t QUEUE = field_offset(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
-cdef Py_ssize_t PRIMARY = field_offset(Upstream, b"session", b"Session")
-cdef Py_ssize_t HALF = field_offset(Upstream, b"half", b"bytes")
-cdef Py_ssize_t RAW_SIZE = field_offset(Upstream, b"raw_size", b"int")
-cdef Py_ssize_t PAUSED = field_offset(Upstream, b"paused", b"bool")
-cdef Py_ssize_t RECEIVED = field_offset(Upstream, b"received", b"int")
-cdef Py_ssize_t FSYNCED = field_offset(Upstream, b"fsynced", b"int | None")
-cdef Py_ssize_t LAST_IO = field_offset(ReplicaLink, b"last_io", b"float")
-cdef Py_ssize_t STREAMED = field_offset(ReplicaLink, b"streamed", b"float | None")
+cdef IntField STREAM_IN = int_field(Stats, b"replication_bytes_in", b"int")
+cdef OptionalListField QUEUE = optional_list_field(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
+cdef ObjectField PRIMARY = object_field(Upstream, b"session", b"Session")
+cdef BytesField HALF = bytes_field(Upstream, b"half", b"bytes")
+cdef IntField RAW_SIZE = int_field(Upstream, b"raw_size", b"int")
+cdef BoolField PAUSED = bool_field(Upstream, b"paused", b"bool")
+cdef IntField RECEIVED = int_field(Upstream, b"received", b"int")
+cdef OptionalIntField FSYNCED = optional_int_field(Upstream, b"fsynced", b"int | None")
+cdef FloatField LAST_IO = float_field(ReplicaLink, b"last_io", b"float")
+cdef ObjectField STREAMED = object_field(ReplicaLink, b"streamed", b"float | None")
 cdef object REPLCONF = b"REPLCONF", ACK = b"ACK", FACK = b"FACK"
 
 
@@ -20,10 +20,10 @@ cdef bint read_primary(Rounds rounds) except -1:
     if (
         rounds.fast_path.readable_slots is None
         or field_int(upstream, RAW_SIZE)
-        or field_get(upstream, PAUSED) == Py_True
+        or field_bool(upstream, PAUSED)
     ):
         return False
-    if field_get(field_get(upstream, PRIMARY), QUEUE) != Py_None:
+    if borrow_optional_list(field_get(upstream, PRIMARY), QUEUE) != Py_None:
         return False
     cdef bytes data = receive_stream(rounds)
     if not data:
@@ -32,11 +32,11 @@ cdef bint read_primary(Rounds rounds) except -1:
     field_add(<PyObject *>rounds.stats, STREAM_IN, len(data))
     field_add(upstream, RECEIVED, len(data))
     now = <object>clock_seconds(CLOCK_BOOTTIME)
-    field_set(<PyObject *>rounds.link, LAST_IO, now)
+    field_set_float(<PyObject *>rounds.link, LAST_IO, now)
     field_set(<PyObject *>rounds.link, STREAMED, now)
-    if PyBytes_GET_SIZE(field_get(upstream, HALF)):
-        data = <bytes>field_get(upstream, HALF) + data
-        field_set(upstream, HALF, EMPTY)
+    if field_bytes_size(upstream, HALF):
+        data = field_bytes(upstream, HALF) + data
+        field_set_bytes(upstream, HALF, EMPTY)
     cdef Py_ssize_t done
     try:
         done, _, asked_at = rounds.fast_path.follow_primary(
@@ -46,9 +46,9 @@ cdef bint read_primary(Rounds rounds) except -1:
         rounds.failed(error)
         return False
     if done < len(data):
-        field_set(upstream, HALF, data[done:])
+        field_set_bytes(upstream, HALF, data[done:])
     if asked_at is not None:
-        acknowledge(rounds, asked_at, <object>field_get(upstream, FSYNCED))
+        acknowledge(rounds, asked_at, field_optional_int(upstream, FSYNCED))
     return done == len(data)
 
 

@@ -1,7 +1,7 @@
 # ``SecureSocket.read_record`` and ``send`` without their Python calls, in the usual case. Part of rounds.pyx.
 
-cdef Py_ssize_t RECORDS = field_offset(SecureSocket, b"_records", b"Any")
-cdef Py_ssize_t ON_ESTABLISHED = field_offset(SecureSocket, b"on_established", b"Callable[[SecureSocket], None] | None")
+cdef ObjectField RECORDS = object_field(SecureSocket, b"_records", b"Any")
+cdef ObjectField ON_ESTABLISHED = object_field(SecureSocket, b"on_established", b"Callable[[SecureSocket], None] | None")
 cdef object RECORD_SIZE = RECORD
 
 

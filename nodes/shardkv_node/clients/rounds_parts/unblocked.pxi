@@ -5,7 +5,7 @@ cdef enum:
     RESUMED_MOST = 16
     RESUMED_BYTES_MOST = 4096
 
-cdef Py_ssize_t WAITING_BYTES = field_offset(Session, b"waiting_bytes", b"int")
+cdef IntField WAITING_BYTES = int_field(Session, b"waiting_bytes", b"int")
 
 
 cdef int resume_unblocked(Rounds rounds) except -1:
@@ -18,20 +18,20 @@ cdef int resume_unblocked(Rounds rounds) except -1:
         client = &rounds.clients[fd] if 0 <= fd < rounds.capacity else NULL
         if client == NULL or client.session != <PyObject *>session or not may_resume(rounds, client):
             continue
-        waiting = <object>field_get(client.session, WAITING)
+        waiting = field_deque(client.session, WAITING)
         data = b"".join([encode_words(words) for words in waiting])
         waiting.clear()
-        field_set(client.session, WAITING_BYTES, 0)
+        field_set_int(client.session, WAITING_BYTES, 0)
         rounds.fast_path.feed(session, data, <object>client.connection)
     return 0
 
 
 cdef bint may_resume(Rounds rounds, Client *client) except -1:
-    cdef PyObject *waiting = field_get(client.session, WAITING)
+    cdef PyObject *waiting = borrow_deque(client.session, WAITING)
     cdef Py_ssize_t size = 0
     if client.place != MAIN or not 0 < Py_SIZE(waiting) <= RESUMED_MOST or not rounds.is_simple(client):
         return False
     for words in <object>waiting:
         for each in words:
             size += len(each)
-    return size <= RESUMED_BYTES_MOST and not PyBytes_GET_SIZE(field_get(client.connection, PARTIAL_REQUEST))
+    return size <= RESUMED_BYTES_MOST and not field_bytes_size(client.connection, PARTIAL_REQUEST)

@@ -1,22 +1,22 @@
 # What a round does with its writes before any reply is sent: the replication stream, then the AOF. Part of rounds.pyx.
 # Each function returns False if it leaves its work to the reactor.
 
-cdef Py_ssize_t STREAM_OUT = field_offset(Stats, b"replication_bytes_out", b"int")
-cdef Py_ssize_t CLOSES = field_offset(Session, b"close_after_reply", b"bool")
-cdef Py_ssize_t LOCKS_CHANGED = field_offset(Locks, b"changed", b"bool")
-cdef Py_ssize_t MARKS = field_offset(AofWriter, b"marks", b"MarkWriter")
-cdef Py_ssize_t UNWRITTEN = field_offset(AofWriter, b"unwritten", b"list[bytes]")
-cdef Py_ssize_t DESCRIPTOR = field_offset(AofWriter, b"descriptor", b"int | None")
-cdef Py_ssize_t FLUSHING = field_offset(AofWriter, b"flushing", b"Flushing")
-cdef Py_ssize_t POSITION = field_offset(AofWriter, b"position", b"Callable[[], tuple[int, ResumePoint | None]] | None")
-cdef Py_ssize_t AOF_STATE = field_offset(AofWriter, b"state", b"AofState")
-cdef Py_ssize_t AOF_SIZE = field_offset(AofState, b"size", b"int")
-cdef Py_ssize_t SYNCING = field_offset(Flushing, b"syncing", b"bool")
-cdef Py_ssize_t FILE_SIZE = field_offset(Flushing, b"size", b"int")
-cdef Py_ssize_t CHECKSUM = field_offset(AofWriter, b"checksum", b"RunningChecksum")
-cdef Py_ssize_t HASH = field_offset(RunningChecksum, b"_hash", b"xxh3_64")
-cdef Py_ssize_t HASHED = field_offset(RunningChecksum, b"_length", b"int")
-cdef Py_ssize_t BEFORE = field_offset(RunningChecksum, b"before", b"Checksum")
+cdef IntField STREAM_OUT = int_field(Stats, b"replication_bytes_out", b"int")
+cdef BoolField CLOSES = bool_field(Session, b"close_after_reply", b"bool")
+cdef BoolField LOCKS_CHANGED = bool_field(Locks, b"changed", b"bool")
+cdef ObjectField MARKS = object_field(AofWriter, b"marks", b"MarkWriter")
+cdef ListField UNWRITTEN = list_field(AofWriter, b"unwritten", b"list[bytes]")
+cdef OptionalIntField DESCRIPTOR = optional_int_field(AofWriter, b"descriptor", b"int | None")
+cdef ObjectField FLUSHING = object_field(AofWriter, b"flushing", b"Flushing")
+cdef ObjectField POSITION = object_field(AofWriter, b"position", b"Callable[[], tuple[int, ResumePoint | None]] | None")
+cdef ObjectField AOF_STATE = object_field(AofWriter, b"state", b"AofState")
+cdef IntField AOF_SIZE = int_field(AofState, b"size", b"int")
+cdef BoolField SYNCING = bool_field(Flushing, b"syncing", b"bool")
+cdef IntField FILE_SIZE = int_field(Flushing, b"size", b"int")
+cdef ObjectField CHECKSUM = object_field(AofWriter, b"checksum", b"RunningChecksum")
+cdef ObjectField HASH = object_field(RunningChecksum, b"_hash", b"xxh3_64")
+cdef IntField HASHED = int_field(RunningChecksum, b"_length", b"int")
+cdef TupleField BEFORE = tuple_field(RunningChecksum, b"before", b"Checksum")
 cdef unsigned long long ORDER_FACTOR = FACTOR
 cdef object OS = os, MARKS_OF = aof_marks, add_to_hash = xxh3_64.update, digest_of = xxh3_64.intdigest
 cdef const char *HEXADECIMAL = b"0123456789abcdef"
@@ -25,7 +25,7 @@ cdef double NOTABLE_SECONDS = 0.001  #: the least that ``latency-monitor-thresho
 
 
 cdef inline bint locks_changed(Rounds rounds) noexcept:
-    return field_get(<PyObject *>rounds.locks, LOCKS_CHANGED) == Py_True
+    return field_bool(<PyObject *>rounds.locks, LOCKS_CHANGED)
 
 
 cdef bint send_stream(Rounds rounds) except -1:
@@ -42,16 +42,16 @@ cdef bint send_stream(Rounds rounds) except -1:
         session, fd = <PyObject *>replica, field_int(<PyObject *>replica, FD)
         if not 0 <= fd < rounds.capacity or rounds.clients[fd].session != session or rounds.clients[fd].place != MAIN:
             return False
-        if PyList_GET_SIZE(field_get(session, OUT)) or field_get(session, CLOSES) == Py_True:
+        if field_list_size(session, OUT) or field_bool(session, CLOSES):
             return False
     cdef bytes data = rounds.fast_path.propagation.gather()
     field_add(<PyObject *>rounds.stats, STREAM_OUT, len(data) * len(replicas))
     for replica in replicas:
         session = <PyObject *>replica
         sent = rounds.write(field_int(session, FD), data, len(data))
-        field_set(session, LAST_SEEN, rounds.fast_path.engine_now)
+        field_set_int(session, LAST_SEEN, rounds.fast_path.engine_now)
         if sent < len(data):
-            (<list>field_get(session, OUT)).append(data[sent:] if sent else data)
+            field_list(session, OUT).append(data[sent:] if sent else data)
             rounds.sender.send(<object>rounds.clients[field_int(session, FD)].connection)
             rounds.fast_path.called_python = True
     return True
@@ -62,7 +62,7 @@ cdef bytes with_checksum(PyObject *checksum, bytes data):
     cdef char[48] text
     cdef int i
     running = <object>field_get(checksum, HASH)
-    before = <tuple>field_get(checksum, BEFORE)
+    before = field_tuple(checksum, BEFORE)
     add_to_hash(running, data)
     cdef unsigned long long value = <unsigned long long>before[1] * ORDER_FACTOR + <unsigned long long>digest_of(running)
     memcpy(text, b"#C:", 3)
@@ -83,12 +83,12 @@ cdef bint write_aof(Rounds rounds) except -1:
     if not rounds.records:
         return True
     cdef PyObject *writer = <PyObject *>rounds.aof
-    descriptor = <object>field_get(writer, DESCRIPTOR)
-    if PyList_GET_SIZE(field_get(writer, UNWRITTEN)) or descriptor is None or locks_changed(rounds):
+    descriptor = field_optional_int(writer, DESCRIPTOR)
+    if field_list_size(writer, UNWRITTEN) or descriptor is None or locks_changed(rounds):
         return False
     if <str>rounds.config.appendfsync == SYNCS_ALWAYS:
         return False
-    if field_get(field_get(writer, FLUSHING), SYNCING) == Py_True and rounds.config.durability != "quorum":
+    if field_bool(field_get(writer, FLUSHING), SYNCING) and rounds.config.durability != "quorum":
         return False
     cdef bint is_annotated = field_get(writer, POSITION) != Py_None
     if is_annotated:

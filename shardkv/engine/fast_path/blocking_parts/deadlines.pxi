@@ -1,16 +1,16 @@
 # ``Deadlines`` without its Python calls; part of blocking.pyx. The state stays in that object.
 
-cdef Py_ssize_t DUE = field_offset(Blocked, b"due", b"int | None")
-cdef Py_ssize_t TIMES = field_offset(Deadlines, b"_times", b"list[int]")
-cdef Py_ssize_t WAITS = field_offset(Deadlines, b"_waits", b"dict[int, dict[Session, Blocked]]")
+cdef OptionalIntField DUE = optional_int_field(Blocked, b"due", b"int | None")
+cdef ListField TIMES = list_field(Deadlines, b"_times", b"list[int]")
+cdef DictField WAITS = dict_field(Deadlines, b"_waits", b"dict[int, dict[Session, Blocked]]")
 cdef Py_ssize_t OBSOLETE_MOST = OBSOLETE_KEPT
 
 
 cdef int add_deadline(object deadlines, object session, object blocked, object due) except -1:
     """``Deadlines.add`` for a client that is not due yet."""
-    cdef list times = <list>field(deadlines, TIMES)
-    cdef dict by_time = <dict>field(deadlines, WAITS), waits = by_time.get(due)
-    field_set(<PyObject *>blocked, DUE, due)
+    cdef list times = field_list(<PyObject *>deadlines, TIMES)
+    cdef dict by_time = field_dict(<PyObject *>deadlines, WAITS), waits = by_time.get(due)
+    field_set_optional_int(<PyObject *>blocked, DUE, due)
     if waits is None:
         waits = by_time[due] = {}
         heappush(times, due)
@@ -22,12 +22,12 @@ cdef int add_deadline(object deadlines, object session, object blocked, object d
 
 cdef int remove_deadline(object deadlines, object session, object blocked) except -1:
     """``Deadlines.remove``."""
-    due = field(blocked, DUE)
+    due = field_optional_int(<PyObject *>blocked, DUE)
     if due is None:
         return 0
-    cdef dict by_time = <dict>field(deadlines, WAITS), waits = by_time[due]
+    cdef dict by_time = field_dict(<PyObject *>deadlines, WAITS), waits = by_time[due]
     del waits[session]
     if not waits:
         del by_time[due]
-    field_set(<PyObject *>blocked, DUE, None)
+    field_set_optional_int(<PyObject *>blocked, DUE, None)
     return 0

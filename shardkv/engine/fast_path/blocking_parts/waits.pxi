@@ -1,30 +1,30 @@
 # ``BlockedClients`` without its Python calls; part of blocking.pyx. The state stays in that object.
 
-cdef Py_ssize_t INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t OUT = field_offset(Session, b"out", b"list[bytes]")
-cdef Py_ssize_t WAITING = field_offset(Session, b"waiting", b"deque[list[bytes]]")
-cdef Py_ssize_t RESP3 = field_offset(Session, b"resp3", b"bool")
-cdef Py_ssize_t REPLY_OFF = field_offset(Session, b"reply_off", b"bool")
-cdef Py_ssize_t NO_TOUCH = field_offset(Session, b"no_touch", b"bool")
-cdef Py_ssize_t CALL_SESSION = field_offset(Context, b"session", b"Session")
-cdef Py_ssize_t CALL_DB = field_offset(Context, b"db", b"Database")
-cdef Py_ssize_t CALL_COMMAND = field_offset(Context, b"command", b"Command")
-cdef Py_ssize_t CALL_WORDS = field_offset(Context, b"words", b"list[bytes]")
-cdef Py_ssize_t KEYS = field_offset(Blocked, b"keys", b"tuple[bytes, ...]")
-cdef Py_ssize_t DEADLINE = field_offset(Blocked, b"deadline", b"int | None")
-cdef Py_ssize_t ATTEMPT = field_offset(Blocked, b"attempt", b"Callable[[Any], Any]")
-cdef Py_ssize_t ON_TIMEOUT = field_offset(Blocked, b"on_timeout", b"Any")
-cdef Py_ssize_t DB = field_offset(Blocked, b"db", b"Database")
-cdef Py_ssize_t COMMAND = field_offset(Blocked, b"command", b"Command")
-cdef Py_ssize_t WORDS = field_offset(Blocked, b"words", b"list[bytes]")
-cdef Py_ssize_t SINCE = field_offset(Blocked, b"since", b"int")
-cdef Py_ssize_t SPENT = field_offset(Blocked, b"spent", b"float")
-cdef Py_ssize_t NEEDS_KEY = field_offset(Blocked, b"needs_key", b"bool")
-cdef Py_ssize_t ELSEWHERE = field_offset(Blocked, b"elsewhere", b"bool")
-cdef Py_ssize_t AMONG = field_offset(Blocked, b"among", b"tuple[Waiters, ...]")
-cdef Py_ssize_t PLACE = field_offset(Waiters, b"place", b"Place")
-cdef Py_ssize_t NEEDS = field_offset(Waiters, b"needs", b"dict[Need, int]")
-cdef Py_ssize_t TIMED = field_offset(BlockedClients, b"timed", b"int")
+cdef IntField INDEX = int_field(Database, b"index", b"int")
+cdef ListField OUT = list_field(Session, b"out", b"list[bytes]")
+cdef DequeField WAITING = deque_field(Session, b"waiting", b"deque[list[bytes]]")
+cdef BoolField RESP3 = bool_field(Session, b"resp3", b"bool")
+cdef BoolField REPLY_OFF = bool_field(Session, b"reply_off", b"bool")
+cdef BoolField NO_TOUCH = bool_field(Session, b"no_touch", b"bool")
+cdef ObjectField CALL_SESSION = object_field(Context, b"session", b"Session")
+cdef ObjectField CALL_DB = object_field(Context, b"db", b"Database")
+cdef ObjectField CALL_COMMAND = object_field(Context, b"command", b"Command")
+cdef ListField CALL_WORDS = list_field(Context, b"words", b"list[bytes]")
+cdef TupleField KEYS = tuple_field(Blocked, b"keys", b"tuple[bytes, ...]")
+cdef OptionalIntField DEADLINE = optional_int_field(Blocked, b"deadline", b"int | None")
+cdef ObjectField ATTEMPT = object_field(Blocked, b"attempt", b"Callable[[Any], Any]")
+cdef ObjectField ON_TIMEOUT = object_field(Blocked, b"on_timeout", b"Any")
+cdef ObjectField DB = object_field(Blocked, b"db", b"Database")
+cdef ObjectField COMMAND = object_field(Blocked, b"command", b"Command")
+cdef ListField WORDS = list_field(Blocked, b"words", b"list[bytes]")
+cdef IntField SINCE = int_field(Blocked, b"since", b"int")
+cdef FloatField SPENT = float_field(Blocked, b"spent", b"float")
+cdef BoolField NEEDS_KEY = bool_field(Blocked, b"needs_key", b"bool")
+cdef BoolField ELSEWHERE = bool_field(Blocked, b"elsewhere", b"bool")
+cdef TupleField AMONG = tuple_field(Blocked, b"among", b"tuple[Waiters, ...]")
+cdef TupleField PLACE = tuple_field(Waiters, b"place", b"Place")
+cdef DictField NEEDS = dict_field(Waiters, b"needs", b"dict[Need, int]")
+cdef IntField TIMED = int_field(BlockedClients, b"timed", b"int")
 cdef object NULL_ARRAY = NullArray
 cdef object pop_waiter = Waiters.pop
 #: The descriptor of each field of a ``Blocked``, with its usual value.
@@ -40,11 +40,11 @@ cdef object new_wait(ctx, tuple keys, attempt):
     blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
     for usual in USUAL_FIELDS:
         Py_TYPE(usual[0]).tp_descr_set(usual[0], blocked, usual[1])  # a slot takes any value
-    field_set(<PyObject *>blocked, KEYS, keys)
+    field_set_tuple(<PyObject *>blocked, KEYS, keys)
     field_set(<PyObject *>blocked, ATTEMPT, attempt)
     field_set(<PyObject *>blocked, DB, field(ctx, CALL_DB))
     field_set(<PyObject *>blocked, COMMAND, field(ctx, CALL_COMMAND))
-    field_set(<PyObject *>blocked, WORDS, field(ctx, CALL_WORDS))
+    field_set_list(<PyObject *>blocked, WORDS, field_list(<PyObject *>ctx, CALL_WORDS))
     return blocked
 
 
@@ -85,26 +85,26 @@ cdef class Waits:
 
     cdef int begin(self, ctx, blocked, need, long long milliseconds, retry_at=None) except -1:
         """``BlockedClients.add`` for a client of the fast path, after ``new_wait``. 0 ``milliseconds`` are forever."""
-        session, index, now = field(ctx, CALL_SESSION), field(field(blocked, DB), INDEX), ctx.now
-        field_set(<PyObject *>blocked, SINCE, now)
+        session, index, now = field(ctx, CALL_SESSION), field_int_object(field_get(<PyObject *>blocked, DB), INDEX), ctx.now
+        field_set_int(<PyObject *>blocked, SINCE, now)
         set_blocked(<PyObject *>session, blocked)
         self.blocked[session] = blocked
         due = retry_at
         if milliseconds:
             deadline = now + milliseconds
             due = deadline if retry_at is None else min(deadline, retry_at)
-            field_set(<PyObject *>blocked, DEADLINE, deadline)
+            field_set_optional_int(<PyObject *>blocked, DEADLINE, deadline)
             field_add(<PyObject *>self.waiting, TIMED, 1)
         if due is not None:
             self.fast_path.called_python |= due - now < SOON
             add_deadline(self.deadlines, session, blocked, due)
-        cdef tuple among = tuple([self.waiters_at((index, key)) for key in <tuple>field(blocked, KEYS)])
-        field_set(<PyObject *>blocked, AMONG, among)
+        cdef tuple among = tuple([self.waiters_at((index, key)) for key in field_tuple(<PyObject *>blocked, KEYS)])
+        field_set_tuple(<PyObject *>blocked, AMONG, among)
         for waiters in among:
             waiters[session] = need
-            count(<dict>field(waiters, NEEDS), need, 1)
+            count(field_dict(<PyObject *>waiters, NEEDS), need, 1)
             if field(blocked, COMMAND) is self.xreadgroup:
-                count(self.group_readers, field(waiters, PLACE), 1)
+                count(self.group_readers, field_tuple(<PyObject *>waiters, PLACE), 1)
         return 0
 
     cdef object waiters_at(self, tuple place):
@@ -123,27 +123,27 @@ cdef class Waits:
         """``BlockedClients.end``. The last attempt has taken ``seconds``."""
         cdef FastPath fast_path = self.fast_path
         del self.blocked[session]
-        if field(blocked, DEADLINE) is not None:
+        if field_optional_int(<PyObject *>blocked, DEADLINE) is not None:
             field_add(<PyObject *>self.waiting, TIMED, -1)
         remove_deadline(self.deadlines, session, blocked)
-        for waiters in <tuple>field(blocked, AMONG):
-            place = <tuple>field(waiters, PLACE)
-            count(<dict>field(waiters, NEEDS), pop_waiter(waiters, session), -1)
+        for waiters in field_tuple(<PyObject *>blocked, AMONG):
+            place = field_tuple(<PyObject *>waiters, PLACE)
+            count(field_dict(<PyObject *>waiters, NEEDS), pop_waiter(waiters, session), -1)
             if known.command is self.xreadgroup:
                 count(self.group_readers, place, -1)
             if not waiters:
                 del self.by_key[place]
                 count(fast_path.observed, place[1], -1)
         set_blocked(<PyObject *>session, None)
-        cdef double spent = <double>field(blocked, SPENT) + seconds
+        cdef double spent = field_float(<PyObject *>blocked, SPENT) + seconds
         fast_path.count_calls(known, 1, spent * 1e6)
         if spent >= fast_path.slow:
             fast_path.observer.held_up("command-unblocking", seconds)
             fast_path.observer.note_slow(session, known.command, blocked.words, spent)
         if len(reply) >= fast_path.large_reply:
             fast_path.observer.answered(session, blocked.words, None, len(reply))
-        (<list>field(session, OUT)).append(reply)
-        if fast_path.unblocked is not None and field(session, WAITING):
+        field_list(<PyObject *>session, OUT).append(reply)
+        if fast_path.unblocked is not None and field_deque(<PyObject *>session, WAITING):
             fast_path.unblocked.append(session)
         return fast_path.wake(session)
 
@@ -151,18 +151,18 @@ cdef class Waits:
         cdef FastPath fast_path = self.fast_path
         if not known.delegates or fast_path.applying_stream or fast_path.timed or not fast_path.readiness.skips_checks:
             return False
-        return not (field(blocked, ELSEWHERE) or field(session, REPLY_OFF) or field(session, NO_TOUCH))
+        return not (field_bool(<PyObject *>blocked, ELSEWHERE) or field_bool(<PyObject *>session, REPLY_OFF) or field_bool(<PyObject *>session, NO_TOUCH))
 
     def time_out(self, list due, now):
         cdef CommandEntry known
         try:
             for session, blocked in due:
-                deadline, known = field(blocked, DEADLINE), self.fast_path.entry_of_command(field(blocked, COMMAND))
+                deadline, known = field_optional_int(<PyObject *>blocked, DEADLINE), self.fast_path.entry_of_command(field(blocked, COMMAND))
                 if deadline is None or deadline > now or field(blocked, ON_TIMEOUT) is not NULL_ARRAY:
                     return False
                 if not self.is_usual(session, blocked, known):
                     return False
-                self.finish(session, blocked, known, b"_\r\n" if field(session, RESP3) else b"*-1\r\n", 0)
+                self.finish(session, blocked, known, b"_\r\n" if field_bool(<PyObject *>session, RESP3) else b"*-1\r\n", 0)
             return True
         finally:
             self.fast_path.book_calls()
@@ -177,7 +177,7 @@ cdef class Waits:
             if not self.open(field(blocked, DB)) or not self.fast_path.locate(&found):
                 return False
             if not is_met(need, found.value):
-                return len(<dict>field(waiters, NEEDS)) == 1
+                return field_dict_size(<PyObject *>waiters, NEEDS) == 1
             blocked.woken_by = key
             if not self.serve(session, blocked, waiters):
                 return False
@@ -209,7 +209,7 @@ cdef class Waits:
         cdef bint propagated = fast_path.propagated, resp3 = fast_path.resp3, wrote
         cdef char[48] position
         cdef Id after
-        if not read_words(&request, known, <list>field(blocked, WORDS), texts):
+        if not read_words(&request, known, field_list(<PyObject *>blocked, WORDS), texts):
             return False
         if not fast_path.permits(<PyObject *>session, known, &request):
             return False

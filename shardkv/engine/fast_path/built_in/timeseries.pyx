@@ -5,9 +5,7 @@ from cpython.mem cimport PyMem_Calloc, PyMem_Free
 from cpython.object cimport PyObject
 from libc.math cimport isfinite
 
-from ..borrowed cimport (
-    Py_XDECREF, PyDict_Next, field_get, field_int, field_offset, type_of,
-)
+from ..borrowed cimport PyDict_Next, Py_XDECREF, type_of
 from ..core cimport FastPath
 from ..doubles cimport parse_double
 from ..keyspace cimport used
@@ -20,13 +18,16 @@ from ....types.timeseries.sample_kernels cimport RENDERED_MOST, write_sample
 from ....types.timeseries.options import POLICIES
 from ....types.timeseries.series import Series
 from ....types.timeseries.timeline import Timeline
+from ....values.fields cimport (
+    DictField, IntField, ObjectField, borrow_dict, dict_field, field_get, field_int, int_field, object_field,
+)
 
 cdef object SERIES = Series
 cdef frozenset POLICY_WORDS = frozenset([name.encode() for name in POLICIES[1:]])
-cdef Py_ssize_t TIMELINE = field_offset(Series, b"timeline", b"Timeline")
-cdef Py_ssize_t RULES = field_offset(Series, b"rules", b"dict[bytes, Aggregator]")
-cdef Py_ssize_t IGNORE_TIME = field_offset(Series, b"ignore_time", b"int")
-cdef Py_ssize_t TAIL = field_offset(Timeline, b"tail", b"Chunk")
+cdef ObjectField TIMELINE = object_field(Series, b"timeline", b"Timeline")
+cdef DictField RULES = dict_field(Series, b"rules", b"dict[bytes, Aggregator]")
+cdef IntField IGNORE_TIME = int_field(Series, b"ignore_time", b"int")
+cdef ObjectField TAIL = object_field(Timeline, b"tail", b"Chunk")
 
 
 cdef struct Addition:
@@ -70,7 +71,7 @@ cdef bint plan(FastPath fast_path, Addition *addition, Word *sample) noexcept:
         return False
     if addition.time <= 0 or addition.time - (<Chunk>tail).planned <= field_int(series, IGNORE_TIME):
         return False
-    while PyDict_Next(field_get(series, RULES), &position, NULL, &rule):
+    while PyDict_Next(borrow_dict(series, RULES), &position, NULL, &rule):
         if not (<Aggregator>rule).start <= addition.time <= (<Aggregator>rule).end:
             return False
     (<Chunk>tail).planned = addition.time
@@ -91,7 +92,7 @@ cdef int append(FastPath fast_path, Addition *addition) except -1:
     cdef Py_ssize_t position = 0
     if not (<Chunk>tail_of(series)).append(addition.time, addition.value):
         (<object>field_get(series, TIMELINE)).append(addition.time, addition.value)
-    while PyDict_Next(field_get(series, RULES), &position, NULL, &rule):
+    while PyDict_Next(borrow_dict(series, RULES), &position, NULL, &rule):
         (<Aggregator>rule).add(addition.time, addition.value)
     used(fast_path, &addition.target)
     return add_reply_integer(fast_path, addition.time)

@@ -69,7 +69,7 @@ cdef int book_calls(FastPath fast_path) except -1:
         known = <CommandEntry>fast_path.unbooked[i]
         stats = <PyObject *>known.stats
         field_add(stats, CALLS.calls, known.calls)
-        field_set(stats, CALLS.microseconds, <double>(<object>field_get(stats, CALLS.microseconds)) + known.microseconds)
+        field_set_float(stats, CALLS.microseconds, field_float(stats, CALLS.microseconds) + known.microseconds)
         field_add(<PyObject *>fast_path.stats, STATS.commands, known.calls)
         known.calls = 0
         known.microseconds = 0

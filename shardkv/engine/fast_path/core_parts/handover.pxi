@@ -5,7 +5,7 @@ cdef int sync_session(FastPath fast_path, Turn *turn) except -1:
     if turn.answered:
         field_add(turn.session, SESSION.commands, turn.answered)
         turn.answered = 0
-        field_set(turn.session, SESSION.last_command, fast_path.last.name)
+        field_set_str(turn.session, SESSION.last_command, fast_path.last.name)
     if fast_path.queued:
         field_add(turn.session, SESSION.queue_bytes, fast_path.queued)
         fast_path.queued = 0
@@ -17,7 +17,7 @@ cdef int hand_over(FastPath fast_path, Turn *turn) except -1:
     """Update counters and propagate pending writes before Python continues, so that WAIT covers them and no later
     write overtakes them."""
     sync_session(fast_path, turn)
-    field_set(turn.session, SESSION.last_seen, fast_path.engine_now)
+    field_set_int(turn.session, SESSION.last_seen, fast_path.engine_now)
     if fast_path.counted:
         book_calls(fast_path)
     if fast_path.propagation_size:
@@ -31,8 +31,8 @@ cdef int hand_over(FastPath fast_path, Turn *turn) except -1:
 cdef inline int note_write(FastPath fast_path, PyObject *session) except -1:
     """``Propagation.note_write``."""
     cdef PyObject *synced = field_get(<PyObject *>fast_path.propagation.plain, SYNCED_WRITES)
-    field_set(session, SESSION.written, fast_path.propagation.offset())
-    field_set(session, SESSION.aof_period, <object>field_get(synced, AOF_PERIOD))
+    field_set_int(session, SESSION.written, fast_path.propagation.offset())
+    field_set_int(session, SESSION.aof_period, field_int_object(synced, AOF_PERIOD))
     return 0
 
 
@@ -42,7 +42,7 @@ cdef int spill(FastPath fast_path, Turn *turn) except -1:
     if fast_path.size > turn.first + BLOCKS_FROM:
         spill_blocks(fast_path, turn)
     elif fast_path.size > turn.first:
-        (<list>field_get(turn.session, SESSION.out)).append(
+        field_list(turn.session, SESSION.out).append(
             PyBytes_FromStringAndSize(fast_path.out + turn.first, fast_path.size - turn.first)
         )
         fast_path.size = turn.first
@@ -61,7 +61,7 @@ cdef int spill_blocks(FastPath fast_path, Turn *turn) except -1:
         smaller = <char *>PyMem_Realloc(fast_path.out, start + BLOCK)
         if smaller != NULL:
             fast_path.out, fast_path.capacity = smaller, start + BLOCK
-    (<list>field_get(turn.session, SESSION.out)).extend(reversed(blocks))
+    field_list(turn.session, SESSION.out).extend(reversed(blocks))
     return 0
 
 
@@ -109,7 +109,7 @@ cdef object give_way(FastPath fast_path):
         turn = &turns[i]
         if i < fast_path.current and turn.last > turn.first:
             # They precede what later turns have added to the session, such as the reply to a blocking command.
-            (<object>field_get(turn.session, SESSION.out)).insert(0, fast_path.out[turn.first:turn.last])
+            field_list(turn.session, SESSION.out).insert(0, fast_path.out[turn.first:turn.last])
             turn.last = turn.first
             fast_path.host.answered(<object>turn.owner)
         if i < fast_path.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
@@ -135,10 +135,10 @@ cdef list unanswered(FastPath fast_path):
 cdef int finish_turn(FastPath fast_path, Turn *turn) except -1:
     """A client's turn has ended."""
     sync_session(fast_path, turn)
-    field_set(turn.session, SESSION.last_seen, fast_path.engine_now)
+    field_set_int(turn.session, SESSION.last_seen, fast_path.engine_now)
     if field_get(<PyObject *>fast_path.context, CONTEXT.requester) != Py_None:
         field_set(<PyObject *>fast_path.context, CONTEXT.requester, None)
-    if turn.spilled or field_get(turn.session, SESSION.ends) == Py_True:
+    if turn.spilled or field_bool(turn.session, SESSION.ends):
         spill(fast_path, turn)
         if not turn.over and turn.owner != Py_None:
             fast_path.host.answered(<object>turn.owner)

@@ -1,16 +1,16 @@
 # Sends messages to subscribers, as ``Messages.publish`` and ``notice`` do; part of core.pyx.
 
-cdef Py_ssize_t BY_NAME = field_offset(Channels, b"exact", b"dict[bytes, dict[S, None]]")
-cdef Py_ssize_t BY_PATTERN = field_offset(Channels, b"by_pattern", b"dict[bytes, dict[S, None]]")
-cdef Py_ssize_t MATCHERS = field_offset(Channels, b"_matchers", b"dict[bytes, Matcher]")
+cdef DictField BY_NAME = dict_field(Channels, b"exact", b"dict[bytes, dict[S, None]]")
+cdef DictField BY_PATTERN = dict_field(Channels, b"by_pattern", b"dict[bytes, dict[S, None]]")
+cdef DictField MATCHERS = dict_field(Channels, b"_matchers", b"dict[bytes, Matcher]")
 
 
 cdef inline Word word_of(bytes text) noexcept:
     return word(PyBytes_AS_STRING(<PyObject *>text), PyBytes_GET_SIZE(<PyObject *>text))
 
 
-cdef inline PyObject *channels_field(FastPath fast_path, Py_ssize_t field) noexcept:
-    return field_get(field_get(<PyObject *>fast_path.messages, MESSAGES.channels), field)
+cdef inline PyObject *channel_table(FastPath fast_path, DictField which) noexcept:
+    return borrow_dict(field_get(<PyObject *>fast_path.messages, MESSAGES.channels), which)
 
 
 cdef inline bint begins_alike(Word pattern, Word channel) noexcept:
@@ -28,15 +28,15 @@ cdef long publish(FastPath fast_path, bytes channel, Word payload) except -1:
     """Returns the number of subscribers."""
     cdef Word[4] items
     cdef long count = 0
-    cdef PyObject *sessions = PyDict_GetItemWithError(channels_field(fast_path, BY_NAME), <PyObject *>channel)
+    cdef PyObject *sessions = PyDict_GetItemWithError(channel_table(fast_path, BY_NAME), <PyObject *>channel)
     if sessions != NULL:
         items[0], items[1], items[2] = word(b"message", 7), word_of(channel), payload
         count = spread(fast_path, sessions, items, 3)
-    for pattern, matches in (<dict>channels_field(fast_path, MATCHERS)).items():
+    for pattern, matches in (<dict>channel_table(fast_path, MATCHERS)).items():
         if begins_alike(word_of(<bytes>pattern), word_of(channel)) and matches(channel):
             items[0], items[1], items[2], items[3] = word(b"pmessage", 8), word_of(pattern), word_of(channel), payload
             count += spread(
-                fast_path, PyDict_GetItemWithError(channels_field(fast_path, BY_PATTERN), <PyObject *>pattern), items, 4
+                fast_path, PyDict_GetItemWithError(channel_table(fast_path, BY_PATTERN), <PyObject *>pattern), items, 4
             )
     return count
 
@@ -47,15 +47,15 @@ cdef long spread(FastPath fast_path, PyObject *sessions, Word *items, int count)
     cdef list out
     as_array = as_push = None
     while PyDict_Next(sessions, &place, &session, NULL):
-        if field_get(session, SESSION.resp3) == Py_True:
+        if field_bool(session, SESSION.resp3):
             data = as_push = as_push or encode_message(c">", items, count)
         else:
             data = as_array = as_array or encode_message(c"*", items, count)
         if session == fast_path.session:  # its own message follows the reply
             field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>session)
             fast_path.messages.push(<object>session, data)
-        elif field_get(session, SESSION.ends) != Py_True:
-            out = <list>field_get(session, SESSION.out)
+        elif not field_bool(session, SESSION.ends):
+            out = field_list(session, SESSION.out)
             if not out:  # otherwise it is due to be sent already
                 fast_path.wake(<object>session)
             out.append(data)
@@ -98,8 +98,8 @@ cdef bytes event_channel(FastPath fast_path, const char *kind, Word name):
 cdef int notice(FastPath fast_path, bytes key, str event) except -1:
     """Publish a keyspace event, if its class is enabled."""
     wanted = <object>field_get(<PyObject *>fast_path.messages, MESSAGES.wanted)
-    if not PyDict_GET_SIZE(channels_field(fast_path, BY_NAME)) and not PyDict_GET_SIZE(
-        channels_field(fast_path, MATCHERS)
+    if not PyDict_GET_SIZE(channel_table(fast_path, BY_NAME)) and not PyDict_GET_SIZE(
+        channel_table(fast_path, MATCHERS)
     ):
         return 0
     if wanted is None or event not in <frozenset>wanted.events:
@@ -124,6 +124,6 @@ cdef int wake(FastPath fast_path, object session) except -1:
 cdef int end_messages(FastPath fast_path) except -1:
     """``Messages.end_round``, which seldom has anything to do."""
     cdef PyObject *messages = <PyObject *>fast_path.messages
-    if field_get(messages, MESSAGES.held) != Py_None or field_get(messages, MESSAGES.round_open) == Py_True:
+    if field_get(messages, MESSAGES.held) != Py_None or field_bool(messages, MESSAGES.round_open):
         fast_path.messages.end_round()
     return 0

@@ -1,28 +1,28 @@
 # Reports what handlers read and change to watches, blocked clients and client-side caches; part of core.pyx.
 
-cdef Py_ssize_t READERS = field_offset(InvalidationTable, b"_readers", b"OrderedDict[bytes, int | dict[int, None]]")
-cdef Py_ssize_t ITEMS = field_offset(InvalidationTable, b"items", b"int")
-cdef Py_ssize_t PREFIXES = field_offset(InvalidationTable, b"_prefixes", b"dict[bytes, _Prefix]")
-cdef Py_ssize_t TRACKED_BYTES = field_offset(InvalidationTable, b"_bytes", b"int")
+cdef ObjectField READERS = object_field(InvalidationTable, b"_readers", b"OrderedDict[bytes, int | dict[int, None]]")
+cdef IntField ITEMS = int_field(InvalidationTable, b"items", b"int")
+cdef DictField PREFIXES = dict_field(InvalidationTable, b"_prefixes", b"dict[bytes, _Prefix]")
+cdef IntField TRACKED_BYTES = int_field(InvalidationTable, b"_bytes", b"int")
 cdef Py_ssize_t TRACKED_KEY_BYTES = KEY_BYTES, TWO_READERS_BYTES = TWO_READERS
-cdef Py_ssize_t WATCHED = field_offset(Watches, b"_by_key", b"dict[tuple[int, bytes], dict[Session, None]]")
-cdef Py_ssize_t AWAITED = field_offset(BlockedClients, b"_by_key", b"dict[Place, Waiters]")
-cdef Py_ssize_t DB_INDEX = field_offset(Database, b"index", b"int")
-cdef Py_ssize_t BROADCAST = field_offset(Tracking, b"broadcast", b"bool")
-cdef Py_ssize_t OPTIN = field_offset(Tracking, b"optin", b"bool")
+cdef DictField WATCHED = dict_field(Watches, b"_by_key", b"dict[tuple[int, bytes], dict[Session, None]]")
+cdef DictField AWAITED = dict_field(BlockedClients, b"_by_key", b"dict[Place, Waiters]")
+cdef IntField DB_INDEX = int_field(Database, b"index", b"int")
+cdef BoolField BROADCAST = bool_field(Tracking, b"broadcast", b"bool")
+cdef BoolField OPTIN = bool_field(Tracking, b"optin", b"bool")
 
 
 cdef int remember_read(FastPath fast_path, CommandEntry known, Request *request) except -1:
     """``Messages.remember_read``. A client of the fast path has no CLIENT CACHING in effect."""
     cdef PyObject *tracking = field_get(fast_path.session, SESSION.tracking)
     cdef PyObject *table = field_get(<PyObject *>fast_path.messages, MESSAGES.tracking)
-    if field_get(tracking, BROADCAST) == Py_True or field_get(tracking, OPTIN) == Py_True:
+    if field_bool(tracking, BROADCAST) or field_bool(tracking, OPTIN):
         return 0
     field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>fast_path.session)
     if not known.single or request.key == NULL:
         fast_path.messages.remember_read(<object>fast_path.session, known.command, words_of(fast_path, request))
         return 0
-    readers, client = <object>field_get(table, READERS), <object>field_get(fast_path.session, SESSION.id)
+    readers, client = <object>field_get(table, READERS), field_int_object(fast_path.session, SESSION.id)
     cdef PyObject *held = PyDict_GetItemWithError(<PyObject *>readers, request.key)
     if held == NULL:
         readers[<object>request.key] = client
@@ -48,12 +48,12 @@ cdef bint join_broadcasts(FastPath fast_path, PyObject *table, bytes key) except
     """Add a changed key to this round's broadcasts. False if it is the first of one, which Python has to begin."""
     cdef bytes prefix
     cdef dict changed
-    for prefix, state in (<dict>field_get(table, PREFIXES)).items():
+    for prefix, state in field_dict(table, PREFIXES).items():
         if key.startswith(prefix):
             changed = state.changed
             if not changed:
                 return False
-            changed[key] = <object>field_get(fast_path.session, SESSION.id)
+            changed[key] = field_int_object(fast_path.session, SESSION.id)
     return True
 
 
@@ -68,14 +68,14 @@ cdef int run_reported(FastPath fast_path, CommandEntry known, Request *request) 
     cdef bytes key = <bytes>request.key
     cdef PyObject *table = field_get(<PyObject *>fast_path.messages, MESSAGES.tracking)
     if key in fast_path.observed:
-        place = (<object>field_get(fast_path.db, DB_INDEX), key)
-        if place in <dict>field_get(<PyObject *>fast_path.watches, WATCHED):
+        place = (field_int_object(fast_path.db, DB_INDEX), key)
+        if place in field_dict(<PyObject *>fast_path.watches, WATCHED):
             fast_path.watches.touched(<object>fast_path.db, key)
-        if place in <dict>field_get(<PyObject *>fast_path.waiting, AWAITED):  # ``BlockedClients.touched``
-            (<dict>field_get(<PyObject *>fast_path.waiting, READY))[place] = None
+        if place in field_dict(<PyObject *>fast_path.waiting, AWAITED):  # ``BlockedClients.touched``
+            field_dict(<PyObject *>fast_path.waiting, READY)[place] = None
     if not fast_path.reports_changes:
         return DONE
-    if PyDict_GetItemWithError(field_get(table, READERS), request.key) or not join_broadcasts(fast_path, table, key):
+    if key in <object>field_get(table, READERS) or not join_broadcasts(fast_path, table, key):
         field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>fast_path.session)
         fast_path.messages.changed(key)
     if field_get(<PyObject *>fast_path.messages, MESSAGES.wanted) == Py_None:
@@ -91,7 +91,7 @@ cdef int run_reported(FastPath fast_path, CommandEntry known, Request *request) 
 
 cdef inline bint has_consequences(FastPath fast_path) noexcept:
     return (
-        PyDict_GET_SIZE(field_get(<PyObject *>fast_path.waiting, READY))
+        field_dict_size(<PyObject *>fast_path.waiting, READY)
         or field_get(<PyObject *>fast_path.messages, MESSAGES.held) != Py_None
     )
 
@@ -100,7 +100,7 @@ cdef int deliver(FastPath fast_path, Turn *turn) except -1:
     """After a handler's reply: serve the clients that it has unblocked, and send the client its own messages."""
     hand_over(fast_path, turn)
     close_run(fast_path)
-    if PyDict_GET_SIZE(field_get(<PyObject *>fast_path.waiting, READY)):
+    if field_dict_size(<PyObject *>fast_path.waiting, READY):
         fast_path.stale = True
         field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>turn.session)
         fast_path.waiting.serve()

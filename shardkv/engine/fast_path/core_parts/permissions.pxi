@@ -1,32 +1,32 @@
 # Admits the requests of restricted sessions; part of core.pyx. What is not admitted here goes through the gates, so
 # every refusal, with its error and its entry in the ACL log, is theirs.
 
-cdef Py_ssize_t UNRESTRICTED = field_offset(User, b"unrestricted", b"bool")
-cdef Py_ssize_t GRANTS = field_offset(User, b"grants", b"dict[object, object]")
+cdef BoolField UNRESTRICTED = bool_field(User, b"unrestricted", b"bool")
+cdef DictField GRANTS = dict_field(User, b"grants", b"dict[object, object]")
 
 
 cdef inline bint is_permitted(FastPath fast_path, PyObject *session, CommandEntry known, Request *request) except -1:
     """Whether no ACL rule or subscription forbids a request that has the right number of words."""
-    if field_get(session, SESSION.restricted) != Py_True:
+    if not field_bool(session, SESSION.restricted):
         return True
     return (known.for_subscribers or not in_subscriber_mode(session)) and is_granted(fast_path, session, known, request)
 
 
 cdef inline bint in_subscriber_mode(PyObject *session) noexcept:
-    return field_get(session, SESSION.resp3) != Py_True and (
-        PyDict_GET_SIZE(field_get(session, SESSION.channels))
-        or PyDict_GET_SIZE(field_get(session, SESSION.patterns))
-        or PyDict_GET_SIZE(field_get(session, SESSION.shard_channels))
+    return not field_bool(session, SESSION.resp3) and (
+        field_dict_size(session, SESSION.channels)
+        or field_dict_size(session, SESSION.patterns)
+        or field_dict_size(session, SESSION.shard_channels)
     )
 
 
 cdef bint is_granted(FastPath fast_path, PyObject *session, CommandEntry known, Request *request) except -1:
     cdef PyObject *user = field_get(session, SESSION.user)
-    if user == Py_None or field_get(user, UNRESTRICTED) == Py_True:
+    if user == Py_None or field_bool(user, UNRESTRICTED):
         return True
-    cdef PyObject *groups = PyDict_GetItemWithError(field_get(user, GRANTS), <PyObject *>known.command)
+    cdef PyObject *groups = PyDict_GetItemWithError(borrow_dict(user, GRANTS), <PyObject *>known.command)
     if groups == NULL:
-        found = (<dict>field_get(user, GRANTS)).setdefault(known.command, patterns_for(<object>user, known.command))
+        found = field_dict(user, GRANTS).setdefault(known.command, patterns_for(<object>user, known.command))
         groups = <PyObject *>found
     if groups == Py_None:
         return True

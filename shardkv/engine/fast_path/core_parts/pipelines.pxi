@@ -1,19 +1,19 @@
 # Requests that a client sends while it is blocked; part of core.pyx.
 # Libraries for Node.js do that all the time: several workers share the connection for their blocking commands.
 
-cdef Py_ssize_t BLOCKED = field_offset(Session, b"blocked", b"Blocked | None")
-cdef Py_ssize_t AMONG = field_offset(Blocked, b"among", b"tuple[Waiters, ...]")
-cdef Py_ssize_t UNHINDERED = field_offset(Session, b"unhindered", b"bool")
-cdef Py_ssize_t WAITING_BYTES = field_offset(Session, b"waiting_bytes", b"int")
+cdef ObjectField BLOCKED = object_field(Session, b"blocked", b"Blocked | None")
+cdef TupleField AMONG = tuple_field(Blocked, b"among", b"tuple[Waiters, ...]")
+cdef BoolField UNHINDERED = bool_field(Session, b"unhindered", b"bool")
+cdef IntField WAITING_BYTES = int_field(Session, b"waiting_bytes", b"int")
 cdef Py_ssize_t EACH_REQUEST = REQUEST_BYTES, EACH_WORD = WORD_BYTES
 
 
 cdef inline bint is_blocked(FastPath fast_path, PyObject *session) noexcept:
     """Whether a client is blocked on keys of this node, and would otherwise be on the fast path."""
     cdef PyObject *blocked = field_get(session, BLOCKED)
-    if blocked == Py_None or not Py_SIZE(field_get(blocked, AMONG)):
+    if blocked == Py_None or not field_tuple_size(blocked, AMONG):
         return False
-    return field_get(session, UNHINDERED) == Py_True and not fast_path.applying_stream
+    return field_bool(session, UNHINDERED) and not fast_path.applying_stream
 
 
 cdef int hold_back(FastPath fast_path, Turn *turn, Request *request) except -1:
@@ -22,7 +22,7 @@ cdef int hold_back(FastPath fast_path, Turn *turn, Request *request) except -1:
     cdef int i
     for i in range(request.count):
         size += EACH_WORD + request.word[i].size
-    (<object>field_get(turn.session, SESSION.waiting)).append(words_of(fast_path, request))
+    field_deque(turn.session, SESSION.waiting).append(words_of(fast_path, request))
     field_add(turn.session, WAITING_BYTES, size)
     if before >> 12 != (before + size) >> 12:
         fast_path.called_python = True

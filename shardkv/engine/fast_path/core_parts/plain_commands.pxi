@@ -76,7 +76,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
         close_run(fast_path)
     if known.scripted and not (turn.answered or turn.wrote or fast_path.queued or fast_path.propagation_size):
         # statistics are booked when a script could see them
-        field_set(session, SESSION.last_seen, fast_path.engine_now)
+        field_set_int(session, SESSION.last_seen, fast_path.engine_now)
     else:
         hand_over(fast_path, turn)
     fast_path.stale = True
@@ -85,18 +85,18 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
     db = field_get(session, SESSION.db)
     field_set(context, CONTEXT.session, <object>session)
     field_set(context, CONTEXT.db, <object>db)
-    field_set(context, CONTEXT.dirty, ZERO)
-    field_set(context, CONTEXT.effects, None)
-    field_set(context, CONTEXT.inside, ONE if fast_path.replaying else ZERO)  # commands of an AOF never block
+    field_set_int(context, CONTEXT.dirty, ZERO)
+    field_set_optional_list(context, CONTEXT.effects, None)
+    field_set_int(context, CONTEXT.inside, ONE if fast_path.replaying else ZERO)  # commands of an AOF never block
     field_set(context, CONTEXT.command, known.command)
-    field_set(context, CONTEXT.words, words)
+    field_set_list(context, CONTEXT.words, words)
     field_set(context, CONTEXT.client, <object>session)
     field_set(context, CONTEXT.requester, <object>session)  # until the end of the turn
-    field_set(session, SESSION.last_command, known.name)
+    field_set_str(session, SESSION.last_command, known.name)
     field_add(session, SESSION.commands, 1)
     if known.scripted:
-        field_set(context, IN_SCRIPT, True)
-    first_reply = PyList_GET_SIZE(field_get(session, SESSION.out))
+        field_set_bool(context, IN_SCRIPT, True)
+    first_reply = field_list_size(session, SESSION.out)
     started = read_clock(fast_path)
     try:
         reply = known.run(fast_path.context, words)
@@ -105,7 +105,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
         failed = True
     finally:
         if known.scripted:
-            field_set(context, IN_SCRIPT, False)
+            field_set_bool(context, IN_SCRIPT, False)
     ended = read_clock(fast_path)
     seconds = ended - started
     if failed or PyObject_TypeCheck(reply, <PyTypeObject *>ERROR):
@@ -132,7 +132,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
             fast_path.observer.took(<object>session, known.command, words, seconds)
     if known.tracked and field_get(session, SESSION.tracking) != Py_None:
         fast_path.messages.remember_read(<object>session, known.command, words)
-    changes = field_get(context, CONTEXT.dirty)
+    changes = borrow_int(context, CONTEXT.dirty)
     if changes != <PyObject *>ZERO or (
         PyList_GET_SIZE(<PyObject *>fast_path.sinks) and fast_path.propagation.has_pending()
     ):
@@ -142,23 +142,23 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry known, list words) 
             field_add(field_get(context, CONTEXT.db), DIRTY, PyLong_AsLongLong(changes))
     if seconds >= EXACT:
         fast_path.engine.time.catch_up()
-    if PyDict_GET_SIZE(field_get(<PyObject *>fast_path.waiting, READY)):
+    if field_dict_size(<PyObject *>fast_path.waiting, READY):
         close_run(fast_path)
         fast_path.waiting.serve()
     fast_path.check_memory()
-    if PyList_GET_SIZE(field_get(session, SESSION.out)) > first_reply:
+    if field_list_size(session, SESSION.out) > first_reply:
         # The command has queued output itself; the earlier replies must precede it.
-        out = <object>field_get(session, SESSION.out)
+        out = field_list(session, SESSION.out)
         out.insert(first_reply, PyBytes_FromStringAndSize(fast_path.out + turn.first, fast_path.size - turn.first))
         before = fast_path.size = turn.first
         turn.spilled = True
     # CLIENT REPLY, alone or in a transaction, applies to this reply already.
-    silent = field_get(session, SESSION.plain) != Py_True and ((<object>session).reply_off or (<object>session).reply_skip)
+    silent = not field_bool(session, SESSION.plain) and ((<object>session).reply_off or (<object>session).reply_skip)
     if reply is not NO_REPLY and not fast_path.applying_stream and not silent:
-        fast_path.resp3 = field_get(session, SESSION.resp3) == Py_True  # HELLO answers in the protocol it has chosen
+        fast_path.resp3 = field_bool(session, SESSION.resp3)  # HELLO answers in the protocol it has chosen
         if is_large(<PyObject *>reply):
             spill(fast_path, turn)
-            out = <object>field_get(session, SESSION.out)
+            out = field_list(session, SESSION.out)
             first_reply = PyList_GET_SIZE(<PyObject *>out)
             respond(out, reply, fast_path.resp3)
             before = sum(map(len, out[first_reply:]))

@@ -6,15 +6,16 @@ from libc.string cimport memcmp, memcpy
 from xxhash import xxh3_128_digest
 
 from ....commands.streams.trimming import limit_of
+from ....values.fields cimport (
+    borrow_int, borrow_list, borrow_tuple, field_add, field_get, field_int, field_list, field_set, field_set_int,
+    field_set_optional_int, field_set_tuple,
+)
 from ....values.movable_bytes cimport MovableBytes
 from ....values.pack_format cimport Encoded, encode_element
 from ....values.stream_nodes import ENTRY_BYTES_MAX, NAME_OVERHEAD, Node
 from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
-from ..borrowed cimport (
-    Py_None, Py_SIZE, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    field_add, field_get, field_int, field_set, type_of,
-)
+from ..borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_None, Py_SIZE, type_of
 from ..core cimport FastPath
 from ..keyspace cimport used
 from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
@@ -90,25 +91,25 @@ cdef int begin_node(PyObject *held, object id, Word *words, long width) except -
     for i in range(width):
         names += NAME_BYTES + words[2 * i].size
         size += text_size(words[2 * i].text, words[2 * i].size)
-    field_set(node, NODE.first, id)
-    field_set(node, NODE.last, id)
+    field_set_int(node, NODE.first, id)
+    field_set_int(node, NODE.last, id)
     fields = tuple([text_of(&words[2 * i]) for i in range(width)])
     if fields != last_fields:
         last_fields = fields
-    field_set(node, NODE.fields, last_fields)
-    field_set(node, NODE.count, 0)
-    field_set(node, NODE.deleted, 0)
+    field_set_tuple(node, NODE.fields, last_fields)
+    field_set_int(node, NODE.count, 0)
+    field_set_int(node, NODE.deleted, 0)
     field_set(node, NODE.data, MovableBytes.__new__(MovableBytes))
-    field_set(node, NODE.size, size)
-    (<list>field_get(held, NODES)).append(made)
+    field_set_int(node, NODE.size, size)
+    field_list(held, NODES).append(made)
     field_add(held, HELD, names)
-    field_set(held, RADIX, None)
+    field_set_optional_int(held, RADIX, None)
     return 0
 
 
 cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int count) except -1:
     """``StreamValue.append``."""
-    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *nodes = borrow_list(held, NODES)
     cdef PyObject *node = NULL
     cdef PyObject *data
     cdef PyObject *fields
@@ -145,7 +146,7 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
     if node == NULL or written + count > PACKED_MOST:
         (<object>held).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
         return 0
-    fields = field_get(node, NODE.fields)
+    fields = borrow_tuple(node, NODE.fields)
     same = Py_SIZE(fields) == width
     for i in range(width):
         if not same:
@@ -154,7 +155,7 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
         same = PyBytes_GET_SIZE(field) == words[2 * i].size and memcmp(
             PyBytes_AS_STRING(field), words[2 * i].text, words[2 * i].size
         ) == 0
-    read_id(field_get(node, NODE.first), &first)
+    read_id(borrow_int(node, NODE.first), &first)
     size = 2 + integer_size(<long long>(id.ms - first.ms)) + integer_size(<long long>(id.seq - first.seq))
     for i in range(width if same else 0):
         written -= words[2 * i].size  # the node has the names, and room that stays unused would not be counted
@@ -179,14 +180,14 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
         size += integer_size(entries + 1) - integer_size(entries)
     field_add(node, NODE.count, 1)
     field_add(node, NODE.size, size)
-    field_set(node, NODE.last, shown)
+    field_set_int(node, NODE.last, shown)
     field_add(held, HELD, written)
     field_add(held, LENGTH, 1)
     field_add(held, ADDED, 1)
-    field_set(held, LAST_ID, shown)
-    field_set(held, TOP, shown)
+    field_set_int(held, LAST_ID, shown)
+    field_set_optional_int(held, TOP, shown)
     if field_int(held, LENGTH) == 1:
-        field_set(held, FIRST_ID, shown)
+        field_set_int(held, FIRST_ID, shown)
     return 0
 
 
@@ -231,19 +232,19 @@ cdef int parse_threshold(Request *request, int at, long long *most, bint *roughl
 
 cdef bint needs_trimming(PyObject *held, long long most, bint roughly) noexcept:
     cdef long long excess = field_int(held, LENGTH) - most
-    return excess > 0 and (not roughly or excess >= field_int(PyList_GET_ITEM(field_get(held, NODES), 0), NODE.count))
+    return excess > 0 and (not roughly or excess >= field_int(PyList_GET_ITEM(borrow_list(held, NODES), 0), NODE.count))
 
 
 cdef bint trim_first_node(PyObject *held, long count) except -1:
     """``StreamValue.trim_length`` that deletes some of the first node's entries. False, with nothing changed, if it
     has no more than these."""
-    cdef PyObject *node = PyList_GET_ITEM(field_get(held, NODES), 0)
+    cdef PyObject *node = PyList_GET_ITEM(borrow_list(held, NODES), 0)
     cdef Id first
     cdef Py_ssize_t size = find_entry(node, count, &first) if count < field_int(node, NODE.count) else -1
     if size < 0:
         return False
     cut_entries(held, node, 0, size, count)
-    field_set(held, FIRST_ID, make_id(first))
+    field_set_int(held, FIRST_ID, make_id(first))
     return True
 
 
@@ -289,7 +290,7 @@ cdef int xadd(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     last.ms = last.seq = 0
     if held != NULL:
-        read_id(field_get(held, LAST_ID), &last)
+        read_id(borrow_int(held, LAST_ID), &last)
     if not (request.word[star].size == 1 and request.word[star].text[0] == c"*"):
         if idempotent or not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
             return FALLBACK

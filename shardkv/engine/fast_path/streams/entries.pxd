@@ -2,6 +2,7 @@
 
 from cpython.object cimport PyObject, PyTypeObject
 
+from ....values.fields cimport DictField, IntField, ListField, ObjectField, OptionalIntField, TupleField
 from ....values.pack_format cimport Encoded, encode_integer
 from ..core cimport FastPath
 from ..output cimport add_reply_bulk, digits
@@ -48,10 +49,17 @@ cdef enum:
     MANY = 4096  #: entries whose IDs or places have room on the C stack
 
 cdef PyObject *STREAM  #: the class
-cdef Py_ssize_t NODES, GROUPS, PRODUCERS, HELD, TOP, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED, RADIX  #: its fields
+#: its fields
+cdef DictField GROUPS
+cdef IntField HELD, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED
+cdef ListField NODES
+cdef ObjectField PRODUCERS
+cdef OptionalIntField TOP, RADIX
 
 cdef struct NodeSlots:
-    Py_ssize_t first, last, fields, count, deleted, data, size
+    IntField first, last, count, deleted, size
+    ObjectField data
+    TupleField fields
 cdef NodeSlots NODE
 
 cdef enum:  #: an entry; UNREADABLE: its node is kept in Redis's form

@@ -3,38 +3,40 @@
 from cpython.object cimport PyObject
 from libc.string cimport memcpy, memmove
 
+from ....values.fields cimport (
+    borrow_int, borrow_list, borrow_optional_int, borrow_tuple, dict_field, field_add, field_get, field_int,
+    field_optional_int, field_set_int, field_set_optional_int, int_field, list_field, object_field, optional_int_field,
+    tuple_field,
+)
 from ....values.movable_bytes cimport MovableBytes
 from ....values.stream_nodes import Node
 from ....values.streams import StreamValue
-from ..borrowed cimport (
-    PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE,
-    Py_None, field_add, field_get, field_int, field_offset, field_set,
-)
+from ..borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_None
 from ..core cimport FastPath
 from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, digits, room
 from ..requests cimport Word, integer, word
 
 
 STREAM = <PyObject *>StreamValue
-NODES = field_offset(StreamValue, b"nodes", b"list[Node]")
-GROUPS = field_offset(StreamValue, b"groups", b"dict[bytes, Group]")
-PRODUCERS = field_offset(StreamValue, b"producers", b"Producers | None")
-HELD = field_offset(StreamValue, b"_held", b"int")
-TOP = field_offset(StreamValue, b"_top", b"int | None")
-LENGTH = field_offset(StreamValue, b"length", b"int")
-LAST_ID = field_offset(StreamValue, b"last_id", b"int")
-FIRST_ID = field_offset(StreamValue, b"first_id", b"int")
-MAX_DELETED = field_offset(StreamValue, b"max_deleted_id", b"int")
-ADDED = field_offset(StreamValue, b"entries_added", b"int")
-RADIX = field_offset(StreamValue, b"_radix", b"int | None")
+NODES = list_field(StreamValue, b"nodes", b"list[Node]")
+GROUPS = dict_field(StreamValue, b"groups", b"dict[bytes, Group]")
+PRODUCERS = object_field(StreamValue, b"producers", b"Producers | None")
+HELD = int_field(StreamValue, b"_held", b"int")
+TOP = optional_int_field(StreamValue, b"_top", b"int | None")
+LENGTH = int_field(StreamValue, b"length", b"int")
+LAST_ID = int_field(StreamValue, b"last_id", b"int")
+FIRST_ID = int_field(StreamValue, b"first_id", b"int")
+MAX_DELETED = int_field(StreamValue, b"max_deleted_id", b"int")
+ADDED = int_field(StreamValue, b"entries_added", b"int")
+RADIX = optional_int_field(StreamValue, b"_radix", b"int | None")
 
-NODE.first = field_offset(Node, b"first", b"int")
-NODE.last = field_offset(Node, b"last", b"int")
-NODE.fields = field_offset(Node, b"fields", b"tuple[bytes, ...]")
-NODE.count = field_offset(Node, b"count", b"int")
-NODE.deleted = field_offset(Node, b"deleted", b"int")
-NODE.data = field_offset(Node, b"data", b"bytes | Buffer")
-NODE.size = field_offset(Node, b"size", b"int")
+NODE.first = int_field(Node, b"first", b"int")
+NODE.last = int_field(Node, b"last", b"int")
+NODE.fields = tuple_field(Node, b"fields", b"tuple[bytes, ...]")
+NODE.count = int_field(Node, b"count", b"int")
+NODE.deleted = int_field(Node, b"deleted", b"int")
+NODE.data = object_field(Node, b"data", b"bytes | Buffer")
+NODE.size = int_field(Node, b"size", b"int")
 
 
 # ---- ids
@@ -186,7 +188,7 @@ cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2:
     cdef Id first
     if at == NULL:
         return -1
-    read_id(field_get(node, NODE.first), &first)
+    read_id(borrow_int(node, NODE.first), &first)
     for _ in range(index):
         at = read_entry(at, first, &entry)
     read_entry(at, first, &entry)
@@ -200,7 +202,7 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
     cdef Id first
     middle = high - 1  # the newest entries are asked for most
     while high - low > 1:
-        read_id(field_get(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
+        read_id(borrow_int(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
         if below(id, first):
             high = middle
         else:
@@ -211,12 +213,12 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
 
 cdef int read_top(PyObject *held, Id *id) except -1:
     """``StreamValue.top_id``."""
-    top = <object>field_get(held, TOP) if field_get(held, TOP) != Py_None else (<object>held).top_id
+    top = field_optional_int(held, TOP) if borrow_optional_int(held, TOP) != Py_None else (<object>held).top_id
     return read_id(<PyObject *>top, id)
 
 
 cdef int look_up(PyObject *held, Id id, Found *found) except -1:
-    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *nodes = borrow_list(held, NODES)
     cdef Entry entry
     cdef Id first
     if not PyList_GET_SIZE(nodes):
@@ -226,7 +228,7 @@ cdef int look_up(PyObject *held, Id id, Found *found) except -1:
     cdef const unsigned char *start = packed(node)
     if start == NULL:
         return UNREADABLE
-    read_id(field_get(node, NODE.first), &first)
+    read_id(borrow_int(node, NODE.first), &first)
     found.end = 0
     for _ in range(field_int(node, NODE.count)):
         found.begin, found.end = found.end, read_entry(start + found.end, first, &entry) - start
@@ -239,8 +241,8 @@ cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_
     """Delete consecutive entries of a node, which are in these bytes."""
     cdef long left = field_int(node, NODE.count) - count, deleted = field_int(node, NODE.deleted)
     (<MovableBytes?><object>field_get(node, NODE.data)).cut(begin, end)
-    field_set(node, NODE.count, left)
-    field_set(node, NODE.deleted, deleted + count)
+    field_set_int(node, NODE.count, left)
+    field_set_int(node, NODE.deleted, deleted + count)
     field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))
     field_add(held, HELD, begin - end)
     return field_add(held, LENGTH, -count)
@@ -248,7 +250,7 @@ cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_
 
 cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
     """``StreamValue.delete`` of one entry, after ``look_up``. Returns 1."""
-    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *nodes = borrow_list(held, NODES)
     cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
     cdef Id other
     cut_entries(held, node, found.begin, found.end, 1)
@@ -257,24 +259,24 @@ cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
             (<object>held).replace_nodes(found.node, found.node + 1)
         else:  # a queue that is kept empty comes here for every entry
             del (<list>nodes)[0]
-            field_set(held, HELD, 0)
-            field_set(held, RADIX, None)
-    read_id(field_get(held, MAX_DELETED), &other)
+            field_set_int(held, HELD, 0)
+            field_set_optional_int(held, RADIX, None)
+    read_id(borrow_int(held, MAX_DELETED), &other)
     if below(other, id):
-        field_set(held, MAX_DELETED, make_id(id))
+        field_set_int(held, MAX_DELETED, make_id(id))
     if not field_int(held, LENGTH):
-        field_set(held, TOP, 0)
-        field_set(held, FIRST_ID, 0)
+        field_set_optional_int(held, TOP, 0)
+        field_set_int(held, FIRST_ID, 0)
         return 1
-    if field_get(held, TOP) != Py_None:
-        read_id(field_get(held, TOP), &other)
+    if borrow_optional_int(held, TOP) != Py_None:
+        read_id(borrow_optional_int(held, TOP), &other)
         if not below(id, other):
-            field_set(held, TOP, None)
-    read_id(field_get(held, FIRST_ID), &other)
+            field_set_optional_int(held, TOP, None)
+    read_id(borrow_int(held, FIRST_ID), &other)
     if not below(other, id):
         node = PyList_GET_ITEM(nodes, 0)
         if field_int(node, NODE.count) and find_entry(node, 0, &other) >= 0:
-            field_set(held, FIRST_ID, make_id(other))
+            field_set_int(held, FIRST_ID, make_id(other))
         else:
             (<object>held)._settle()
     return 1
@@ -288,7 +290,7 @@ cdef long add_reply_forwards(
     Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
     is NULL, and must have room for ``most``.
     """
-    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *nodes = borrow_list(held, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place
     cdef long i, count = 0
@@ -299,7 +301,7 @@ cdef long add_reply_forwards(
         return 0
     for place in range(node_of(nodes, start), PyList_GET_SIZE(nodes)):
         node = PyList_GET_ITEM(nodes, place)
-        read_id(field_get(node, NODE.first), &first)
+        read_id(borrow_int(node, NODE.first), &first)
         if below(end, first):
             break
         at = packed(node)
@@ -311,7 +313,7 @@ cdef long add_reply_forwards(
                 continue
             if below(end, entry.id):
                 return count
-            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry, as_claim)
+            add_reply_entry(fast_path, borrow_tuple(node, NODE.fields), &entry, as_claim)
             if found != NULL:
                 found[count] = entry.id
             count += 1
@@ -322,7 +324,7 @@ cdef long add_reply_forwards(
 
 cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id end, long most) except -2:
     """The same, the last ones first."""
-    cdef PyObject *nodes = field_get(held, NODES)
+    cdef PyObject *nodes = borrow_list(held, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place
     cdef long i, size, count = 0
@@ -335,10 +337,10 @@ cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id e
     place = node_of(nodes, end)
     while place >= 0:
         node = PyList_GET_ITEM(nodes, place)
-        read_id(field_get(node, NODE.last), &first)
+        read_id(borrow_int(node, NODE.last), &first)
         if below(first, start):
             break
-        read_id(field_get(node, NODE.first), &first)
+        read_id(borrow_int(node, NODE.first), &first)
         at = packed(node)
         size = field_int(node, NODE.count)
         if at == NULL or size > MANY:
@@ -352,7 +354,7 @@ cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id e
                 continue
             if below(entry.id, start):
                 return count
-            add_reply_entry(fast_path, field_get(node, NODE.fields), &entry, False)
+            add_reply_entry(fast_path, borrow_tuple(node, NODE.fields), &entry, False)
             count += 1
             if count == most:
                 return count

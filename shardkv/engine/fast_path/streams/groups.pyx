@@ -8,10 +8,16 @@ from libc.string cimport memcpy
 from sortedcontainers import SortedList
 
 from ....keyspace.table.compact cimport KeyTable, weigh_later
+from ....values.fields cimport (
+    BytesField, DictField, IntField, ObjectField, OptionalIntField, OptionalListField, borrow_bytes, borrow_dict,
+    borrow_int, borrow_optional_list, bytes_field, dict_field, field_add, field_bytes, field_dict, field_get, field_int,
+    field_int_object, field_set, field_set_int, field_set_optional_int, int_field, object_field, optional_int_field,
+    optional_list_field,
+)
 from ....values.stream_groups import MAX_DELIVERIES, NO_CONSUMER, PENDING_OVERHEAD, UNKNOWN, Consumer, Delivery, Group, GroupsTotal
 from ..borrowed cimport (
-    Py_None, Py_XDECREF, PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GET_SIZE, PyDict_GetItemWithError, PyDict_SetItem,
-    PyList_GET_ITEM, PyList_GET_SIZE, field_add, field_get, field_int, field_offset, field_set, type_of,
+    PyBytes_AS_STRING, PyBytes_GET_SIZE, PyDict_GetItemWithError, PyDict_SetItem, PyList_GET_ITEM, PyList_GET_SIZE,
+    Py_None, Py_XDECREF, type_of,
 )
 from ..core cimport FastPath
 from ..keyspace cimport hit, used
@@ -30,31 +36,37 @@ cdef enum:
     MAX_IDS = 64  #: in one request
 
 cdef struct GroupSlots:
-    Py_ssize_t by_time, consumers, counted, entries_read, ids, last_id, pending, released, total
+    DictField consumers, pending
+    IntField counted, entries_read, last_id
+    ObjectField ids, released, total
+    OptionalListField by_time
 cdef GroupSlots GROUP
-GROUP.by_time = field_offset(Group, b"by_time", b"list[int] | None")
-GROUP.consumers = field_offset(Group, b"consumers", b"dict[bytes, Consumer]")
-GROUP.entries_read = field_offset(Group, b"entries_read", b"int")
-GROUP.ids = field_offset(Group, b"ids", b"SortedList[int]")
-GROUP.last_id = field_offset(Group, b"last_id", b"int")
-GROUP.pending = field_offset(Group, b"pending", b"dict[int, Delivery]")
-GROUP.released = field_offset(Group, b"released", b"OrderedDict[int, None]")
-GROUP.counted = field_offset(Group, b"counted", b"int")
-GROUP.total = field_offset(Group, b"total", b"GroupsTotal")
-cdef Py_ssize_t TOTAL_BYTES = field_offset(GroupsTotal, b"bytes", b"int")
+GROUP.by_time = optional_list_field(Group, b"by_time", b"list[int] | None")
+GROUP.consumers = dict_field(Group, b"consumers", b"dict[bytes, Consumer]")
+GROUP.entries_read = int_field(Group, b"entries_read", b"int")
+GROUP.ids = object_field(Group, b"ids", b"SortedList[int]")
+GROUP.last_id = int_field(Group, b"last_id", b"int")
+GROUP.pending = dict_field(Group, b"pending", b"dict[int, Delivery]")
+GROUP.released = object_field(Group, b"released", b"OrderedDict[int, None]")
+GROUP.counted = int_field(Group, b"counted", b"int")
+GROUP.total = object_field(Group, b"total", b"GroupsTotal")
+cdef IntField TOTAL_BYTES = int_field(GroupsTotal, b"bytes", b"int")
 
 cdef struct ConsumerSlots:
-    Py_ssize_t active, ids, name, seen
+    BytesField name
+    IntField seen
+    ObjectField ids
+    OptionalIntField active
 cdef ConsumerSlots CONSUMER
-CONSUMER.active = field_offset(Consumer, b"active", b"int | None")
-CONSUMER.ids = field_offset(Consumer, b"ids", b"SortedList[int]")
-CONSUMER.name = field_offset(Consumer, b"name", b"bytes")
-CONSUMER.seen = field_offset(Consumer, b"seen", b"int")
+CONSUMER.active = optional_int_field(Consumer, b"active", b"int | None")
+CONSUMER.ids = object_field(Consumer, b"ids", b"SortedList[int]")
+CONSUMER.name = bytes_field(Consumer, b"name", b"bytes")
+CONSUMER.seen = int_field(Consumer, b"seen", b"int")
 
 cdef PyTypeObject *DELIVERY = <PyTypeObject *><PyObject *>Delivery
-cdef Py_ssize_t OWNER = field_offset(Delivery, b"owner", b"Consumer")
-cdef Py_ssize_t TIME = field_offset(Delivery, b"time", b"int")
-cdef Py_ssize_t COUNT = field_offset(Delivery, b"count", b"int")
+cdef ObjectField OWNER = object_field(Delivery, b"owner", b"Consumer")
+cdef IntField TIME = int_field(Delivery, b"time", b"int")
+cdef IntField COUNT = int_field(Delivery, b"count", b"int")
 
 cdef long NOT_KNOWN = UNKNOWN, PENDING_BYTES = PENDING_OVERHEAD
 cdef object ONE = 1
@@ -105,7 +117,7 @@ cdef int read_group(FastPath fast_path, Request *request, Reading *reading) exce
     if consumer == NULL:
         return FALLBACK
     read_top(held, &last)
-    read_id(field_get(group, GROUP.last_id), &start)
+    read_id(borrow_int(group, GROUP.last_id), &start)
     cdef object now = fast_path.now
     if reading.id.size != 1 or reading.id.text[0] != c">":
         if not parse_id(reading.id, &start, 0):
@@ -126,7 +138,7 @@ cdef int read_group(FastPath fast_path, Request *request, Reading *reading) exce
         return FALLBACK
     else:
         add_reply_nothing(fast_path)
-    field_set(consumer, CONSUMER.seen, now)
+    field_set_int(consumer, CONSUMER.seen, now)
     return DONE if is_retry(request) else hit(fast_path, request)
 
 
@@ -186,8 +198,8 @@ cdef int add_reply_history(
         count += 1
     lead(fast_path, begin, c"*", count)
     for each in present:
-        delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>each)
-        field_set(delivery, TIME, now)
+        delivery = PyDict_GetItemWithError(borrow_dict(group, GROUP.pending), <PyObject *>each)
+        field_set_int(delivery, TIME, now)
         count_again(delivery)
         if effects is not None:
             read_id(<PyObject *>each, &place)
@@ -202,13 +214,13 @@ cdef int advance(PyObject *held, PyObject *group, object id, Id place) except -1
     """``Progress.delivered``. The stream has this entry."""
     cdef Id deleted, first, last
     cdef long long read = field_int(group, GROUP.entries_read), added = field_int(held, ADDED)
-    read_id(field_get(held, MAX_DELETED), &deleted)
-    read_id(field_get(held, FIRST_ID), &first)
-    read_id(field_get(group, GROUP.last_id), &last)
+    read_id(borrow_int(held, MAX_DELETED), &deleted)
+    read_id(borrow_int(held, FIRST_ID), &first)
+    read_id(borrow_int(group, GROUP.last_id), &last)
     if read != NOT_KNOWN and not below(last, first) and (below(deleted, last) or not (deleted.ms or deleted.seq)):
         read += 1
     elif added:
-        read_id(field_get(held, LAST_ID), &last)
+        read_id(borrow_int(held, LAST_ID), &last)
         if below(place, deleted):
             read = NOT_KNOWN
         elif not below(place, last):
@@ -217,8 +229,8 @@ cdef int advance(PyObject *held, PyObject *group, object id, Id place) except -1
             read = added - field_int(held, LENGTH) + (not below(place, first))
         else:
             read = NOT_KNOWN
-    field_set(group, GROUP.entries_read, read)
-    field_set(group, GROUP.last_id, id)
+    field_set_int(group, GROUP.entries_read, read)
+    field_set_int(group, GROUP.last_id, id)
     return 0
 
 
@@ -237,7 +249,7 @@ cdef int deliver(
             if effects is not None:
                 effects.append(claim_words(reading.key, reading.group, group, shown_id(ids[i]), delivery))
     if not reading.noack:
-        field_set(consumer, CONSUMER.active, now)
+        field_set_optional_int(consumer, CONSUMER.active, now)
     if effects is not None:
         effects.append(position_words(reading.key, reading.group, group))
         propagate_effects(fast_path, request, effects)

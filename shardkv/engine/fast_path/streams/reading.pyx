@@ -2,7 +2,8 @@
 
 from cpython.object cimport PyObject
 
-from ..borrowed cimport Py_None, Py_XDECREF, PyDict_GET_SIZE, PyList_GET_SIZE, field_get, field_int, type_of
+from ....values.fields cimport borrow_int, field_dict_size, field_get, field_int, field_list_size
+from ..borrowed cimport Py_None, Py_XDECREF, type_of
 from ..core cimport FastPath
 from ..keyspace cimport miss, used
 from ..long_calls cimport begin_call, end_call
@@ -131,7 +132,7 @@ cdef int read_stream(FastPath fast_path, Request *request, Reading *reading) exc
     cdef Id id, last
     cdef long count = 0
     if reading.id.size == 1 and reading.id.text[0] == c"$":
-        read_id(field_get(held, LAST_ID), &id)
+        read_id(borrow_int(held, LAST_ID), &id)
     elif not parse_id(reading.id, &id, 0):
         return FALLBACK
     read_top(held, &last)
@@ -176,19 +177,19 @@ cdef int tell_stream(FastPath fast_path, Request *request) except -1:
     add_reply_bulk(fast_path, b"length", 6)
     add_reply_integer(fast_path, field_int(held, LENGTH))
     add_reply_bulk(fast_path, b"radix-tree-keys", 15)
-    add_reply_integer(fast_path, PyList_GET_SIZE(field_get(held, NODES)))
+    add_reply_integer(fast_path, field_list_size(held, NODES))
     add_reply_bulk(fast_path, b"radix-tree-nodes", 16)
     add_reply_integer(fast_path, (<object>held).radix_nodes)
     add_reply_bulk(fast_path, b"last-generated-id", 17)
-    read_id(field_get(held, LAST_ID), &last)
+    read_id(borrow_int(held, LAST_ID), &last)
     add_reply_id(fast_path, last)
     add_reply_bulk(fast_path, b"max-deleted-entry-id", 20)
-    read_id(field_get(held, MAX_DELETED), &first)
+    read_id(borrow_int(held, MAX_DELETED), &first)
     add_reply_id(fast_path, first)
     add_reply_bulk(fast_path, b"entries-added", 13)
     add_reply_integer(fast_path, field_int(held, ADDED))
     add_reply_bulk(fast_path, b"recorded-first-entry-id", 23)
-    read_id(field_get(held, FIRST_ID), &first)
+    read_id(borrow_int(held, FIRST_ID), &first)
     add_reply_id(fast_path, first)
     config = fast_path.engine.config
     add_reply_bulk(fast_path, b"idmp-duration", 13)
@@ -199,7 +200,7 @@ cdef int tell_stream(FastPath fast_path, Request *request) except -1:
         add_reply_bulk(fast_path, counter, len(counter))
         add_reply_integer(fast_path, 0)
     add_reply_bulk(fast_path, b"groups", 6)
-    add_reply_integer(fast_path, PyDict_GET_SIZE(field_get(held, GROUPS)))
+    add_reply_integer(fast_path, field_dict_size(held, GROUPS))
     add_reply_bulk(fast_path, b"first-entry", 11)
     if not field_int(held, LENGTH):
         add_reply_nil(fast_path)

@@ -24,12 +24,12 @@ cdef int xnack(FastPath fast_path, Request *request) except -1:
     if group == NULL or not parse_id(&request.word[6], &place, 0):
         return FALLBACK
     id = make_id(place)
-    delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>id)
-    if delivery == NULL or not PyDict_GET_SIZE(field_get(group, GROUP.released)):
+    delivery = PyDict_GetItemWithError(borrow_dict(group, GROUP.pending), <PyObject *>id)
+    if delivery == NULL or not len(<object>field_get(group, GROUP.released)):
         return FALLBACK  # the first release changes the stream's RDB version, which the Python command handles
     disown(group, delivery, id, place)
     field_set(delivery, OWNER, UNOWNED)
-    field_set(delivery, TIME, 0)
+    field_set_int(delivery, TIME, 0)
     (<object>field_get(group, GROUP.released))[id] = None
     fast_path.changed(request, 1)
     return add_reply_integer(fast_path, 1)
@@ -84,9 +84,9 @@ cdef bint is_referenced_elsewhere(PyObject *held, PyObject *own, Id place) excep
     """Whether an entry that ``own`` acknowledges is unread in any group, or pending in another."""
     cdef Id last
     id = make_id(place)
-    for group in (<dict>field_get(held, GROUPS)).values():
-        read_id(field_get(<PyObject *>group, GROUP.last_id), &last)
-        if below(last, place) or (<PyObject *>group != own and id in <dict>field_get(<PyObject *>group, GROUP.pending)):
+    for group in field_dict(held, GROUPS).values():
+        read_id(borrow_int(<PyObject *>group, GROUP.last_id), &last)
+        if below(last, place) or (<PyObject *>group != own and id in field_dict(<PyObject *>group, GROUP.pending)):
             return True
     return False
 
@@ -156,7 +156,7 @@ cdef int add_reply_pending(FastPath fast_path, Request *request, PyObject *group
         return add_reply(fast_path, b"*0\r\n", 4)
     begin_walk(&walk, field_get(owner, GROUP.ids if owner == group else CONSUMER.ids), place)
     while count < most and (id := walk_on(&walk, &place)) != NULL and not below(end, place):
-        delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), id)
+        delivery = PyDict_GetItemWithError(borrow_dict(group, GROUP.pending), id)
         if is_idle(delivery, least_idle, now):
             owner = field_get(delivery, OWNER)
             add_reply(fast_path, b"*4\r\n", 4)
@@ -171,13 +171,13 @@ cdef int add_reply_pending(FastPath fast_path, Request *request, PyObject *group
 
 
 cdef inline int add_reply_name(FastPath fast_path, PyObject *consumer) except -1:
-    cdef PyObject *name = field_get(consumer, CONSUMER.name)
+    cdef PyObject *name = borrow_bytes(consumer, CONSUMER.name)
     return add_reply_bulk(fast_path, PyBytes_AS_STRING(name), PyBytes_GET_SIZE(name))
 
 
 cdef int add_reply_summary(FastPath fast_path, PyObject *group) except -1:
     """XPENDING without a range."""
-    cdef dict pending = <dict>field_get(group, GROUP.pending), consumers = <dict>field_get(group, GROUP.consumers)
+    cdef dict pending = field_dict(group, GROUP.pending), consumers = field_dict(group, GROUP.consumers)
     cdef Id id
     cdef char[24] text
     add_reply(fast_path, b"*4\r\n", 4)

@@ -63,24 +63,24 @@ cdef int claim(
 ) except -1:
     """Give an entry of the stream to the consumer, and add it to the reply."""
     cdef PyObject *group = claiming.group
-    cdef PyObject *delivery = PyDict_GetItemWithError(field_get(group, GROUP.pending), <PyObject *>id)
+    cdef PyObject *delivery = PyDict_GetItemWithError(borrow_dict(group, GROUP.pending), <PyObject *>id)
     time = <object>claiming.time
     if delivery == NULL:
         delivery = make_pending(group, claiming.consumer, id, place, time)
-    elif field_get(group, GROUP.by_time) != Py_None:
+    elif borrow_optional_list(group, GROUP.by_time) != Py_None:
         (<object>group).redeliver(id, <object>delivery, time)
         (<object>group).move(id, <object>delivery, <object>claiming.consumer)
     else:
-        field_set(delivery, TIME, time)
+        field_set_int(delivery, TIME, time)
         if field_get(delivery, OWNER) != claiming.consumer:
             disown(group, delivery, id, place)
             field_set(delivery, OWNER, <object>claiming.consumer)
             add_last(<object>field_get(claiming.consumer, CONSUMER.ids), id, place)
     if claiming.count >= 0:
-        field_set(delivery, COUNT, claiming.count)
+        field_set_int(delivery, COUNT, claiming.count)
     elif not claiming.just_ids:
         count_again(delivery)
-    field_set(claiming.consumer, CONSUMER.active, claiming.now)
+    field_set_optional_int(claiming.consumer, CONSUMER.active, claiming.now)
     if effects is not None:
         effects.append(claim_words(&request.word[1], &request.word[2], group, shown, delivery))
     return (
@@ -91,7 +91,7 @@ cdef int claim(
 
 
 cdef int end_claiming(FastPath fast_path, Request *request, Claiming *claiming, long changes, list effects) except -1:
-    field_set(claiming.consumer, CONSUMER.seen, claiming.now)
+    field_set_int(claiming.consumer, CONSUMER.seen, claiming.now)
     fast_path.add_dirty(changes)
     if effects:
         propagate_effects(fast_path, request, effects)
@@ -116,13 +116,13 @@ cdef int xclaim(FastPath fast_path, Request *request) except -1:
     if not parse_claim_options(fast_path, request, 5 + count, &claiming):
         return FALLBACK
     cdef list effects = [] if fast_path.sinks else None
-    read_id(field_get(claiming.group, GROUP.last_id), &last)
+    read_id(borrow_int(claiming.group, GROUP.last_id), &last)
     cdef bint moved = below(last, claiming.last_id)
     if moved:
-        field_set(claiming.group, GROUP.last_id, make_id(claiming.last_id))
+        field_set_int(claiming.group, GROUP.last_id, make_id(claiming.last_id))
     for i in range(count):
         id = make_id(ids[i])
-        delivery = PyDict_GetItemWithError(field_get(claiming.group, GROUP.pending), <PyObject *>id)
+        delivery = PyDict_GetItemWithError(borrow_dict(claiming.group, GROUP.pending), <PyObject *>id)
         if claiming.force if delivery == NULL else is_idle(delivery, claiming.least_idle, claiming.now):
             claim(fast_path, request, &claiming, id, ids[i], text_of(&request.word[5 + i]), effects)
             claimed += 1
@@ -155,7 +155,7 @@ cdef int xautoclaim(FastPath fast_path, Request *request) except -1:
         attempts -= 1
         if look_up(claiming.held, place, &found) != PRESENT:
             return FALLBACK
-        if is_idle(PyDict_GetItemWithError(field_get(claiming.group, GROUP.pending), id), claiming.least_idle, claiming.now):
+        if is_idle(PyDict_GetItemWithError(borrow_dict(claiming.group, GROUP.pending), id), claiming.least_idle, claiming.now):
             idle.append(<object>id)
     add_reply(fast_path, b"*3\r\n", 4)
     if id == NULL:
@@ -186,8 +186,8 @@ cdef int xgroup_setid(FastPath fast_path, Request *request) except -1:
             or (group := group_of(other.value, &request.word[3])) == NULL
         ):
             return FALLBACK
-        field_set(group, GROUP.last_id, make_id(id))
-        field_set(group, GROUP.entries_read, min(entries_read, field_int(other.value, ADDED)))
+        field_set_int(group, GROUP.last_id, make_id(id))
+        field_set_int(group, GROUP.entries_read, min(entries_read, field_int(other.value, ADDED)))
         fast_path.changed(&other, 1)
     finally:
         Py_XDECREF(other.key)

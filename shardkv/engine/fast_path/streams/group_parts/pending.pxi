@@ -8,12 +8,12 @@ cdef struct Walk:  #: through a SortedList of IDs, which must not change meanwhi
 cdef PyObject *group_of(PyObject *held, Word *name) except? NULL:
     """A group of a stream, NULL if there is none of this name."""
     cdef object text = text_of(name)
-    return PyDict_GetItemWithError(field_get(held, GROUPS), <PyObject *>text)
+    return PyDict_GetItemWithError(borrow_dict(held, GROUPS), <PyObject *>text)
 
 
 cdef PyObject *consumer_of(PyObject *group, Word *name) except? NULL:
     cdef object text = text_of(name)
-    return PyDict_GetItemWithError(field_get(group, GROUP.consumers), <PyObject *>text)
+    return PyDict_GetItemWithError(borrow_dict(group, GROUP.consumers), <PyObject *>text)
 
 
 cdef int add_last(object ids, object id, Id place) except -1:
@@ -102,14 +102,14 @@ cdef inline int count_pending(PyObject *group, long change) except -1:
 
 cdef PyObject *make_pending(PyObject *group, PyObject *consumer, object id, Id place, object time) except NULL:
     """``Group.deliver``."""
-    cdef PyObject *pending = field_get(group, GROUP.pending)
-    if field_get(group, GROUP.by_time) != Py_None or PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
+    cdef PyObject *pending = borrow_dict(group, GROUP.pending)
+    if borrow_optional_list(group, GROUP.by_time) != Py_None or PyDict_GetItemWithError(pending, <PyObject *>id) != NULL:
         delivery = (<object>group).deliver(id, <object>consumer, time)
         return <PyObject *>delivery
     delivery = PyType_GenericAlloc(DELIVERY, 0)
     field_set(<PyObject *>delivery, OWNER, <object>consumer)
-    field_set(<PyObject *>delivery, TIME, time)
-    field_set(<PyObject *>delivery, COUNT, ONE)
+    field_set_int(<PyObject *>delivery, TIME, time)
+    field_set_int(<PyObject *>delivery, COUNT, ONE)
     PyDict_SetItem(pending, <PyObject *>id, <PyObject *>delivery)
     count_pending(group, 1)
     add_last(<object>field_get(group, GROUP.ids), id, place)
@@ -128,7 +128,7 @@ cdef int disown(PyObject *group, PyObject *delivery, object id, Id place) except
 cdef bint forget(PyObject *group, Id place) except -1:
     """``Group.forget``."""
     id = make_id(place)
-    delivery = (<dict>field_get(group, GROUP.pending)).pop(id, None)
+    delivery = field_dict(group, GROUP.pending).pop(id, None)
     if delivery is None:
         return False
     count_pending(group, -1)
@@ -143,12 +143,12 @@ cdef inline bint is_idle(PyObject *delivery, long long least_idle, long long now
 
 
 cdef inline int count_again(PyObject *delivery) except -1:
-    return field_add(delivery, COUNT, 1) if <object>field_get(delivery, COUNT) < MAX_DELIVERIES else 0
+    return field_add(delivery, COUNT, 1) if field_int_object(delivery, COUNT) < MAX_DELIVERIES else 0
 
 
 # ---- replication
 
-cdef object shown_field(PyObject *owner, Py_ssize_t field):
+cdef object shown_field(PyObject *owner, IntField field):
     """A number in decimal."""
     cdef char[24] text
     cdef long long number = field_int(owner, field)
@@ -157,14 +157,14 @@ cdef object shown_field(PyObject *owner, Py_ssize_t field):
 
 cdef object shown_position(PyObject *group):
     cdef Id last
-    read_id(field_get(group, GROUP.last_id), &last)
+    read_id(borrow_int(group, GROUP.last_id), &last)
     return shown_id(last)
 
 
 cdef list claim_words(Word *key, Word *group_name, PyObject *group, object shown, PyObject *delivery):
     """As in ``commands/streams/claims.py``, like the next."""
     return [
-        b"XCLAIM", text_of(key), text_of(group_name), <object>field_get(field_get(delivery, OWNER), CONSUMER.name), b"0", shown,
+        b"XCLAIM", text_of(key), text_of(group_name), field_bytes(field_get(delivery, OWNER), CONSUMER.name), b"0", shown,
         b"TIME", shown_field(delivery, TIME), b"RETRYCOUNT", shown_field(delivery, COUNT), b"FORCE", b"JUSTID",
         b"LASTID", shown_position(group),
     ]
