@@ -15,7 +15,7 @@ from shardkv.keyspace.slots import SLOT_COUNT
 
 from .keys import slot_of
 from .ports import free_port
-from .process import START_SECONDS, TRIES, ServerFault, Started, wait_for
+from .process import START_SECONDS, TRIES, ServerFault, Started, wait_for, wait_for_start
 from .server import Server
 
 if TYPE_CHECKING:
@@ -139,16 +139,20 @@ class Cluster(Started):
             for node in self.nodes:
                 node.begin()
             try:
+                wait_for_start(lambda: self._lost_port() or self._all_answer(), START_SECONDS, "an answer of each node")
                 wait_for(lambda: self._lost_port() or self.is_ok(), START_SECONDS, "a healthy cluster")
                 if not self._lost_port():
                     return self
             except TimeoutError as fault:
-                raise ServerFault(f"{fault}\n{self.log}") from None
+                raise ServerFault(f"{fault}\n{self.log}") from fault
             for node in self.nodes:
                 node.kill()
                 node.move(free_port())
                 node.tampered = False
         raise ServerFault(f"no free ports\n{self.log}")
+
+    def _all_answer(self) -> bool:
+        return all(node.answers() for node in self.nodes)
 
     def _introduce(self) -> None:
         """Write each node's nodes.conf with all members and slots."""

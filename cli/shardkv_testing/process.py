@@ -32,6 +32,10 @@ class ServerFault(Exception):
     """An operation on a node failed. The message includes the end of its log."""
 
 
+class SlowStart(TimeoutError):
+    """A new process did not answer in time."""
+
+
 def wait_for(condition: Callable[[], object], seconds: float, what: str) -> None:
     """Poll until the condition holds. Raises TimeoutError."""
     until = monotonic() + seconds
@@ -41,6 +45,14 @@ def wait_for(condition: Callable[[], object], seconds: float, what: str) -> None
             raise TimeoutError(f"not within {seconds:g} s: {what}")
         time.sleep(pause)
         pause = min(pause * 1.3, 0.05)
+
+
+def wait_for_start(answers: Callable[[], object], seconds: float, what: str = "an answer") -> None:
+    """Poll until a new process answers. Raises SlowStart."""
+    try:
+        wait_for(answers, seconds, what)
+    except TimeoutError as timeout:
+        raise SlowStart(*timeout.args) from None
 
 
 class Forked:
@@ -150,8 +162,8 @@ class ServerProcess(Started):
         for _ in range(TRIES):
             self.begin()
             try:
-                wait_for(lambda: self.ended or self.answers(), within, "an answer to PING")
-            except TimeoutError as timeout:
+                wait_for_start(lambda: self.ended or self.answers(), within, "an answer to PING")
+            except SlowStart as timeout:
                 self.kill()
                 raise ServerFault(f"the node on port {self.port} did not start: {timeout}\n{self.log}") from timeout
             if not self.ended:

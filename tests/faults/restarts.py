@@ -14,6 +14,8 @@ import secrets
 import time
 from random import Random
 
+from shardkv_testing.process import wait_for_start
+
 import shardkv
 from shardkv.keyspace.slots import key_slot
 from tests.support import copies
@@ -155,7 +157,7 @@ def _start_again(run, nodes):
     for node in run.rng.sample(nodes, len(nodes)):
         node.begin()
     for node in nodes:
-        wait_for(node.answers, PATIENCE)
+        wait_for_start(node.answers, PATIENCE)
 
 
 def one_crashes(run):

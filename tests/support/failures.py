@@ -1,8 +1,8 @@
 """A pytest plugin that isolates failed tests and, with ``--second-try``, identifies flaky ones.
 
-A test that has failed by a timeout of the harness is run once more, alone and with the same seed. If it passes then, it
-is listed as flaky with its first failure, and the run passes. A failed comparison gets no second try, because a race
-passes it by nature; nor does a test in which a node crashed.
+A test that has failed because a process was slow to start is run once more, alone and with the same seed. If it passes
+then, it is listed as flaky with its first failure, and the run passes. No other failure gets a second try: a stuck
+election or a lost write also shows as a timeout, and would pass the next time. Nor does a test in which a node crashed.
 
 A test also fails if it leaves a replica whose data differ from its primary's (``copies.py``), unless it has the mark
 ``diverges``.
@@ -18,11 +18,10 @@ from collections.abc import Generator
 from typing import Final
 
 import pytest
+from shardkv_testing.process import SlowStart
 
 from . import copies, processes
 
-#: What the harness raises when it has waited in vain for a state, a reply or the end of a process.
-TIMEOUTS: Final = (processes.WaitTimeout, TimeoutError, subprocess.TimeoutExpired)
 #: More failures than this in one run are not chance.
 MOST_TRIES: Final = 10
 
@@ -31,7 +30,7 @@ _FAILED: Final = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--second-try", action="store_true", help="run failed tests once more, and list the flaky ones")
+    parser.addoption("--second-try", action="store_true", help="run a test again if a process was slow to start")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -43,11 +42,11 @@ def pytest_configure(config: pytest.Config) -> None:
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Note a failure and whether it is a timeout, and attach the logs of nodes that crashed during the test."""
+    """Note a failure and whether it is a slow start, and attach the logs of nodes that crashed during the test."""
     report = yield
     if report.failed:
         item.stash[_FAILED] = True
-        report.timed_out = call.excinfo is not None and is_timeout(call.excinfo.value)
+        report.slow_start = call.excinfo is not None and is_slow_start(call.excinfo.value)
     if _FAILED in item.stash:
         folder = (getattr(item, "funcargs", None) or {}).get("tmp_path")
         logs = [path.read_text(errors="replace") for path in folder.rglob("*.log") if path.is_file()] if folder else []
@@ -94,13 +93,13 @@ def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object
     return result
 
 
-def is_timeout(failure: BaseException | None) -> bool:
-    """Whether a failure is a timeout, or was raised ``from`` one."""
-    return failure is not None and (isinstance(failure, TIMEOUTS) or is_timeout(failure.__cause__))
+def is_slow_start(failure: BaseException | None) -> bool:
+    """Whether a failure is the slow start of a process, or was raised ``from`` one."""
+    return failure is not None and (isinstance(failure, SlowStart) or is_slow_start(failure.__cause__))
 
 
 class SecondTry:
-    """Runs failed tests again when all others have finished."""
+    """Runs the tests that failed by a slow start again, when all others have finished."""
 
     def __init__(self) -> None:
         self._failures: dict[str, str] = {}
@@ -116,7 +115,7 @@ class SecondTry:
         if report.failed:
             seeds = [text for title, text in report.sections if title == "random"]
             self._failures.setdefault(report.nodeid, "\n".join([report.longreprtext, *seeds]))
-        wrong = report.failed and not getattr(report, "timed_out", False)
+        wrong = report.failed and not getattr(report, "slow_start", False)
         if wrong or any(title == _CRASH for title, _ in report.sections):
             self._final.add(report.nodeid)
 

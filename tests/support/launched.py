@@ -19,6 +19,7 @@ from typing import Final, Self
 
 from shardkv_cli.cluster.view import parse_nodes
 from shardkv_cli.launcher.processes import read_record
+from shardkv_testing.process import wait_for_start
 
 from .certificates import Authority
 from .manual import blocks
@@ -62,7 +63,7 @@ class LaunchedHost:
         return (self.folder / "output").read_text()
 
     def wait_ready(self) -> None:
-        wait_for(lambda: "node(s) answer" in self.output or self.launcher.poll() is not None, 90, "the nodes answer")
+        wait_for_start(lambda: "node(s) answer" in self.output or self.launcher.poll() is not None, 90)
         assert self.launcher.poll() is None, self.output
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:

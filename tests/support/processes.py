@@ -40,14 +40,10 @@ def _is_stopped(pid: int) -> bool:
     return set(states) <= {"T"}
 
 
-class WaitTimeout(AssertionError):
-    """A state was not reached in time, which may be the fault of a busy machine (see ``failures.py``)."""
-
-
 def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
     """Polls until the condition is true; an AssertionError inside it counts as not yet.
 
-    Raises WaitTimeout after ``timeout`` seconds, or AssertionError if the last poll failed an assertion.
+    Raises AssertionError after ``timeout`` seconds.
     """
     end = time.monotonic() + timeout
     pause = 0.005
@@ -60,8 +56,7 @@ def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str =
             last = failure
         if time.monotonic() >= end:
             name = what or getattr(condition, "__name__", "the condition")
-            kind = WaitTimeout if last is None else AssertionError
-            raise kind(f"{name} did not come true within {timeout} seconds") from last
+            raise AssertionError(f"{name} did not come true within {timeout} seconds") from last
         time.sleep(pause)
         pause = min(pause * 1.5, 0.1)
 

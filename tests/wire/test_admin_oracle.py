@@ -12,10 +12,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from shardkv_testing.process import wait_for_start
 
 from tests.support.forks import run_admin
 from tests.support.ports import free_ports
-from tests.support.processes import wait_for
 
 pytestmark = [
     pytest.mark.wire,
@@ -39,7 +39,7 @@ def start(tmp_path: Path) -> Iterator[Start]:
             if cluster:
                 words += ["--cluster-enabled", "yes", "--cluster-node-timeout", "2000"]
             running.append(subprocess.Popen([*words, *options], stdout=subprocess.DEVNULL))
-        wait_for(lambda: all(map(answers, ports)))
+        wait_for_start(lambda: all(map(answers, ports)), 10)
         return ports
 
     yield launch

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from shardkv_cli.node import start
+from shardkv_testing.process import wait_for_start
 
 from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 from tests.support.forks import run_node
@@ -135,7 +136,7 @@ def test_options_come_from_file_standard_input_and_command_line_in_that_order(tm
         assert process.stdin is not None
         process.stdin.write(b"maxclients 22\n")
         process.stdin.close()
-        wait_for(lambda: _open(port), 20)
+        wait_for_start(lambda: process.poll() is not None or _open(port), 20)
         with Client("127.0.0.1", port) as client:
             assert client("CONFIG", "GET", "maxclients") == [b"maxclients", b"22"]
             assert client("CONFIG", "GET", "timeout") == [b"timeout", b"7"]
@@ -293,7 +294,7 @@ def test_files_are_read_as_editors_save_them(tmp_path: Path) -> None:
     names = set()
     for _ in range(2):
         with subprocess.Popen([*NODE, "node.conf"], cwd=tmp_path, stdout=subprocess.DEVNULL) as process:
-            wait_for(lambda: _open(port), 20)
+            wait_for_start(lambda: process.poll() is not None or _open(port), 20)
             with Client("127.0.0.1", port) as client:
                 assert client("CONFIG", "GET", "maxclients") == [b"maxclients", b"33"]
                 assert client("ACL", "USERS") == [b"ada", b"default"]
