@@ -10,7 +10,7 @@ import pytest
 
 from shardkv.engine.cluster.transactions import messages as m
 from shardkv.engine.cluster.transactions.record import VERSION
-from shardkv.engine.cluster.transactions.wire import decode_answers, decode_message, decode_notice, packer
+from shardkv.engine.cluster.transactions.wire import decode_answers, decode_message, decode_notice, make_packer
 from shardkv.state.sharding.ledger import Stored
 from tests.sim.transaction_world import TransactionWorld
 
@@ -59,11 +59,11 @@ def test_messages_answers_and_notices_keep_their_released_bytes() -> None:
     for decode, samples in ((decode_message, MESSAGES), (decode_notice, NOTICES)):
         for kind, values in samples.items():
             decoded = decode(msgpack.packb(values))
-            assert (type(decoded), packer()(decoded)) == (kind, msgpack.packb(values))
+            assert (type(decoded), make_packer()(decoded)) == (kind, msgpack.packb(values))
             assert decode(msgpack.packb([*values, "of a later release"])) == decoded
     for asked, kind, values in ANSWERS:
         answers = decode_answers(msgpack.packb([values]), [asked])
-        assert (type(answers[0]), packer()(answers)) == (kind, msgpack.packb([values]))
+        assert (type(answers[0]), make_packer()(answers)) == (kind, msgpack.packb([values]))
     assert decode_answers(msgpack.packb([[1]]), [m.Submit]) == [m.Queued()]
 
 

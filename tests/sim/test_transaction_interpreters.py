@@ -18,8 +18,8 @@ FEW = 3
 
 @pytest.fixture
 def world(seed: int, monkeypatch: pytest.MonkeyPatch) -> Iterator[TransactionWorld]:
-    """Its first shard runs the script without the token."""
-    monkeypatch.setattr(interpreter_pool, "ENOUGH", FEW)
+    """Its first shard runs the script without the script lock."""
+    monkeypatch.setattr(interpreter_pool, "SOFT_LIMIT", FEW)
     with TransactionWorld(seed) as world:
         world.lag = lambda: 1
         replies: list[object] = []

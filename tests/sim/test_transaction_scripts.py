@@ -132,7 +132,7 @@ def a_script_that_strays_is_not_seen_half_done(world: TransactionWorld, *, settl
 
 RULES = [
     (scripts_of_one_slot_do_not_deadlock, mutations.scripts_do_not_fence_their_slot),
-    (scripts_across_shards_do_not_deadlock_in_their_home_slot, mutations.keys_of_the_home_slot_need_no_token),
+    (scripts_across_shards_do_not_deadlock_in_their_home_slot, mutations.keys_of_the_home_slot_need_no_script_lock),
     (a_script_of_one_slot_is_logged_at_once, mutations.local_scripts_take_turns),
     (a_function_with_a_counter_is_finished, mutations.inputs_are_not_logged),
     (a_function_that_reads_the_clock_is_finished, mutations.inputs_are_not_logged),

@@ -148,7 +148,7 @@ def test_a_coordinator_that_has_lost_its_slots_does_not_reply_with_a_write_that_
 
 
 def test_without_quorum_a_deposed_coordinator_cannot_repeat_a_step_on_a_shard_that_it_had_locked(seed: int) -> None:
-    """The undeclared key is on the shard of the scripts' token, so its lock extends an earlier one."""
+    """The undeclared key is on the shard of the script lock, so its lock extends an earlier one."""
     with TransactionWorld(seed, quorum=False) as world:
         script = b"redis.call('incr', KEYS[2]) return redis.call('incr', 'b')"
         world.connect(world.owner(7365)).request([[b"EVAL", script, b"2", b"c", b"a"]], lambda replies: None)
@@ -246,7 +246,7 @@ def test_of_two_scripts_that_deadlock_one_fails_and_says_so(seed: int) -> None:
     with TransactionWorld(seed) as world:
         clients = {key: world.connect(world.owner(slot)) for key, slot in ((b"a", 15495), (b"c", 7365))}
         replies: list[list[bytes]] = []
-        for key, client in clients.items():  # it keeps to its key until it is trusted to run without the token
+        for key, client in clients.items():  # it keeps to its key until it is trusted to run without the script lock
             client.request([[b"EVAL", script, b"1", key, key]] * 20, replies.append)
         world.run(60_000, lambda: len(replies) == 2)
         world.run(1000)

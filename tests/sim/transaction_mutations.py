@@ -37,7 +37,7 @@ def grants_on_demand_are_not_logged(patch: pytest.MonkeyPatch) -> None:
         transaction.places.update(dict.fromkeys(keys, grant.anchor))
         yield from ()
 
-    patch.setattr(Transaction, "_add", add)
+    patch.setattr(Transaction, "_add_demanded_grant", add)
     patch.setattr("shardkv.state.sharding.ledger.ENDED_MAX", 0)  # it would cover for the missing rule
 
 
@@ -71,8 +71,8 @@ def records_are_not_recovered(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Machine, "_recover", forget)
 
 
-def scripts_take_no_token(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Job, "_needs_token", lambda job: False)
+def scripts_take_no_script_lock(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Job, "_needs_script_lock", lambda job: False)
 
 
 def ordinary_requests_do_not_wait(patch: pytest.MonkeyPatch) -> None:
@@ -80,7 +80,7 @@ def ordinary_requests_do_not_wait(patch: pytest.MonkeyPatch) -> None:
 
 
 def watches_are_not_checked(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Participant, "_watches_hold", lambda participant, wish: True)
+    patch.setattr(Participant, "_are_watches_intact", lambda participant, message: True)
 
 
 def slots_move_with_their_locks(patch: pytest.MonkeyPatch) -> None:
@@ -133,14 +133,14 @@ def keys_of_the_journal_are_not_locked(patch: pytest.MonkeyPatch) -> None:
 
 
 def inputs_are_not_logged(patch: pytest.MonkeyPatch) -> None:
-    def recall(transaction: Transaction, value: bytes) -> Generator[None, None, bytes]:
+    def log_input(transaction: Transaction, value: bytes) -> Generator[None, None, bytes]:
         yield from ()
         return value
 
-    patch.setattr(Transaction, "recall", recall)
+    patch.setattr(Transaction, "log_input", log_input)
 
 
-def keys_of_the_home_slot_need_no_token(patch: pytest.MonkeyPatch) -> None:
+def keys_of_the_home_slot_need_no_script_lock(patch: pytest.MonkeyPatch) -> None:
     demand = Transaction.demand
 
     def lenient(transaction: Transaction, keys: list[bytes]) -> Iterator[None]:
@@ -163,7 +163,7 @@ MUTATIONS: dict[Mutation, bool] = {
     old_locks_are_released_without_the_home: False,
     old_locks_are_never_released: False,
     records_are_not_recovered: True,
-    scripts_take_no_token: False,
+    scripts_take_no_script_lock: False,
     ordinary_requests_do_not_wait: False,
     watches_are_not_checked: False,
     slots_move_with_their_locks: True,

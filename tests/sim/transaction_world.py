@@ -103,7 +103,10 @@ class Process(NoWorld):
         link = self.link((node, on), node, shared=True)
         link.session.resp3 = True
         link.session.refresh()
-        link.pushed, link.ended = partial(self.transactions.pushed, node), partial(self.transactions.lost, node, on)
+        link.pushed, link.ended = (
+            partial(self.transactions.on_push, node),
+            partial(self.transactions.on_connection_lost, node, on),
+        )
         link.request([words], lambda replies: returned(None if replies is None else replies[0]))
 
     def link(self, name: object, node: str, *, shared: bool) -> Connection:
@@ -129,7 +132,7 @@ class Process(NoWorld):
                 self.replicate()
                 self.whole = len(self.stream)
             self._reply()
-            if not (self.transactions.after_round() or self.woken):
+            if not (self.transactions.on_round_end() or self.woken):
                 break
         if (deadline := engine.deadline) is not None and (deadline := max(deadline, world.now + 1)) < self.tick_at:
             self.tick_at = deadline

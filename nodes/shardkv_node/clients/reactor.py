@@ -280,7 +280,7 @@ class Reactor:
         """
         self._end_round()
         while self.transactions is not None and self._engine.scripts.running is None:
-            if not (self.transactions.after_round() or self._nobody in self._woken):
+            if not (self.transactions.on_round_end() or self._nobody in self._woken):
                 break
             self._end_round()
 

@@ -264,7 +264,7 @@ class ClusterNode:
         for slots, callback in taking:
             self.when_taken(slots, callback)
         self._lease.renew()
-        self.endpoint.notice(self.view)
+        self.endpoint.check_view(self.view)
         self._jobs.check_links()
         self._proxy.announce()
         if not (self._loading or self._engine.readiness.loading):
@@ -302,7 +302,7 @@ class ClusterNode:
         if isinstance(message, OffsetRequest | OffsetReply) or (message and self._is_outdated_by(message.header)):
             self.driver.submit(self._progress())  # these messages need the current offset
         self.driver.submit(event)
-        self.endpoint.notice(self.view)
+        self.endpoint.check_view(self.view)
         if message is not None and message.header.shared not in (self.shared.digest, None):
             self.shared.differs(message.header.sender)
         if isinstance(message, OffsetReply):
@@ -342,7 +342,7 @@ class ClusterNode:
         if view.me.is_replica and not self._engine.readiness.is_replica:
             self._begin_demotion()
         self.hidden.apply_view(view)
-        self.endpoint.view_changed(view)
+        self.endpoint.on_view_change(view)
         before, self._routed = self._routed or view, view
         apply_routes(self._engine, before, view)
         self._definitions.view_changed(view)

@@ -47,13 +47,13 @@ class TransactionLinks:
                 returned(_UNSENT)
                 return
             link = self._links[node, on] = self._pool.shared(known, LinkProtocol(True, 0, on))
-            link.pushed, link.ended = partial(self._machine.pushed, node), partial(self._ended, node, on)
+            link.pushed, link.ended = partial(self._machine.on_push, node), partial(self._ended, node, on)
         link.give(Delivery(RemoteRequest((words,), repeatable=True), partial(_returned, returned)))
         link.flush()
 
     def _ended(self, node: NodeId, on: str) -> None:
         del self._links[node, on]
-        self._machine.lost(node, on)
+        self._machine.on_connection_lost(node, on)
 
 
 def _returned(returned: Callable[[bytes | None], None], delivery: Delivery, replies: list[bytes] | None) -> None:

@@ -14,72 +14,78 @@ from ..process.clock import stopwatch
 if TYPE_CHECKING:
     from ..clients.reactor import Reactor
 
-#: Seconds for the first byte and the greeting, and how many connections may be waiting for them. After that the oldest
-#: goes to the bus, which limits and counts strangers.
+#: A connection that has sent no whole greeting after this long goes to the bus, which limits and counts unknown peers.
 _PATIENCE_SECONDS: Final = 1.0
+#: If more connections than this are silent, the oldest goes to the bus at once.
 _SILENT_MAX: Final = 1024
 
-#: Gets a connection, the address that it comes from, and its greeting without the head.
-Greeted: TypeAlias = Callable[[socket.socket, tuple[str, int], bytes], None]
+#: A callback that gets a relay's connection, its address, and its greeting without the head.
+OnGreeting: TypeAlias = Callable[[socket.socket, tuple[str, int], bytes], None]
 
 
 class Greetings:
-    """Each connection is given to ``greeted`` or to ``bus``, unless it brings only a hint for ``hinted``."""
+    """Gives a relay's connection to ``on_greeting``, a busy hint to ``on_hint``, and any other connection to
+    ``on_bus_link``."""
 
     def __init__(
-        self, reactor: Reactor, greeted: Greeted, bus: Callable[[socket.socket], None], hinted: Callable[[bytes], None]
+        self,
+        reactor: Reactor,
+        on_greeting: OnGreeting,
+        on_bus_link: Callable[[socket.socket], None],
+        on_hint: Callable[[bytes], None],
     ) -> None:
         self._reactor = reactor
-        self._greeted = greeted
-        self._bus = bus
-        self._hinted = hinted
-        self._silent: dict[socket.socket, float] = {}  #: with the time of arrival, oldest first
+        self._on_greeting = on_greeting
+        self._on_bus_link = on_bus_link
+        self._on_hint = on_hint
+        self._silent: dict[socket.socket, float] = {}  #: when each waiting connection arrived, oldest first
 
-    def arrive(self, sock: socket.socket, peer: tuple[str, int], received: bytes = b"") -> None:
-        """Take a new connection, or go on with one that has sent a part of its greeting."""
+    def receive(self, sock: socket.socket, peer: tuple[str, int], received: bytes = b"") -> None:
+        """Read from a new connection, or from one that has sent a part of its greeting, and pass it on once its kind is
+        known."""
         try:
             kind = received[:1] or sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
             if kind not in (front.MAGIC, busy.MAGIC):
-                self._to_bus(sock)
+                self._hand_to_bus(sock)
                 return
             while missing := front.missing_from(received) if kind == front.MAGIC else busy.HINT_SIZE - len(received):
                 if not (piece := sock.recv(missing, socket.MSG_DONTWAIT)):
                     raise ConnectionError
                 received += piece
         except BlockingIOError:
-            self._wait(sock, partial(self.arrive, sock, peer, received))
+            self._wait(sock, partial(self.receive, sock, peer, received))
         except OSError:
             self._close(sock)
         else:
-            self._forget(sock)
+            self._stop_waiting(sock)
             if kind == front.MAGIC:
-                self._greeted(sock, peer, received[front.HEAD_SIZE :])
+                self._on_greeting(sock, peer, received[front.HEAD_SIZE :])
             else:
                 sock.close()
-                self._hinted(received)
+                self._on_hint(received)
 
-    def _wait(self, sock: socket.socket, readable: Callable[[], None]) -> None:
+    def _wait(self, sock: socket.socket, on_readable: Callable[[], None]) -> None:
         self._silent.setdefault(sock, stopwatch())
         self._reactor.remove_reader(sock.fileno())
-        self._reactor.add_reader(sock.fileno(), readable, partial(self._close, sock))
+        self._reactor.add_reader(sock.fileno(), on_readable, partial(self._close, sock))
         if len(self._silent) > _SILENT_MAX:
-            self._to_bus(next(iter(self._silent)))
+            self._hand_to_bus(next(iter(self._silent)))
 
     def expire(self) -> None:
         """Stop waiting for connections that stay silent. Call it regularly."""
         limit = stopwatch() - _PATIENCE_SECONDS
         for sock in [sock for sock, since in self._silent.items() if since < limit]:
-            self._to_bus(sock)
+            self._hand_to_bus(sock)
 
-    def _forget(self, sock: socket.socket) -> None:
+    def _stop_waiting(self, sock: socket.socket) -> None:
         if self._silent.pop(sock, None) is not None:
             self._reactor.remove_reader(sock.fileno())
 
     def _close(self, sock: socket.socket) -> None:
-        self._forget(sock)
+        self._stop_waiting(sock)
         sock.close()
 
-    def _to_bus(self, sock: socket.socket) -> None:
-        self._forget(sock)
-        self._bus(sock)
+    def _hand_to_bus(self, sock: socket.socket) -> None:
+        self._stop_waiting(sock)
+        self._on_bus_link(sock)
         self._reactor.yield_soon()

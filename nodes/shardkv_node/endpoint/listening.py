@@ -1,8 +1,8 @@
-"""Which of a node's ports for standalone clients are open.
+"""Opens and closes a node's endpoint port and replica port.
 
 A node that is cut off from most voters or from the front closes its endpoint port, so that a client with several
-addresses tries the next. The replica port follows from the endpoint port, as the bus port does from the node's own. A
-node that cannot have it runs without.
+addresses tries the next. The replica port is the endpoint port plus a fixed offset. If that port is taken, the node
+runs without a replica port.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ REPLICA_PORT_OFFSET: Final = 10_000
 
 
 class Listening:
-    """``announce`` is called when ``replica_port`` has changed."""
+    """The listeners of both ports. ``announce`` is called when ``replica_port`` has changed."""
 
     def __init__(
         self, config: Config, log: Log, endpoint: Listeners, replica: Listeners, announce: Callable[[], None]
@@ -45,7 +45,7 @@ class Listening:
             self._announce()
 
     def _open(self, listeners: Listeners, name: str, port: int) -> int:
-        """Returns the port if it is open now, or else 0."""
+        """Listen on a port, or close the listeners if it is 0. Returns the port if it is open now, and otherwise 0."""
         try:
             if port > 0xFFFF:
                 raise ListenFault(f"{port} is no port number")

@@ -15,14 +15,14 @@ import trio
 from ..platforms import seconds_unanswered
 from ..process.faults import start_unless_stopping
 
-PIECE: Final = 64 * 1024
+PIECE_BYTES: Final = 64 * 1024
 
 
 class Pipes(Protocol):
-    """The length is the number of open pairs."""
+    """Pairs of sockets, each a client and its connection to the front. ``len`` counts the open pairs."""
 
     def add(self, client: int, front: int) -> None:
-        """Take over two non-blocking descriptors."""
+        """Take over two non-blocking descriptors, and copy bytes between them."""
 
     def close_all(self) -> None:
         """Close all pairs."""
@@ -34,11 +34,11 @@ class Pipes(Protocol):
 
 
 class TaskPipes:
-    """``Pipes`` as tasks."""
+    """Implements ``Pipes`` with trio tasks, for a node without the compiled thread."""
 
     def __init__(self, nursery: trio.Nursery) -> None:
         self._nursery = nursery
-        self._pairs: dict[trio.CancelScope, int] = {}  #: each with the descriptor that leads to the front
+        self._pairs: dict[trio.CancelScope, int] = {}  #: each pair's scope, and its descriptor towards the front
 
     def __len__(self) -> int:
         return len(self._pairs)
@@ -48,7 +48,11 @@ class TaskPipes:
         pair = trio.CancelScope()
         self._pairs[pair] = front
         start_unless_stopping(
-            self._nursery, self._join, pair, trio.socket.socket(fileno=client), trio.socket.socket(fileno=front)
+            self._nursery,
+            self._copy_both_ways,
+            pair,
+            trio.socket.socket(fileno=client),
+            trio.socket.socket(fileno=front),
         )
 
     def close_all(self) -> None:
@@ -62,7 +66,7 @@ class TaskPipes:
             if seconds_unanswered(front) >= patience:
                 pair.cancel()
 
-    async def _join(
+    async def _copy_both_ways(
         self, pair: trio.CancelScope, client: trio.socket.SocketType, front: trio.socket.SocketType
     ) -> None:
         try:
@@ -81,7 +85,7 @@ class TaskPipes:
 async def _copy(source: trio.socket.SocketType, target: trio.socket.SocketType) -> None:
     """Copy to the end of input or to an error, and then tell the target that nothing more comes."""
     with suppress(OSError):
-        while piece := memoryview(await source.recv(PIECE)):
+        while piece := memoryview(await source.recv(PIECE_BYTES)):
             while piece:
                 piece = piece[await target.send(piece) :]
     with suppress(OSError):

@@ -1,8 +1,8 @@
-"""A node's endpoint port and replica port. The front serves their clients; any other node relays them there. Only a
-replica that has all keys serves those of its replica port itself.
+"""A node's endpoint port and replica port. The front serves the clients of both, and other nodes relay their clients to
+it. The exception is a replica that has all keys, which serves the clients of its replica port itself.
 
-A connection stays with the node that serves it. When that node loses its role, both it and the relays close its
-connections, so that an application is never split between two fronts. A new connection waits for a front.
+A connection stays with the node that serves it. When that node loses its role, it and the relays close these
+connections, so that an application is never split between two fronts. A new connection waits until there is a front.
 """
 
 from __future__ import annotations
@@ -35,12 +35,16 @@ if TYPE_CHECKING:
     from ..process.logs import Log
 
 #: Seconds between two checks of the ports and of the connections that wait.
-_LOOK_SECONDS: Final = 0.5
+_CHECK_SECONDS: Final = 0.5
 
 
 class EndpointPort:
-    """``key``: what relays sign their greetings with. ``key_of`` returns another node's. ``is_lost``: whether this
-    node cannot reach one that most voters can. See also ``Listening``."""
+    """Decides who serves each new connection.
+
+    Relays sign their greetings to this node with ``key``, and ``key_of`` returns the key of another node. ``is_lost``
+    says whether this node cannot reach a node that most voters can. ``announce`` is called when the replica port
+    changes.
+    """
 
     def __init__(
         self,
@@ -62,22 +66,25 @@ class EndpointPort:
         self._key_of = key_of
         self._is_lost = is_lost
         self._relays = Relays(engine.config, reactor, log, key_of)
-        listeners = self._listeners(self._arrive), self._listeners(self._arrive_to_read)
+        listeners = (
+            self._make_listeners(self._accept_endpoint_client),
+            self._make_listeners(self._accept_replica_client),
+        )
         self.listening = Listening(engine.config, log, *listeners, announce)
         self._view: ClusterView | None = None
-        self._remote: Node | None = None  #: the front, if that is another node and reachable
-        self._relayed_by: dict[NodeId, bytes | None] = {}  #: the nodes that have brought clients, with their keys
+        self._remote_front: Node | None = None  #: the front, if that is another node and reachable
+        self._relay_keys: dict[NodeId, bytes | None] = {}  #: the key of each node that has relayed clients here
         self._has_all_keys = self._running = False
-        self._suspected: Node | None = None  #: the front, if this node suspects it and no majority has agreed
-        self._cut_off = ""  #: why the endpoint port is closed
+        self._suspected_front: Node | None = None  #: the front, if this node suspects it and no majority has agreed
+        self._closed_reason = ""  #: why the endpoint port is closed
         self.is_front = False
 
-    def _listeners(self, door: Callable[[socket.socket, tuple[str, int]], None]) -> Listeners:
+    def _make_listeners(self, door: Callable[[socket.socket, tuple[str, int]], None]) -> Listeners:
         reception = self._reactor.reception
         return Listeners(partial(reception.listen, door=door), reception.stop_listening, self._config.tcp_backlog)
 
     def statistics(self) -> list[tuple[str, int]]:
-        """Fields for INFO."""
+        """Return the fields for INFO."""
         return [
             ("endpoint_port", self._config.endpoint_port),
             ("endpoint_replica_port", self.listening.replica_port),
@@ -89,53 +96,57 @@ class EndpointPort:
     async def run(
         self,
         bus_port: Sequence[socket.socket],
-        bus: Callable[[socket.socket], None],
-        hinted: Callable[[bytes], None],
+        on_bus_link: Callable[[socket.socket], None],
+        on_hint: Callable[[bytes], None],
         *,
         task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     ) -> None:
-        """Serve until cancelled. That includes accepting on the bus port: ``bus`` gets the links of the bus, and
-        ``hinted`` the busy hints."""
-        greetings = Greetings(self._reactor, self._take_relayed, bus, hinted)
+        """Serve until cancelled. That includes accepting on the bus port: ``on_bus_link`` gets the links of the bus,
+        and ``on_hint`` the busy hints."""
+        greetings = Greetings(self._reactor, self._accept_relayed_client, on_bus_link, on_hint)
 
-        def look() -> None:
+        def check() -> None:
             greetings.expire()
             self._relays.expire()
             self.update_ports()
 
         async with trio.open_nursery() as nursery:
             await nursery.start(self._relays.run)
-            self._reactor.reception.listen(bus_port, door=greetings.arrive)
+            self._reactor.reception.listen(bus_port, door=greetings.receive)
             self._running = True
             self.update_ports()
             task_status.started()
-            await repeat(_LOOK_SECONDS, look)
+            await repeat(_CHECK_SECONDS, check)
 
     def update_ports(self) -> None:
-        """Call after the options have changed."""
+        """Open or close the ports as the options and the cluster's state require."""
         if self._running:
-            self.listening.update(cut_off=bool(self._cut_off))
+            self.listening.update(cut_off=bool(self._closed_reason))
 
     def close_relayed(self) -> None:
-        """Close the connections that another node serves, or that wait for one."""
+        """Close the connections that another node serves, and those that wait for a front."""
         self._relays.close_all()
 
     # ---- the cluster changes
 
-    def notice(self, view: ClusterView) -> None:
-        """``view_changed`` if it has. Suspicions begin and end without a new route, and they count here."""
+    def check_view(self, view: ClusterView) -> None:
+        """Call ``on_view_change`` if the view is new. Otherwise check for unreachable nodes, which can change without a
+        new view."""
         if view is not self._view:
-            self.view_changed(view)
+            self.on_view_change(view)
             return
-        self._forget_lost_relays(view)
-        if self._suspected is not None and self._is_lost(self._suspected.id):
-            self._close_for(f"this node cannot reach the primary {self._suspected.address}, although other nodes can")
+        self._close_clients_of_lost_relays(view)
+        if self._suspected_front is not None and self._is_lost(self._suspected_front.id):
+            self._set_closed_reason(
+                f"this node cannot reach the primary {self._suspected_front.address}, although other nodes can"
+            )
 
-    def view_changed(self, view: ClusterView) -> None:
-        """Follow the front. A node becomes it once it may serve, and then stays it while its lease is renewed."""
+    def on_view_change(self, view: ClusterView) -> None:
+        """Send connections to the front of this view. This node becomes the front only once it may serve, but stays the
+        front while it renews its lease."""
         self._view = view
         enabled = bool(self._config.endpoint_port)
-        if not (enabled or self.is_front or self._remote or self._has_all_keys):
+        if not (enabled or self.is_front or self._remote_front or self._has_all_keys):
             return
         had_all_keys, self._has_all_keys = self._has_all_keys, enabled and front.has_all_keys(view, view.me)
         if had_all_keys and not self._has_all_keys:
@@ -143,29 +154,32 @@ class EndpointPort:
         node = front.serving(view) if enabled else None
         is_front = node is view.me and (self.is_front or view.state == "ok")
         remote = None if node is None or node is view.me or node.flags & FAILING else node
-        if (is_front, _place(remote)) != (self.is_front, _place(self._remote)):
-            self._move(view, remote, is_front=is_front)
-        self._forget_lost_relays(view)
-        before, self._suspected = self._suspected, node if node is not None and node.flags & FAILING else None
+        if (is_front, _identity_of(remote)) != (self.is_front, _identity_of(self._remote_front)):
+            self._change_front(view, remote, is_front=is_front)
+        self._close_clients_of_lost_relays(view)
+        before, self._suspected_front = (
+            self._suspected_front,
+            node if node is not None and node.flags & FAILING else None,
+        )
         if node is None and view.size and front.is_cut_off(view):
-            self._close_for("this node reaches no majority")
-        elif self._suspected is None or _place(self._suspected) != _place(before):
-            self._close_for("")
+            self._set_closed_reason("this node reaches no majority")
+        elif self._suspected_front is None or _identity_of(self._suspected_front) != _identity_of(before):
+            self._set_closed_reason("")
 
-    def _close_for(self, reason: str) -> None:
-        """Close the endpoint port, so that clients try another node. Without a reason, open it."""
-        if reason != self._cut_off:
-            self._cut_off = reason
+    def _set_closed_reason(self, reason: str) -> None:
+        """Close the endpoint port for this reason, so that clients try another node. An empty reason opens the port."""
+        if reason != self._closed_reason:
+            self._closed_reason = reason
             self.update_ports()
             if reason:
                 self._log("warning", f"The endpoint port is closed while {reason}.")
                 self._relays.turn_away(reason)
 
-    def _move(self, view: ClusterView, remote: Node | None, *, is_front: bool) -> None:
+    def _change_front(self, view: ClusterView, remote: Node | None, *, is_front: bool) -> None:
         if self.is_front:
             self._close_sessions(lambda session: session.mode is Mode.ENDPOINT)
-            self._relayed_by.clear()
-        self.is_front, self._remote = is_front, remote
+            self._relay_keys.clear()
+        self.is_front, self._remote_front = is_front, remote
         where = "this node" if is_front else "no node for now" if remote is None else remote.address
         self._log("notice", f"Connections to the endpoint port go to {where}.")
         if is_front:
@@ -174,22 +188,22 @@ class EndpointPort:
         else:
             self._relays.follow(view.myself, remote)
 
-    def _forget_lost_relays(self, view: ClusterView) -> None:
-        """Close the clients of a relay that is suspected, has been removed or has restarted. They have gone elsewhere,
-        and their blocked requests must not take any more jobs."""
-        lost = {id for id, key in self._relayed_by.items() if not _is_healthy(view, id) or self._key_of(id) != key}
+    def _close_clients_of_lost_relays(self, view: ClusterView) -> None:
+        """Close the clients of each relay that is suspected, removed or restarted. These clients have reconnected
+        elsewhere, so their blocked requests must not pop any more elements."""
+        lost = {id for id, key in self._relay_keys.items() if not _is_healthy(view, id) or self._key_of(id) != key}
         if lost:
-            self._relayed_by = {id: key for id, key in self._relayed_by.items() if id not in lost}
+            self._relay_keys = {id: key for id, key in self._relay_keys.items() if id not in lost}
             self._close_sessions(lambda session: session.relay in lost)
 
-    def _close_sessions(self, chosen: Callable[[Session], bool]) -> None:
-        for session in list(filter(chosen, self._engine.clients.sessions.values())):
+    def _close_sessions(self, is_chosen: Callable[[Session], bool]) -> None:
+        for session in list(filter(is_chosen, self._engine.clients.sessions.values())):
             self._reactor.close(session)
 
     # ---- new connections
 
-    def _arrive(self, sock: socket.socket, peer: tuple[str, int]) -> None:
-        """Take a client of the endpoint port."""
+    def _accept_endpoint_client(self, sock: socket.socket, peer: tuple[str, int]) -> None:
+        """Serve, relay or refuse a new client of the endpoint port."""
         if self.is_front:
             self._serve(sock, Arrival(peer))
         elif self._relays.is_full:
@@ -197,24 +211,25 @@ class EndpointPort:
             refuse(self._config, sock, TOO_MANY)
         else:
             self._relays.take(sock, peer)
-            if self._cut_off:
-                self._relays.turn_away(self._cut_off)
+            if self._closed_reason:
+                self._relays.turn_away(self._closed_reason)
 
-    def _arrive_to_read(self, sock: socket.socket, peer: tuple[str, int]) -> None:
-        """Take a client of the replica port."""
+    def _accept_replica_client(self, sock: socket.socket, peer: tuple[str, int]) -> None:
+        """Serve a new client of the replica port if this replica has all keys. Otherwise treat it as a client of the
+        endpoint port."""
         if self._has_all_keys and self._engine.readiness.is_replica:
             self._serve(sock, Arrival(peer, mode=Mode.REPLICA))
         else:
-            self._arrive(sock, peer)
+            self._accept_endpoint_client(sock, peer)
 
     def _serve(self, sock: socket.socket, arrival: Arrival) -> None:
         welcome = self._tls.welcome if speaks_tls(self._config) else None
         self._reactor.reception.admit(sock, arrival.client, welcome, arrival)
 
-    def _take_relayed(self, sock: socket.socket, relay_address: tuple[str, int], signed: bytes) -> None:
-        """Answer a relay's greeting."""
+    def _accept_relayed_client(self, sock: socket.socket, relay_address: tuple[str, int], signed: bytes) -> None:
+        """Answer a relay's greeting, and serve its client if this node is the front."""
         greeting, answer = front.read_greeting(signed, self._key), front.LATER
-        # A node that has just joined is listed before its key is known, which would later look like a restart.
+        # A new node must wait until its key is known, because the key's arrival would look like a restart.
         is_known = greeting is not None and self._key_of(greeting.relay)
         if greeting and is_known and self.is_front and self._view and _is_healthy(self._view, greeting.relay):
             answer = front.ACCEPTED if greeting.secure == speaks_tls(self._config) else front.MISMATCH
@@ -225,11 +240,11 @@ class EndpointPort:
         if greeting is None or answer != front.ACCEPTED:
             sock.close()
             return
-        self._relayed_by.setdefault(greeting.relay, self._key_of(greeting.relay))
+        self._relay_keys.setdefault(greeting.relay, self._key_of(greeting.relay))
         self._serve(sock, Arrival(greeting.client, greeting.local, greeting.relay, relay_address))
 
 
-def _place(node: Node | None) -> tuple[object, ...] | None:
+def _identity_of(node: Node | None) -> tuple[object, ...] | None:
     return None if node is None else (node.id, node.ip, node.bus_port)
 
 

@@ -1,7 +1,8 @@
 """The connections that this node relays to the front, and those that wait for one.
 
 None of a client's bytes is read before a front has accepted it, so it can be offered to one front after another. A
-client that gives up meanwhile has often sent a request already. That must not run: its sender takes it for failed.
+client that gives up meanwhile has often sent a request already. That request must not run, because the client
+considers it failed.
 """
 
 from __future__ import annotations
@@ -35,43 +36,44 @@ if TYPE_CHECKING:
     from ..clients.reactor import Reactor
     from ..process.logs import Log
 
-#: The least and the most seconds between two attempts to reach a front that does not accept. One connection makes them
-#: for all.
+#: The first pause before a front that did not accept is tried again. Only the oldest client retries, on behalf of all.
 _RETRY_SECONDS: Final = 0.01
+#: The pause between retries grows up to this.
 _LONGEST_RETRY_SECONDS: Final = 0.2
 #: A connection waits for a front for two node timeouts and this many seconds, as a forwarded request does.
 _PATIENCE_SECONDS: Final = 10.0
-#: A client that the first front accepts within this many seconds has not waited. If it has closed its sending side, it
-#: may well be reading, as ``nc -N`` does.
+#: A client that is accepted at the first attempt and within this time is served even if it has closed its sending side,
+#: because it may still be reading, as ``nc -N`` does.
 _PROMPT_SECONDS: Final = 1.0
 _NO_PRIMARY: Final = "no primary serves"
 
 
 def speaks_tls(config: Config) -> bool:
-    """Whether the endpoint's clients do. With ``tls-cluster`` they must, since their bytes are relayed as they are."""
+    """Whether the endpoint's clients use TLS. With ``tls-cluster`` they must, because their bytes are relayed
+    unchanged."""
     return config.tls_cluster or not config.port
 
 
 def refuse(config: Config, sock: socket.socket, error: bytes) -> None:
-    """Close a new connection, after an error if that needs no TLS."""
+    """Close a new connection. A client without TLS gets the error first."""
     with sock, suppress(OSError):
         sock.setblocking(False)
         if not speaks_tls(config):
             sock.send(error)
-            sock.recv(65536)  # unread input would reset the connection, and the error with it
+            sock.recv(65536)  # Closing with unread input would reset the connection and discard the error.
 
 
 @dataclass(slots=True, eq=False)
-class _Client:
+class _WaitingClient:
     """A connection that no front has accepted yet."""
 
     sock: socket.socket
     peer: tuple[str, int]
     since: float
     delayed: bool = False  #: an attempt has failed, or there was no front
-    reason: str = _NO_PRIMARY  #: why
-    upstream: socket.socket | None = None  #: of the running attempt
-    greeting: bytes = b""  #: what is still to be sent there
+    reason: str = _NO_PRIMARY  #: why the client is still waiting
+    upstream: socket.socket | None = None  #: the running attempt's connection to the front
+    greeting: bytes = b""  #: the part of the greeting that is not sent yet
 
     @property
     def has_given_up(self) -> bool:
@@ -79,7 +81,8 @@ class _Client:
 
 
 class Relays:
-    """``key_of`` returns the key for a node's greetings: None while that node has not been heard."""
+    """Connects clients to the front. ``key_of`` returns the key that signs greetings to a node, or None until that node
+    has been heard from."""
 
     def __init__(self, config: Config, reactor: Reactor, log: Log, key_of: Callable[[NodeId], bytes | None]) -> None:
         self._config = config
@@ -88,12 +91,12 @@ class Relays:
         self._key_of = key_of
         self._myself = ""
         self._front: Node | None = None
-        self._waiting: dict[_Client, None] = {}  #: oldest first
-        self._refused: dict[_Client, None] = {}  #: those of them without a running attempt
+        self._waiting: dict[_WaitingClient, None] = {}  #: the clients that no front has accepted, oldest first
+        self._awaiting_retry: dict[_WaitingClient, None] = {}  #: the waiting clients that have no running attempt
         self._retry = Alarm(self._try_oldest)
         self._retry_is_set = False
-        self._pause = _RETRY_SECONDS
-        self._told = ""  #: the logged reason why connections are given up
+        self._retry_seconds = _RETRY_SECONDS
+        self._logged_reason = ""  #: why clients were last turned away, so that it is logged once
         self._pipes: Pipes | None = None
         self._nursery: trio.Nursery
 
@@ -104,14 +107,14 @@ class Relays:
 
     @property
     def waiting(self) -> int:
-        """How many are not yet."""
+        """How many clients are waiting for a front."""
         return len(self._waiting)
 
     @property
     def is_full(self) -> bool:
         """Whether one more client would exceed ``maxclients``, or take descriptors that the node itself needs."""
         clients, most = self.relayed + self.waiting, self._config.maxclients
-        descriptors = raise_descriptor_limit(3 * most)  # its own clients, and two for each relayed one
+        descriptors = raise_descriptor_limit(3 * most)  # A local client needs one descriptor, and a relayed one two.
         return clients >= most or 2 * clients + self._reactor.clients >= descriptors
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
@@ -125,13 +128,14 @@ class Relays:
 
     def take(self, sock: socket.socket, peer: tuple[str, int]) -> None:
         """Connect a new client to the front, as soon as there is one."""
-        client = _Client(sock, peer, stopwatch())
+        client = _WaitingClient(sock, peer, stopwatch())
         self._waiting[client] = None
         self._attempt(client)
 
     def follow(self, myself: NodeId, node: Node | None) -> None:
-        """Close the relayed connections, and take those that wait to another front, or to none."""
-        self._myself, self._front, self._pause = myself, node, _RETRY_SECONDS
+        """Switch to another front, or to none. Relayed connections are closed, and waiting clients are offered to the
+        new front."""
+        self._myself, self._front, self._retry_seconds = myself, node, _RETRY_SECONDS
         self._close_relayed()
         for client in list(self._waiting):
             client.delayed = True
@@ -139,11 +143,11 @@ class Relays:
             self._attempt(client)
 
     def release(self) -> list[tuple[socket.socket, tuple[str, int]]]:
-        """This node is the front now. Returns the clients that still wait, with their addresses."""
+        """Stop relaying, because this node has become the front. Returns the waiting clients with their addresses."""
         self.follow(self._myself, None)
         clients = [(client.sock, client.peer) for client in self._waiting]
         self._waiting.clear()
-        self._refused.clear()
+        self._awaiting_retry.clear()
         return clients
 
     def close_all(self) -> None:
@@ -153,10 +157,10 @@ class Relays:
             self._end_attempt(client)
             client.sock.close()
         self._waiting.clear()
-        self._refused.clear()
+        self._awaiting_retry.clear()
 
     def turn_away(self, reason: str) -> None:
-        """Give up on all clients that wait."""
+        """Close the connections of all waiting clients, with an error that gives this reason."""
         for client in list(self._waiting):
             self._give_up(client, reason)
 
@@ -173,29 +177,29 @@ class Relays:
 
     # ---- attempts
 
-    def _attempt(self, client: _Client) -> None:
-        self._refused.pop(client, None)
+    def _attempt(self, client: _WaitingClient) -> None:
+        self._awaiting_retry.pop(client, None)
         node = self._front
         if client.has_given_up:
             self._dismiss(client)
         elif node is None:
-            self._failed(client, _NO_PRIMARY)
+            self._retry_later(client, _NO_PRIMARY)
         elif (key := self._key_of(node.id)) is None:
-            self._failed(client, f"the primary {node.address} has not been heard")
+            self._retry_later(client, f"the primary {node.address} has not been heard")
         elif not key:
             self._give_up(client, f"the primary {node.address} has no endpoint-port")
         else:
-            self._step(client, node, partial(self._connect, key=key))
+            self._run_step(client, node, partial(self._connect, key=key))
 
-    def _step(self, client: _Client, node: Node, step: Callable[[_Client, Node], None]) -> None:
+    def _run_step(self, client: _WaitingClient, node: Node, step: Callable[[_WaitingClient, Node], None]) -> None:
         try:
             step(client, node)
         except BlockingIOError:
             pass
         except OSError as error:
-            self._failed(client, f"the primary {node.address} is not reachable: {error.strerror or error}")
+            self._retry_later(client, f"the primary {node.address} is not reachable: {error.strerror or error}")
 
-    def _connect(self, client: _Client, node: Node, key: bytes) -> None:
+    def _connect(self, client: _WaitingClient, node: Node, key: bytes) -> None:
         config = self._config
         greeting = front.Greeting(self._myself, client.peer[:2], client.sock.getsockname()[:2], speaks_tls(config))
         client.greeting = front.pack_greeting(greeting, key)
@@ -205,12 +209,12 @@ class Relays:
             bind_without_port(upstream, config.bind_source_addr)
         if (code := upstream.connect_ex((node.ip, node.bus_port))) not in (0, errno.EINPROGRESS):
             raise OSError(code, os.strerror(code))
-        ready = partial(self._step, client, node, self._greet)
+        ready = partial(self._run_step, client, node, self._greet)
         self._reactor.add_reader(upstream.fileno(), ready, partial(self._give_up, client, "an internal error"))
         self._reactor.poll_writable(upstream.fileno(), True)
 
-    def _greet(self, client: _Client, node: Node) -> None:
-        """Send the greeting once the connection stands, and then read the answer."""
+    def _greet(self, client: _WaitingClient, node: Node) -> None:
+        """Send the greeting once the connection is established, and then read the front's answer."""
         upstream = client.upstream
         assert upstream is not None
         if client.greeting:
@@ -219,14 +223,14 @@ class Relays:
         elif (answer := upstream.recv(1)) == front.MISMATCH:
             self._give_up(client, f"only one of this node and the primary {node.address} uses TLS for it")
         elif answer != front.ACCEPTED:
-            self._failed(client, f"the primary {node.address} does not serve")
+            self._retry_later(client, f"the primary {node.address} does not serve")
         else:
-            self._join(client, upstream)
-            self._told, self._pause = "", _RETRY_SECONDS
-            for other in list(self._refused):
+            self._start_relaying(client, upstream)
+            self._logged_reason, self._retry_seconds = "", _RETRY_SECONDS
+            for other in list(self._awaiting_retry):
                 self._attempt(other)
 
-    def _join(self, client: _Client, upstream: socket.socket) -> None:
+    def _start_relaying(self, client: _WaitingClient, upstream: socket.socket) -> None:
         if client.has_given_up:
             self._dismiss(client)
             return
@@ -242,47 +246,48 @@ class Relays:
         if isinstance(pipes, TaskPipes):
             self._reactor.yield_soon()
 
-    def _failed(self, client: _Client, reason: str) -> None:
+    def _retry_later(self, client: _WaitingClient, reason: str) -> None:
         self._end_attempt(client)
         client.delayed, client.reason = True, reason
-        self._refused[client] = None
-        self._retry_soon()
+        self._awaiting_retry[client] = None
+        self._schedule_retry()
 
-    def _retry_soon(self) -> None:
+    def _schedule_retry(self) -> None:
         if self._front is not None and not self._retry_is_set:
             self._retry_is_set = True
-            self._retry.set(self._pause)
-            self._pause = min(self._pause * 1.25, _LONGEST_RETRY_SECONDS)
+            self._retry.set(self._retry_seconds)
+            self._retry_seconds = min(self._retry_seconds * 1.25, _LONGEST_RETRY_SECONDS)
             self._reactor.yield_soon()
 
     def _try_oldest(self) -> None:
         self._retry_is_set = False
-        if self._refused:
-            self._attempt(next(iter(self._refused)))
-        if self._refused:
-            self._retry_soon()
+        if self._awaiting_retry:
+            self._attempt(next(iter(self._awaiting_retry)))
+        if self._awaiting_retry:
+            self._schedule_retry()
 
-    def _end_attempt(self, client: _Client) -> None:
+    def _end_attempt(self, client: _WaitingClient) -> None:
         if client.upstream is not None:
             self._reactor.remove_reader(client.upstream.fileno())
             client.upstream.close()
             client.upstream = None
 
-    # ---- ends
+    # ---- closing connections
 
-    def _give_up(self, client: _Client, reason: str) -> None:
-        if reason != self._told:
-            self._told = reason
+    def _give_up(self, client: _WaitingClient, reason: str) -> None:
+        if reason != self._logged_reason:
+            self._logged_reason = reason
             self._log("warning", f"Closing connections to the endpoint port: {reason}.")
         self._dismiss(client, reason)
 
-    def _dismiss(self, client: _Client, reason: str = "the client has left before a primary served") -> None:
+    def _dismiss(self, client: _WaitingClient, reason: str = "the client has left before a primary served") -> None:
         self._end_attempt(client)
         self._waiting.pop(client, None)
-        self._refused.pop(client, None)
+        self._awaiting_retry.pop(client, None)
         with suppress(OSError):
             if not client.sock.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
-                client.sock.close()  # it has asked nothing, and would take an error for the reply to its next request
+                # The client has asked nothing, and would mistake an error for the reply to its next request.
+                client.sock.close()
         refuse(self._config, client.sock, f"-CLUSTERDOWN The endpoint cannot be served: {reason}\r\n".encode())
 
     def _start_pipes(self) -> Pipes:

@@ -10,10 +10,10 @@ from ...errors import ReplyError
 from ...resp.replies import OK, Reply, Simple
 from ...state.context import Context
 
-_OPEN = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.ALLOW_BUSY
+_FLAGS = Flags.NOSCRIPT | Flags.LOADING | Flags.STALE | Flags.FAST | Flags.ALLOW_BUSY
 
 
-@command("MULTI", flags=_OPEN, group="transactions", since="1.2.0")
+@command("MULTI", flags=_FLAGS, group="transactions", since="1.2.0")
 def multi(ctx: Context) -> Simple:
     """Starts a transaction: later commands are queued until EXEC."""
     session = ctx.session
@@ -38,7 +38,7 @@ def exec_(ctx: Context) -> Reply:
 
 @command(
     "DISCARD",
-    flags=_OPEN,
+    flags=_FLAGS,
     group="transactions",
     since="2.0.0",
     complexity="O(N) for N queued commands",
@@ -54,7 +54,7 @@ def discard(ctx: Context) -> Simple:
 @command(
     "WATCH",
     key("key", KeyUse.RO, many=True),
-    flags=_OPEN,
+    flags=_FLAGS,
     group="transactions",
     reach=Reach.WATCHED_KEYS,
     since="2.2.0",
@@ -68,7 +68,7 @@ def watch(ctx: Context, *keys: bytes) -> Simple:
     return OK
 
 
-@command("UNWATCH", flags=_OPEN, group="transactions", since="2.2.0")
+@command("UNWATCH", flags=_FLAGS, group="transactions", since="2.2.0")
 def unwatch(ctx: Context) -> Simple:
     """Unwatches all keys."""
     ctx.clients.transactions.unwatch(ctx.session)

@@ -158,10 +158,10 @@ class Planner:
             deadline_of(self._ctx, words[-1])
         source, target = words[1:3]
         left, to_left = (end == b"LEFT" for end in ends)
-        wish = Move(source, key_slot(source), left, target, key_slot(target), to_left)
+        request = Move(source, key_slot(source), left, target, key_slot(target), to_left)
         # BLMOVE answers a null array when its time is up, and LMOVE a null.
         nothing = NULL3 if session.resp3 else NULL_ARRAY2 if blocks else NULL2
-        return move(wish, Timeout(name, words, self._ctx.time.stopwatch), nothing)
+        return move(request, Timeout(name, words, self._ctx.time.stopwatch), nothing)
 
     # ---- a transaction
 

@@ -84,7 +84,7 @@ class Proxying:
 
     def view_changed(self) -> None:
         """Call after the node's role or its view of the cluster has changed."""
-        self.transactions.view_changed()
+        self.transactions.on_view_change()
         self.announce()
 
     def announce(self) -> None:

@@ -128,7 +128,7 @@ class ShardEvents:
         session.refresh()
         return DONE
 
-    def view_changed(self) -> None:
+    def on_view_change(self) -> None:
         """A replica would repeat the messages of its primary, so it disconnects the nodes that listen to it."""
         assert self._ctx.sharding.cluster is not None
         is_replica = self._ctx.sharding.cluster.view.me.is_replica
@@ -264,7 +264,7 @@ class ShardEvents:
         self._drop_caches()
         self._tell_all()
 
-    def lost(self, node: NodeId, on: str) -> None:
+    def on_connection_lost(self, node: NodeId, on: str) -> None:
         """A connection has closed, and its subscriptions with it."""
         if (node, on) in self._told or node in self._others():
             self._drop_caches()
@@ -277,7 +277,7 @@ class ShardEvents:
                 if session.tracking is not None:
                     self._messages.invalidate_all(session)
 
-    def pushed(self, node: NodeId, data: bytes) -> None:
+    def on_push(self, node: NodeId, data: bytes) -> None:
         """Pass a message of another node on to the clients that it is for."""
         reader, messages = Reader(), self._messages
         reader.feed(data)
@@ -286,7 +286,7 @@ class ShardEvents:
             case [b"invalidate", None]:
                 self._drop_caches()
             case [b"invalidate", keys]:
-                self._host.look()
+                self._host.refresh_role()
                 for key in keys:
                     if self._host.view.owners[key_slot(key)] == node:  # otherwise that node has only passed it on
                         messages.changed(key, written=False)

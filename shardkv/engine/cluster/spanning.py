@@ -20,8 +20,8 @@ from .shard_events import interests_of
 from .transactions.host import Waits
 from .transactions.machine import Machine
 from .transactions.messages import LATER, YES, End, Kill, Mark, Outcome, Watch, Words
-from .transactions.requests import Layout, keys_of, request_of
-from .transactions.wire import packer
+from .transactions.requests import ReplySources, keys_of, request_of
+from .transactions.wire import make_packer
 
 if TYPE_CHECKING:
     from ...cluster.proxy.remote_requests import Plan
@@ -33,7 +33,7 @@ Done = Callable[[bytes | None], None]
 Block: TypeAlias = "Callable[[Session, Command, Words, Sequence[Queued]], Done]"
 T = TypeVar("T")
 _NOT_BUSY: Final = encode_error("NOTBUSY No scripts in execution right now.")
-_MARK: Final = (b"_TXN", packer()(Mark()))
+_MARK: Final = (b"_TXN", make_packer()(Mark()))
 
 
 class Spanning:
@@ -60,7 +60,7 @@ class Spanning:
         """Run one command or a pipeline, or with ``watches`` an EXEC, as a transaction. ``instead`` takes over if a
         shard runs a release without them, or refuses a pipeline. ``journal``: of a script that has begun to write.
         Raises ReplyError."""
-        request, layout = request_of(self._ctx, session, queue, watches)
+        request, reply_sources = request_of(self._ctx, session, queue, watches)
         done = self._block(session, command, words, queue if watches is not None else ())
         is_pipeline = watches is None and len(queue) > 1
 
@@ -80,8 +80,8 @@ class Spanning:
                 self.after_effects(outcome.written, answer, outcome.replies)
 
         def answer(replies: list[bytes]) -> None:
-            if len(replies) != len(layout):
-                replies = self._complete(session, layout, replies)
+            if len(replies) != len(reply_sources):
+                replies = self._complete(session, reply_sources, replies)
             done(b"".join(replies) if watches is None else join_array(replies))
 
         if journal is not None:
@@ -97,13 +97,13 @@ class Spanning:
         if reply is None or not reply.startswith(b"*") or reply == NULL_ARRAY2:
             done(reply)
             return
-        layout: Layout = [each if each[0].reach is Reach.MESSAGE else None for each in queue]
-        self._machine.work(lambda: done(join_array(self._complete(session, layout, elements(reply)))))
+        reply_sources: ReplySources = [each if each[0].reach is Reach.MESSAGE else None for each in queue]
+        self._machine.work(lambda: done(join_array(self._complete(session, reply_sources, elements(reply)))))
 
-    def _complete(self, session: Session, layout: Layout, answered: list[bytes]) -> list[bytes]:
+    def _complete(self, session: Session, reply_sources: ReplySources, answered: list[bytes]) -> list[bytes]:
         """Run the commands that concern this node or this connection. Returns all replies in order."""
         ctx, rest, replies = self._ctx, iter(answered), []
-        for part in layout:
+        for part in reply_sources:
             if isinstance(part, tuple):
                 ctx.session, ctx.db, ctx.client, ctx.inside, ctx.dirty = session, session.db, session, 0, 0
                 part = b"" if session.closed else encode(ctx.commands.call_inside(*part), session.resp3)

@@ -1,12 +1,12 @@
 """Transactions across shards: with ``cluster-proxy-cross-slot``, any node has the atomicity of one server.
 
-A multi-key command, an EXEC and a script are the same thing here: a repeatable *plan* (``plans``, ``scripts``) that
+A multi-key command, an EXEC and a script are all run as a repeatable *plan* (``plans``, ``scripts``) that
 yields *steps*, each for one shard. Redis never rolls back, so a transaction that has begun to write is rolled forward,
-by its *coordinator* or by the node that replaces it. That is the owner of the transaction's *home* slot.
+by its *coordinator* or by the node that replaces it. The coordinator owns the transaction's *home* slot.
 
-1. **Lock** the declared keys (``coordinator``, ``participant``). Each shard answers with a fresh *grant*. All shards
-   are asked at once; after a conflict the transaction gives everything back and waits for them in slot order, which
-   cannot deadlock. Nothing is written yet, so it may fail or start again.
+1. **Lock** the declared keys (``coordinator``, ``participant``). Each shard answers with a *grant*, a random number
+   that identifies these locks. All shards are asked at once. After a conflict the transaction releases its locks and
+   queues for them in slot order, which cannot deadlock. Nothing is written yet, so it may fail or start again.
 2. **Log the record** (``record``) at home, before the first write: the request, its time and its grants.
 3. **Run the steps** (``steps``). A shard runs a step only under the grant that it holds, and logs the reply with the
    effects. A repeated step gets the logged reply.
@@ -14,17 +14,18 @@ by its *coordinator* or by the node that replaces it. That is the owner of the t
 
 "Logged" means what it means for a client's write: in the AOF, sent to the replicas and, under ``durability quorum``,
 acknowledged by them, before any message that relies on it leaves. Answers to other nodes are ordinary replies and wait
-like those; the coordinator waits in ``Host.logged``.
+like those; the coordinator waits in ``Host.wait_until_logged``.
 
 A primary that finds a record without a coordinator runs the plan again from its start. A shard with an old lock asks
 the owner of its home, and releases it only if that does not know the transaction. A slot does not move while it has
 locks, so a slot of each shard, its *anchor*, finds that shard for as long as the transaction runs.
 
 A key that a script has not declared is locked on demand, out of order, and a new grant is logged before it is used.
-Whoever holds that key is told: it gives way if it has not written. Scripts that may do this lock a token first, so
-that only one of them runs at a time. If two that have written still wait for each other, one fails. A script whose
-declared keys have one slot needs no token for other keys of that slot: it begins when the slot has no locks, and fences
-it until it reaches further.
+The transaction that holds that key is *wounded*: it releases its locks if it has not written. Scripts that may lock on
+demand take the cluster's one *script lock* first, so that only one of them runs at a time. If two transactions that
+have written still wait for each other, one fails. A script whose declared keys have one slot needs no script lock for
+other keys of that slot. It begins when the slot has no locks, and *fences* the slot, which keeps other transactions
+out, until it uses a key of another slot.
 
 Requests that arrive together may share one transaction (``groups``).
 

@@ -17,13 +17,13 @@ LOCK_ALL: Final = Request([], [], False, None, is_exec=False, writes=False, whol
 class Freeze(Job):
     """The job for ``LOCK_ALL``. It keeps the locks until it is cancelled, or for ``FREEZE_MS``."""
 
-    holds = False  #: all shards are locked now
+    has_locks = False  #: all shards are locked now
 
     def _execute(self, transaction: Transaction) -> Waits[list[bytes]]:
         host = self._host
-        until, layout = host.alarm(FREEZE_MS), host.layout
-        self.holds = True
-        while self.cancelled is None and host.ctx.time.now < until and host.layout == layout:
+        until, route_changes = host.set_alarm(FREEZE_MS), host.route_changes
+        self.has_locks = True
+        while self.cancelled is None and host.ctx.time.now < until and host.route_changes == route_changes:
             yield
-        self.holds = False
+        self.has_locks = False
         return []

@@ -1,9 +1,10 @@
 """Group commit: requests that arrive together and need the same shards share one transaction.
 
-It locks all of their keys and runs their commands in order of arrival. They are concurrent, so any order is a correct
-one. That saves most of the protocol's cost, and requests for the same hot key do not wait for each other's round trips.
+The transaction locks all their keys and runs their commands in order of arrival. The requests are concurrent, so any
+order is correct. Grouping saves most of the protocol's cost, and requests for the same hot key do not wait for each
+other's round trips.
 
-If the group cannot begin to write, because a key stays locked or a shard refuses, each request goes on alone and gets
+If the group cannot begin to write, because a key stays locked or a shard refuses, each request runs separately and gets
 its own reply.
 """
 
@@ -19,11 +20,11 @@ from ....state.faults import log_fault
 from .host import Host, Task, Waits
 from .jobs import Counts
 from .messages import End, Invocation, Outcome, Request
-from .plans import needs_one_round
+from .plans import needs_one_round_trip
 
 Finish: TypeAlias = Callable[[Outcome], None]
-#: Starts a request by itself.
-Alone: TypeAlias = Callable[[Finish], None]
+#: A function that starts a request outside any group.
+StartSeparately: TypeAlias = Callable[[Finish], None]
 
 #: How long a group waits for the previous one, and then for its locks, in milliseconds.
 PATIENCE_MS: Final = 100
@@ -34,87 +35,89 @@ _BYTES_MAX: Final = 1024 * 1024
 
 @dataclass(slots=True)
 class _Group:
-    members: list[tuple[Request, Finish, Alone]] = field(default_factory=list)
-    behind: list[Task] = field(default_factory=list)  #: of the groups that wait for its end
+    members: list[tuple[Request, Finish, StartSeparately]] = field(default_factory=list)
+    waiting_tasks: list[Task] = field(default_factory=list)  #: the tasks of the groups that wait for this one
     keys: dict[bytes, None] = field(default_factory=dict)
     commands: list[Invocation] = field(default_factory=list)
-    size: int = 0  #: of the arguments
+    size: int = 0  #: the bytes of all arguments
 
 
 class Groups:
-    """Forms groups. ``together`` coordinates a group's request on this node."""
+    """Forms groups. ``run_together`` coordinates a group's request on this node."""
 
-    def __init__(self, host: Host, counts: Counts, together: Callable[[Request], Waits[Outcome]]) -> None:
+    def __init__(self, host: Host, counts: Counts, run_together: Callable[[Request], Waits[Outcome]]) -> None:
         self._host = host
         self._counts = counts
-        self._together = together
-        self._open: dict[Hashable, _Group] = {}  #: by what their members have in common
-        self._started: dict[Hashable, _Group] = {}  #: the latest of each kind, while it runs
+        self._run_together = run_together
+        #: The groups that still accept members. A group's key is what its members must have in common.
+        self._open: dict[Hashable, _Group] = {}
+        self._started: dict[Hashable, _Group] = {}  #: the latest running group for each group key
 
-    def join(self, request: Request, finish: Finish, alone: Alone) -> bool:
-        """Add a request to a group, which starts with a later event of the machine. False if it has to run alone."""
+    def join(self, request: Request, finish: Finish, start_separately: StartSeparately) -> bool:
+        """Add a request to a group, which starts with a later event of the machine. Returns False if the request must
+        run separately."""
         if request.timeout is not None or request.watches:
             return False
         host, size = self._host, 0
         table, owners = host.ctx.commands.names.table, host.view.owners
         for name, _, words, _ in request.commands:
-            # Any other command could fail the transaction after others have written.
-            if name not in table or not needs_one_round(table[name]):
+            # A command with several round trips could fail the transaction after others have written.
+            if name not in table or not needs_one_round_trip(table[name]):
                 return False
             size += sum(map(len, words))
         nodes = frozenset(map(owners.__getitem__, map(key_slot, request.keys)))
-        if len(nodes) < 2:  # its one node needs no messages for it
+        if len(nodes) < 2:  # A request for a single node has no messages to save.
             return False
-        common, commands = (nodes, request.resp3, request.user, request.writes), len(request.commands)
-        group = self._open.get(common)
+        group_key, commands = (nodes, request.resp3, request.user, request.writes), len(request.commands)
+        group = self._open.get(group_key)
         if group is None or len(group.commands) + commands > _COMMANDS_MAX or group.size + size > _BYTES_MAX:
-            group = self._open[common] = _Group()
-            host.start(self._run(common, group))
+            group = self._open[group_key] = _Group()
+            host.start(self._run(group_key, group))
             host.peers.end_round_soon()
-        group.members.append((request, finish, alone))
+        group.members.append((request, finish, start_separately))
         group.keys |= dict.fromkeys(request.keys)
         group.commands += request.commands
         group.size += size
         return True
 
-    def _run(self, common: Hashable, group: _Group) -> Waits[None]:
-        yield from self._gather(common, group)
-        first, finish, alone = group.members[0]
+    def _run(self, group_key: Hashable, group: _Group) -> Waits[None]:
+        yield from self._collect_members(group_key, group)
+        first, finish, start_separately = group.members[0]
         if len(group.members) == 1:
 
-            def finish_alone(outcome: Outcome) -> None:
-                self._end(common, group)
+            def finish_only_member(outcome: Outcome) -> None:
+                self._end(group_key, group)
                 finish(outcome)
 
-            alone(finish_alone)
+            start_separately(finish_only_member)
             return
         outcome = Outcome(End.UNKNOWN)
         try:
-            outcome = yield from self._together(first._replace(commands=group.commands, keys=[*group.keys]))
+            outcome = yield from self._run_together(first._replace(commands=group.commands, keys=[*group.keys]))
         finally:
-            self._end(common, group)
+            self._end(group_key, group)
             if outcome.kind == End.UNKNOWN or outcome.replies is not None or outcome.written:
                 self._finish(group, outcome)
             else:
-                for _, own, start in group.members:
-                    start(own)
+                for _, finish_member, start in group.members:
+                    start(finish_member)
 
-    def _gather(self, common: Hashable, group: _Group) -> Waits[None]:
-        """Take on more members for as long as the previous group of this kind has one of the keys."""
-        host, ahead = self._host, self._started.get(common)
+    def _collect_members(self, group_key: Hashable, group: _Group) -> Waits[None]:
+        """Keep a group open while its predecessor with the same group key runs and uses one of its keys."""
+        host, ahead = self._host, self._started.get(group_key)
         if ahead is not None and not ahead.keys.keys().isdisjoint(group.keys.keys()):
-            ahead.behind.append(host.task)
-            until = host.alarm(PATIENCE_MS)
-            while self._started.get(common) is ahead and host.ctx.time.now < until:
+            ahead.waiting_tasks.append(host.task)
+            until = host.set_alarm(PATIENCE_MS)
+            while self._started.get(group_key) is ahead and host.ctx.time.now < until:
                 yield
-        if self._open.get(common) is group:
-            del self._open[common]
-        self._started[common] = group
+        if self._open.get(group_key) is group:
+            del self._open[group_key]
+        self._started[group_key] = group
 
-    def _end(self, common: Hashable, group: _Group) -> None:
-        if self._started.get(common) is group:
-            del self._started[common]
-        for task in group.behind:
+    def _end(self, group_key: Hashable, group: _Group) -> None:
+        if self._started.get(group_key) is group:
+            del self._started[group_key]
+        for task in group.waiting_tasks:
             self._host.wake(task)
 
     def _finish(self, group: _Group, outcome: Outcome) -> None:

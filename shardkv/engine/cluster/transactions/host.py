@@ -16,7 +16,7 @@ from ....state.faults import log_fault
 from ....state.ports import Peers
 from ....values.corruption import Malformed
 from .messages import LATER, Answer, Message, Notice, Refused, Silent, Unknown, Unsupported
-from .wire import decode_answers, packer
+from .wire import decode_answers, make_packer
 
 if TYPE_CHECKING:
     from ....cluster.nodes import NodeId
@@ -25,10 +25,11 @@ if TYPE_CHECKING:
     from ....state.session import Session
 
 T = TypeVar("T")
+#: The return type of a function that a task calls with ``yield from``, because it may wait.
 Waits: TypeAlias = Generator[None, None, T]
-Answered: TypeAlias = Callable[[Answer], None]
+OnAnswer: TypeAlias = Callable[[Answer], None]
 
-#: The connection for transactions. Its peer sends notices on it.
+#: The name of the connection that carries messages to another node, and that node's notices back.
 CHANNEL: Final = "transactions"
 #: Milliseconds before a node that was not ready is asked again.
 RETRY_MS: Final = 20
@@ -36,12 +37,13 @@ RETRY_MS: Final = 20
 _ELECTIONS_MS: Final = 10_000
 #: How many obsolete timers may always be kept.
 _TIMERS_KEPT: Final = 1024
-#: Errors of a node that will not let this one in, however long it waits.
+#: The errors with which another node refuses this one for good, so that retrying is useless.
 _FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy")
 
 
 class Deposed(Exception):
-    """This node has become a replica, or has lost its slots or its data. Its transactions are not its any more."""
+    """This node has become a replica, or has lost its slots or its data, so it no longer coordinates its
+    transactions."""
 
 
 class Task:
@@ -55,47 +57,49 @@ class Task:
 
 
 class _Batch(NamedTuple):
-    """One ``_TXN``, and for each of its messages its class and what gets its answer."""
+    """The words of one ``_TXN``, with the class of each message and the callback for its answer."""
 
     words: list[bytes]
     kinds: list[type]
-    callbacks: list[Answered | None]
+    callbacks: list[OnAnswer | None]
 
 
 class Host:
-    """Runs tasks, and carries their messages. ``serve`` and ``hear`` take this node's own messages and notices."""
+    """Runs tasks and carries their messages. ``serve`` and ``handle_notice`` get the messages and notices that this
+    node sends to itself."""
 
     def __init__(
         self,
         ctx: Context,
         peers: Peers,
         serve: Callable[[Session | None, Message], Answer],
-        hear: Callable[[Notice], None],
+        handle_notice: Callable[[Notice], None],
     ) -> None:
         self.ctx = ctx
         self.peers = peers
         self.serve = serve
-        self._hear = hear
+        self._handle_notice = handle_notice
         self.locks = ctx.sharding.locks
         self.ledger = ctx.sharding.ledger
         self.view: ClusterView
         self.leading = False  #: this node may lock and read keys
-        self.writable = False  #: and log
-        self.draining = False  #: it is about to be replaced, and leaves new writes to its successor
-        self.term = 0  #: see ``Deposed``
-        self.layout = 0  #: how often the owners of slots have changed, or a connection was lost
-        self.task: Task  #: the one that is running
+        self.writable = False  #: this node may also write keys and change its ledger
+        self.draining = False  #: this node is about to be replaced, and leaves new writes to its successor
+        self.times_deposed = 0  #: how often this node has lost its role, its slots or its data
+        self.route_changes = 0  #: how often the owners of slots have changed, or a connection was lost
+        self.task: Task  #: the task that is running
         self.ready: deque[Task] = deque()
         self.timers: list[tuple[int, int, Task]] = []
-        self.messages = 0  #: sent to other nodes
+        self.messages = 0  #: how many messages were sent to other nodes
         self._timers_max = _TIMERS_KEPT
         self._serial = 0
         self._prefix = ctx.rng.randbytes(10)
         self._outbox: dict[tuple[NodeId, str], _Batch] = {}
+        #: The tasks in ``wait_until_logged``, each with the replication offset that it waits for.
         self.unlogged: list[tuple[list[int], Task]] = []
-        self.pack = packer()
+        self.pack = make_packer()
 
-    def look(self) -> None:
+    def refresh_role(self) -> None:
         """Read the node's role, which only changes between the machine's events."""
         ctx = self.ctx
         assert ctx.sharding.cluster is not None
@@ -104,15 +108,15 @@ class Host:
         self.leading = (
             view.state == "ok"
             and view.me.is_primary
-            # A replaced primary that has yet to follow its successor waits for no copy, so nothing it logs is safe.
+            # A replaced primary that has yet to follow its successor waits for no replica, so its log is not safe.
             and view.successor_of(view.me).id == view.myself
             and not (readiness.is_replica or readiness.loading or ctx.replication.quorum_acks.order.refusal)
             and ctx.replication.restored
         )
         self.writable = self.leading and readiness.pausing.until is None
 
-    def token(self) -> bytes:
-        """A name that is unique in the cluster."""
+    def make_token(self) -> bytes:
+        """Return a new identifier that is unique in the cluster."""
         self._serial += 1
         return self._prefix + self._serial.to_bytes(6)
 
@@ -151,17 +155,17 @@ class Host:
                     task.steps = None
                     log_fault(self.ctx.world.log, "A transaction across shards", error)
 
-    def alarm(self, milliseconds: int) -> int:
-        """Wake the running task after this long. Returns that time."""
+    def set_alarm(self, milliseconds: int) -> int:
+        """Wake the running task after this long. Returns the time at which that is due."""
         self._serial += 1
         at = self.ctx.time.now + milliseconds
         heappush(self.timers, (at, self._serial, self.task))
-        if len(self.timers) > self._timers_max:  # most are those of tasks that have ended
+        if len(self.timers) > self._timers_max:  # Most timers belong to tasks that have ended.
             self.timers[:] = sorted(timer for timer in self.timers if timer[2].steps is not None)
             self._timers_max = 2 * len(self.timers) + _TIMERS_KEPT
         return at
 
-    def ring(self, now: int) -> None:
+    def wake_due_tasks(self, now: int) -> None:
         """Wake the tasks whose alarms are due."""
         timers = self.timers
         while timers and (timers[0][0] <= now or timers[0][2].steps is None):
@@ -169,41 +173,42 @@ class Host:
 
     def sleep(self, milliseconds: int) -> Waits[None]:
         """Let other tasks and clients run for this long."""
-        at = self.alarm(milliseconds)
+        at = self.set_alarm(milliseconds)
         yield
         while self.ctx.time.now < at:
             yield
 
     # ---- the log
 
-    def logged(self, term: int) -> Waits[None]:
+    def wait_until_logged(self, times_deposed: int) -> Waits[None]:
         """Wait until all that this node has written so far is as safe as an acknowledged write. Raises Deposed."""
         replication = self.ctx.replication
         if not (replication.propagation.sinks or replication.quorum_acks.waits):
             return
-        offset = [-1]  # known at the end of the round; removed once it is safe
+        # ``check_log`` fills in the offset at the end of the round, and empties the list once that offset is safe.
+        offset = [-1]
         self.unlogged.append((offset, self.task))
         self.peers.end_round_soon()
         while offset:
             yield
-            if self.term != term:
+            if self.times_deposed != times_deposed:
                 offset.clear()
                 raise Deposed
 
     @property
     def awaits_log(self) -> bool:
-        """Whether a task is in ``logged``."""
+        """Whether a task is in ``wait_until_logged``."""
         return bool(self.unlogged)
 
     def check_log(self) -> None:
-        """A round has ended, so the AOF is written and the stream is sent: wake the tasks that this satisfies."""
-        answers, now = self.ctx.replication.quorum_acks, self.ctx.time.stopwatch()
+        """Wake the tasks whose writes are now safe. Call this after a round has written the AOF and sent the stream."""
+        acks, now = self.ctx.replication.quorum_acks, self.ctx.time.stopwatch()
         waiting, self.unlogged = self.unlogged, []
         for offset, task in waiting:
             if offset:
                 if offset[0] < 0:
-                    offset[0] = answers.written
-                if self.leading and answers.release(offset[0], now):
+                    offset[0] = acks.written
+                if self.leading and acks.release(offset[0], now):
                     offset.clear()
                     self.wake(task)
                 else:
@@ -211,12 +216,13 @@ class Host:
 
     # ---- messages
 
-    def tell(self, node: NodeId | None, message: Message, answered: Answered | None = None, on: str = CHANNEL) -> None:
-        """Send a message on a connection, with the others of this round. This node's own are served at once."""
+    def tell(self, node: NodeId | None, message: Message, on_answer: OnAnswer | None = None, on: str = CHANNEL) -> None:
+        """Queue a message for the end of this round, on the connection named ``on``. A message to this node itself is
+        served at once."""
         if node is None or node == self.view.myself:
             answer = LATER if node is None else self.serve(None, message)
-            if answered is not None:
-                answered(answer)
+            if on_answer is not None:
+                on_answer(answer)
             return
         batch = self._outbox.get((node, on))
         if batch is None:
@@ -225,16 +231,17 @@ class Host:
         self.messages += 1
         batch.words.append(self.pack(message))
         batch.kinds.append(type(message))
-        batch.callbacks.append(answered)
+        batch.callbacks.append(on_answer)
 
     def ask(
         self, messages: Sequence[tuple[NodeId | None, Message]], on: str = CHANNEL, within: int = 0
     ) -> Waits[list[Answer]]:
-        """Send messages and wait for all answers. Those that take more than ``within`` milliseconds are ``Silent``."""
+        """Send messages and wait for all answers. An answer that takes more than ``within`` milliseconds is returned as
+        ``Silent``."""
         answers: list[Any] = [None] * len(messages)
         for place, (node, message) in enumerate(messages):
-            self.tell(node, message, partial(self._store, answers, place, self.task), on)
-        until = self.alarm(within) if within and not all(answers) else 0
+            self.tell(node, message, partial(self._store_answer, answers, place, self.task), on)
+        until = self.set_alarm(within) if within and not all(answers) else 0
         while not all(answers):
             yield
             if until and self.ctx.time.now >= until:
@@ -242,29 +249,29 @@ class Host:
         return answers
 
     def request(self, node: NodeId, words: list[bytes]) -> Waits[bytes]:
-        """Send an ordinary request to another node, and wait for its reply; empty if the connection is lost."""
+        """Send an ordinary request to another node and return its reply, which is empty if the connection is lost."""
         replies: list[bytes] = []
         task = self.task
 
-        def returned(reply: bytes | None) -> None:
+        def on_reply(reply: bytes | None) -> None:
             replies.append(reply or b"")
             self.wake(task)
             self.peers.end_round_soon()
 
-        self.peers.send(node, CHANNEL, words, returned)
+        self.peers.send(node, CHANNEL, words, on_reply)
         while not replies:
             yield
         return replies[0]
 
-    def _store(self, answers: list[Any], place: int, task: Task, answer: Answer) -> None:
+    def _store_answer(self, answers: list[Any], place: int, task: Task, answer: Answer) -> None:
         answers[place] = answer
         if task is not self.task or not getattr(task.steps, "gi_running", False):
             self.wake(task)
 
     def notify(self, session: Session | None, notice: Notice) -> None:
-        """Send a notice to the node behind a connection; None: to this one."""
+        """Send a notice to the node behind a connection, or to this node if ``session`` is None."""
         if session is None:
-            self._hear(notice)
+            self._handle_notice(notice)
         elif not session.closed:
             data = self.pack(notice)
             session.out.append(b">2\r\n$3\r\ntxn\r\n$%d\r\n%b\r\n" % (len(data), data))
@@ -274,17 +281,18 @@ class Host:
         """Hand the messages of this round to the network. ``then`` is called after each batch of answers."""
         outbox, self._outbox = self._outbox, {}
         for (node, on), batch in outbox.items():
-            self.peers.send(node, on, batch.words, partial(self._returned, batch, then))
+            self.peers.send(node, on, batch.words, partial(self._deliver_answers, batch, then))
 
-    def _returned(self, batch: _Batch, then: Callable[[], None], reply: bytes | None) -> None:
+    def _deliver_answers(self, batch: _Batch, then: Callable[[], None], reply: bytes | None) -> None:
         if any(batch.callbacks):
-            for answered, answer in zip(batch.callbacks, self._answers_in(reply, batch.kinds), strict=True):
-                if answered is not None:
-                    answered(answer)
+            for on_answer, answer in zip(batch.callbacks, self._read_answers(reply, batch.kinds), strict=True):
+                if on_answer is not None:
+                    on_answer(answer)
             then()
 
-    def _answers_in(self, reply: bytes | None, kinds: list[type]) -> list[Answer]:
-        """The answers in a reply to ``_TXN``. None: it may have arrived, but the connection is lost."""
+    def _read_answers(self, reply: bytes | None, kinds: list[type]) -> list[Answer]:
+        """Return the answers in a reply to ``_TXN``. ``reply`` is None if the connection was lost after the request was
+        sent."""
         answer: Answer = Unknown()
         if reply is None:
             pass

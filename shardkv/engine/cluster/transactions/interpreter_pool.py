@@ -1,7 +1,7 @@
 """The interpreters that the scripts of transactions share.
 
-A new one takes about 15 ms and a megabyte, so scripts queue for those that exist, and the pool grows slowly. It never
-shrinks: an interpreter is full of reference cycles, and a node runs no full garbage collection.
+A new interpreter takes about 15 ms and a megabyte, so scripts queue for the existing ones, and the pool grows slowly.
+It never shrinks: an interpreter is full of reference cycles, and a node runs no full garbage collection.
 """
 
 from __future__ import annotations
@@ -14,12 +14,13 @@ from .interpreters import Interpreter
 
 #: Milliseconds between two new interpreters.
 GROWTH_MS: Final = 50
-#: Beyond this size it grows only while no script ends: those that run may be waiting for one in the queue.
-ENOUGH: Final = 32
+#: Beyond this size the pool grows only while no script ends, because the running scripts may be waiting for a queued
+#: one.
+SOFT_LIMIT: Final = 32
 
 
 class InterpreterPool:
-    """For EVAL, or for ``functions``."""
+    """The interpreters for EVAL, or with ``functions`` those for FCALL."""
 
     def __init__(self, host: Host, *, functions: bool) -> None:
         self._host = host
@@ -35,7 +36,7 @@ class InterpreterPool:
         return bool(self._idle) and not self._queue
 
     def take(self) -> Waits[Interpreter]:
-        """An interpreter, in order of arrival. Raises ReplyError."""
+        """Wait for an interpreter. Callers are served in order of arrival. Raises ReplyError."""
         host, queue, task = self._host, self._queue, self._host.task
         if self.has_idle:
             return self._idle.pop()
@@ -45,9 +46,9 @@ class InterpreterPool:
                 yield
             while not self._idle:
                 delay = self._grows_at - host.ctx.time.now
-                if not 0 < delay <= GROWTH_MS:  # more, if the clock was set back
+                if not 0 < delay <= GROWTH_MS:  # A longer delay means that the clock was set back.
                     return self._grow()
-                host.alarm(delay)
+                host.set_alarm(delay)
                 yield
             return self._idle.pop()
         finally:
@@ -55,9 +56,9 @@ class InterpreterPool:
             self._wake_first()
 
     def put_back(self, interpreter: Interpreter) -> None:
-        """Its script has ended."""
+        """Return an interpreter whose script has ended."""
         self._idle.append(interpreter)
-        if self.size >= ENOUGH:
+        if self.size >= SOFT_LIMIT:
             self._grows_at = self._host.ctx.time.now + GROWTH_MS
         self._wake_first()
 

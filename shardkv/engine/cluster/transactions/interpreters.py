@@ -5,7 +5,7 @@ the fast path does not answer, so the rest of the engine only ever runs on the n
 
 A recovery runs a script again, and it has to make the same calls. So whatever it can learn besides its request and the
 replies of its commands is fixed or logged: its random numbers follow from the transaction's ID, and the state of its
-library and the readings of ``os.clock`` are *inputs* (``Transaction.recall``).
+library and the readings of ``os.clock`` are *inputs* (``Transaction.log_input``).
 """
 
 from __future__ import annotations
@@ -33,10 +33,11 @@ if TYPE_CHECKING:
 _COMPILED_MAX: Final = 256
 _LEVELS: Final = ("debug", "verbose", "notice", "warning")
 _STOPPED: Final = ReplyError("ERR the script was stopped")
-#: The input for the state of a library that cannot be saved, and is used all the same.
+#: The input that stands for a library's state if that cannot be saved, but is used all the same.
 _UNSAVED: Final = b"?"
-#: What a suspended script waits for: the reply to a command, an input, or, with no words, only its next turn.
-Wish: TypeAlias = Words | bytes
+#: What a suspended script waits for. Words ask for a command's reply, bytes are an input to log, and an empty list only
+#: lets other clients run.
+ScriptNeed: TypeAlias = Words | bytes
 
 
 @dataclass(slots=True)
@@ -46,8 +47,9 @@ class _Library:
     state: LibraryState
 
 
-def _work(caller: greenlet) -> NoReturn:
-    """Call each function that is switched in. In between it refers to nothing, so it keeps no engine alive."""
+def _run_greenlet(caller: greenlet) -> NoReturn:
+    """Call each function that is switched in. Between calls the greenlet refers to nothing, so it keeps no engine
+    alive."""
     while True:
         caller.switch()()
 
@@ -59,17 +61,17 @@ class Interpreter:
         self._config = ctx.config
         self.functions = functions
         self.resp3 = False  #: the script's protocol
-        self.lines: list[tuple[str, str]] = []  #: for the log
+        self.log_lines: list[tuple[str, str]] = []  #: the level and text of each ``redis.log``
         self.may_call: Callable[[Words], bool] = lambda words: False
         self.keeps_state = False  #: a library whose state cannot be saved is not loaded anew
         self.suspended = False  #: a script waits for ``resume`` or ``stop``
-        self._greenlet = greenlet()  #: kept between scripts, since a new one costs more than a short script
+        self._greenlet = greenlet()  #: reused, because a new greenlet costs more than a short script
         self._switch_out = getcurrent().switch
         self._loading = self._stopped = False
         self._result: Any = None
         self._compiled: dict[bytes, Any] = {}  #: a script's function, or a ``_Library``
         self._registered: dict[str, Any] = {}
-        self._readings = self._next_input = 0  #: of the clock, by the running script
+        self._clock_readings = self._next_logged_reading = 0  #: both count the running script's calls of ``os.clock``
         self._clock = self._clock_offset = 0.0
         self._fast_path = ctx.commands.nested_calls()
         limit = ctx.config.lua_memory_limit
@@ -77,19 +79,19 @@ class Interpreter:
             self, functions=functions, limit=limit, versions=script_versions(), read_clock=self._read_clock
         )
 
-    def start(self, source: Source, words: Words, resp3: bool, seed: int) -> Wish:
+    def start(self, source: Source, words: Words, resp3: bool, seed: int) -> ScriptNeed:
         """Run a request's script until it ends or is ``suspended``, after a few milliseconds at the latest. Raises
         ReplyError."""
-        if not self._greenlet:  # there is none yet, or an error has ended it
-            self._greenlet = greenlet(_work)
+        if not self._greenlet:  # The greenlet has not started yet, or an error has ended it.
+            self._greenlet = greenlet(_run_greenlet)
             self._greenlet.switch(getcurrent())
         return self.resume(partial(self._run, source, words, resp3, seed))
 
-    def resume(self, reply: Any) -> Wish:
-        """Go on as in ``start``, with what the script has waited for."""
+    def resume(self, reply: Any) -> ScriptNeed:
+        """Give a suspended script what it has waited for, and run it until it ends or is suspended again."""
         self.suspended = False
-        wish: Wish = self._greenlet.switch(reply)
-        return wish
+        need: ScriptNeed = self._greenlet.switch(reply)
+        return need
 
     def stop(self) -> None:
         """End a suspended script at once."""
@@ -104,13 +106,13 @@ class Interpreter:
             self._fast_path.begin(run, True, run.read_only, run.starved)
 
     def close_fast_path(self) -> None:
-        """From now on the script is suspended for each call."""
+        """Stop using the fast path, so that the script is suspended for each call."""
         if self._fast_path is not None and self._fast_path.journal is not None:
             self._fast_path.journal = None
             self._fast_path.end()
 
     def take_result(self) -> Any:
-        """What ``Sandbox.run`` has returned."""
+        """Return and forget the result of ``Sandbox.run``."""
         result, self._result = self._result, None
         return result
 
@@ -119,22 +121,22 @@ class Interpreter:
         if sandbox.limit != self._config.lua_memory_limit:
             sandbox.set_limit(self._config.lua_memory_limit)
         self.resp3, self._stopped, self._loading = False, False, True
-        self._readings, self._next_input, self._clock_offset = 0, 0, 0.0
-        function = self._function(source) if self.functions else self._script(source.code)
+        self._clock_readings, self._next_logged_reading, self._clock_offset = 0, 0, 0.0
+        function = self._prepare_function(source) if self.functions else self._compile_script(source.code)
         if b"random" in source.code:  # a recovery has to draw the same numbers
             sandbox.run(sandbox.compile(b"math.randomseed(%d)" % seed, b"@user_script", "ERR "), "", [], 0, False)
         self._loading = False
         if not self._stopped:
             self._result = sandbox.run(function, source.name, words[3:], int(words[2]), resp3)
 
-    def _suspend(self, wish: Wish) -> Any:
+    def _suspend(self, need: ScriptNeed) -> Any:
         if self._loading or self._stopped:
             return _STOPPED
         self.suspended = True
-        return self._switch_out(wish)
+        return self._switch_out(need)
 
-    def _recall(self, value: bytes) -> bytes:
-        """This input, or in a recovery the one that was logged."""
+    def _exchange_input(self, value: bytes) -> bytes:
+        """Have an input logged and return it. In a recovery, return the input that was logged before."""
         if self._stopped:
             return value
         self.suspended = True
@@ -142,51 +144,51 @@ class Interpreter:
         return value if logged is None else logged
 
     def _read_clock(self, own: float) -> float:
-        """A script may read it in a loop, so ever fewer readings are inputs, and the others repeat the last of those.
-        After a recovery it goes on from the clock of the former coordinator."""
-        self._readings += 1
-        if self._readings > self._next_input:
-            self._next_input = self._readings + (self._readings >> 5)
-            self._clock = float(self._recall(b"%r" % (own + self._clock_offset)))
+        """Answer ``os.clock``. A script may call that in a loop, so ever fewer readings are logged as inputs, and the
+        others repeat the last logged one. After a recovery the clock continues from that of the former coordinator."""
+        self._clock_readings += 1
+        if self._clock_readings > self._next_logged_reading:
+            self._next_logged_reading = self._clock_readings + (self._clock_readings >> 5)
+            self._clock = float(self._exchange_input(b"%r" % (own + self._clock_offset)))
             self._clock_offset = self._clock - own
         return self._clock
 
-    def _keep(self, code: bytes, compiled: Any) -> Any:
+    def _cache(self, code: bytes, compiled: Any) -> Any:
         if len(self._compiled) >= _COMPILED_MAX:
             self._compiled.clear()
         self._compiled[code] = compiled
         return compiled
 
-    def _script(self, code: bytes) -> Any:
+    def _compile_script(self, code: bytes) -> Any:
         known = self._compiled.get(code)
-        return known or self._keep(code, self._sandbox.compile(script_flags(code)[1], b"@user_script", "ERR "))
+        return known or self._cache(code, self._sandbox.compile(script_flags(code)[1], b"@user_script", "ERR "))
 
-    def _function(self, source: Source) -> Any:
-        """A function whose library has the state that is its input. That is restored here too: the order of a table
-        depends on how it was built."""
+    def _prepare_function(self, source: Source) -> Any:
+        """Return a function's callback, after logging its library's state as an input. The first run restores that
+        state just as a recovery does, because the order of a Lua table depends on how it was built."""
         code = source.code
-        library: _Library = self._compiled.get(code) or self._load(
+        library: _Library = self._compiled.get(code) or self._load_library(
             code, self._sandbox.compile(library_name(code)[1], b"@user_function", "ERR ")
         )
         own = library.state.save()
-        state = self._recall(own if own is not None else _UNSAVED if self.keeps_state else b"")
+        state = self._exchange_input(own if own is not None else _UNSAVED if self.keeps_state else b"")
         if not state and own != b"":
-            library = self._load(code, library.chunk)
+            library = self._load_library(code, library.chunk)
         elif state and state != _UNSAVED:
             library.state.restore(state)
         return library.callbacks[source.name]
 
-    def _load(self, code: bytes, chunk: Any) -> _Library:
+    def _load_library(self, code: bytes, chunk: Any) -> _Library:
         callbacks = self._registered = {}
         self._sandbox.load_library(chunk)
         library = _Library(chunk, callbacks, self._sandbox.state_of(callbacks.values()))
-        self._keep(code, library)
+        self._cache(code, library)
         return library
 
     # ---- ScriptPort
 
     def call(self, words: Words) -> Any:
-        """See ``ScriptPort``, as for those that follow."""
+        """Suspend the script until the reply to a ``redis.call`` is there, and return it."""
         reply = self._suspend(words)
         if not self._stopped:
             return reply
@@ -194,18 +196,18 @@ class Interpreter:
         return _STOPPED
 
     def look(self) -> bytes | None:
-        """See ``ScriptPort``."""
+        """Give other clients a chance to run. Returns an error text if the script must stop."""
         self._suspend([])
         return _STOPPED.text.encode() if self._stopped else None
 
     def speak(self, resp3: bool) -> None:
-        """See ``ScriptPort``."""
+        """Set the protocol of the replies that the script gets (``redis.setresp``)."""
         self.resp3 = resp3
         if self._fast_path is not None:
             self._fast_path.speak(self._fast_path.journal is not None and not resp3)
 
     def log(self, level: int, text: bytes) -> None:
-        self.lines.append((_LEVELS[level], text.decode("utf-8", "surrogateescape")))
+        self.log_lines.append((_LEVELS[level], text.decode("utf-8", "surrogateescape")))
 
     def register(self, name: bytes, callback: Any, description: bytes | None, flags: list[bytes]) -> None:
         self._registered[name.decode("utf-8", "surrogateescape")] = callback
@@ -217,4 +219,5 @@ class Interpreter:
         self._sandbox.urge()
 
     def set_audience(self, flags: int) -> None:
-        """All writes of a transaction are propagated, since its recovery relies on them."""
+        """Ignore ``redis.set_repl``. All writes of a transaction are propagated, because its recovery relies on
+        them."""

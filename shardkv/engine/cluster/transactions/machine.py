@@ -24,7 +24,7 @@ from ....state.sharding.ways import needs_front
 from ....values.corruption import Malformed
 from ..scans import Scans
 from ..shard_events import ShardEvents
-from .coordinator import DOWN, Transaction
+from .coordinator import SHARD_DOWN, Transaction
 from .freeze import LOCK_ALL, Freeze
 from .groups import PATIENCE_MS, Finish, Groups
 from .host import CHANNEL, RETRY_MS, Host, Task, Waits
@@ -76,24 +76,24 @@ if TYPE_CHECKING:
     from ....state.context import Context
     from ....state.session import Session
 
-#: Milliseconds between two looks at old locks and records.
+#: The milliseconds between two checks for abandoned locks, records and waiters.
 SWEEP_MS: Final = 100
-_ENDS: Final[dict[type, End]] = {Unsupported: End.OUTDATED, Unknown: End.UNKNOWN}
-_NOTICE: Final = b">2\r\n$3\r\ntxn\r\n"
+_END_BY_ANSWER: Final[dict[type, End]] = {Unsupported: End.OUTDATED, Unknown: End.UNKNOWN}
+_NOTICE_PREFIX: Final = b">2\r\n$3\r\ntxn\r\n"
 
 
 @dataclass(slots=True, eq=False)
-class _Client:
+class _ClientRequest:
     """The request of one of this node's clients."""
 
     request: Request
-    stays: bool  #: this node has to coordinate it, wherever its keys are
+    must_stay: bool  #: this node must coordinate the request, wherever its keys are
     task: Task | None = None
-    job: Job | None = None  #: while this node coordinates it
-    node: NodeId | None = None  #: while that node does
-    token: bytes = b""
-    outcome: Outcome | None = None  #: from that node
-    cancelled: bool | None = None  #: whether with an error
+    job: Job | None = None  #: set while this node coordinates the request
+    node: NodeId | None = None  #: set while another node coordinates the request
+    token: bytes = b""  #: identifies the request to the other node that coordinates it
+    outcome: Outcome | None = None  #: the result that the coordinating node has sent
+    cancelled: bool | None = None  #: None unless the request is cancelled; True if the client is to get an error
 
 
 class Machine:
@@ -101,7 +101,7 @@ class Machine:
 
     def __init__(self, ctx: Context, peers: Peers) -> None:
         self._ctx = ctx
-        self.host = host = Host(ctx, peers, self._serve, self._hear)
+        self.host = host = Host(ctx, peers, self._serve, self._handle_notice)
         steps = Steps(ctx)
         self._participant = participant = Participant(host, steps)
         self._waiters = Waiters(host)
@@ -111,31 +111,32 @@ class Machine:
         self._counts = Counts()
         self._groups = Groups(host, self._counts, self._run_group)
         self._running: dict[bytes, Transaction] = {}
-        self._jobs: dict[bytes, tuple[Job, Session | None]] = {}  #: by token, each with the node that submitted it
-        self._clients: dict[Session, _Client] = {}
-        self._submitted: dict[bytes, _Client] = {}
+        #: The jobs by token, each with the connection of the node that submitted it, if any.
+        self._jobs: dict[bytes, tuple[Job, Session | None]] = {}
+        self._clients: dict[Session, _ClientRequest] = {}
+        self._submitted: dict[bytes, _ClientRequest] = {}
         self._freezes: dict[Session, Freeze] = {}
-        self._too_new: set[bytes] = set()  #: records that have been reported
-        self._closed: list[Session] = []  #: connections of other nodes
+        self._too_new: set[bytes] = set()  #: the records of a later release about which a warning was logged
+        self._closed_connections: list[Session] = []  #: other nodes' connections whose waiters must be dismissed
         self._role: tuple[bool, int] = (True, 0)
-        self._layout: object = None
+        self._slot_owners: object = None
         self._view: ClusterView | None = None
         self._sweep_at = 0
         self._woke_clients = False
-        self._inside = False
+        self._is_working = False
         self._handlers: dict[type, Callable[[Session | None, Any], Answer]] = {
             Lock: participant.lock,
             LockSlot: participant.lock,
             Run: participant.run,
             Release: participant.release,
-            Known: self._known,
-            Wound: self._wound,
+            Known: self._handle_known,
+            Wound: self._handle_wound,
             Wait: self._waiters.wait,
             Unwait: self._waiters.unwait,
-            Submit: self._submit,
-            Cancel: self._cancel,
-            Kill: self._kill,
-            Mark: self._mark,
+            Submit: self._handle_submit,
+            Cancel: self._handle_cancel,
+            Kill: self._handle_kill,
+            Mark: self._handle_mark,
             Listen: self.shard_events.listen,
             Adjust: self.shard_events.adjust,
             Track: self.shard_events.track,
@@ -148,17 +149,17 @@ class Machine:
         """Handle an event, run the tasks that can go on, and propagate what they have done. Returns the event's result.
         It must not be called inside a command, other than by ``receive``, ``freeze`` and ``take_over``."""
         ctx, host = self._ctx, self.host
-        if self._inside or ctx.scripts.running is not None:  # a busy script is serving other clients
+        if self._is_working or ctx.scripts.running is not None:  # a busy script is serving other clients
             host.peers.end_round_soon()
             return None if event is None else event()
         saved, client, locks, waiting = save_call(ctx), ctx.client, host.locks, ctx.observers.waiting
-        self._inside = True
+        self._is_working = True
         try:
-            host.look()
+            host.refresh_role()
             if host.view is not self._view or self._role != (ctx.readiness.is_replica, host.ledger.generation):
-                self._notice_changes()
-            while self._closed:
-                self._waiters.dismiss(self._closed.pop())
+                self._apply_cluster_changes()
+            while self._closed_connections:
+                self._waiters.dismiss(self._closed_connections.pop())
             result = None if event is None else event()
             while True:
                 host.run()
@@ -172,13 +173,13 @@ class Machine:
                 if not (host.ready or host.ledger.entries):
                     return result
         finally:
-            self._inside = False
+            self._is_working = False
             locks.publish()
             restore_call(ctx, saved)
             ctx.client = client
 
     def start(self, steps: Waits[object]) -> None:
-        """Run a task."""
+        """Start a task, and run it until it waits."""
         self.host.start(steps)
         self.work()
 
@@ -192,46 +193,47 @@ class Machine:
             propagation.flush()
             self.host.peers.end_round_soon()
 
-    def _notice_changes(self) -> None:
-        """Compare the node's role and the owners of slots with those of the last event."""
+    def _apply_cluster_changes(self) -> None:
+        """React if the node's role or the owners of slots have changed since the last event."""
         host, view = self.host, self.host.view
         role = (self._ctx.readiness.is_replica, host.ledger.generation)
-        layout = (view.state, [(node.id, node.slots) for node in view.nodes.values() if node.slots])
+        slot_owners = (view.state, [(node.id, node.slots) for node in view.nodes.values() if node.slots])
         if role != self._role or self._has_lost_shard(view):
-            host.term += 1
+            host.times_deposed += 1
             self._participant.abandon()
             for transaction in self._running.values():
                 host.wake(transaction.task)
             self._running.clear()
-        if role != self._role or layout != self._layout:
+        if role != self._role or slot_owners != self._slot_owners:
             self._waiters.dismiss()
-            self._try_again()
+            self._wake_all_jobs()
             self.shard_events.start_over()
-        self._view, self._role, self._layout = view, role, layout
+        self._view, self._role, self._slot_owners = view, role, slot_owners
 
     def _has_lost_shard(self, view: ClusterView) -> bool:
-        """Whether a successor has taken this node's slots. It may stay a primary for a while after that, and then waits
-        for no replica, so a reply could show writes that are lost. No migration takes a slot that has locks."""
+        """Whether a successor has taken this node's slots. This node may stay a primary for a while after that, and
+        then waits for no replica, so a reply could show writes that are lost. A migration cannot explain the loss of a
+        slot that has locks."""
         lost = 0 if self._view is None else self._view.me.slots & ~view.me.slots
         holds = self.host.locks.holds.values()
         return bool(lost) and (not view.me.slots or any(lost >> hold.anchor & 1 for hold in holds))
 
-    def _try_again(self) -> None:
-        """What other nodes were to send notices for may be forgotten there."""
-        self.host.layout += 1
+    def _wake_all_jobs(self) -> None:
+        """Wake all jobs, because other nodes may have lost their waits."""
+        self.host.route_changes += 1
         for job, _ in self._jobs.values():
             job.wake()
 
-    def view_changed(self) -> None:
-        """The node's role or its view of the cluster may have changed."""
-        self.shard_events.view_changed()
+    def on_view_change(self) -> None:
+        """Schedule a sweep, because the node's role or its view of the cluster may have changed."""
+        self.shard_events.on_view_change()
         if self._jobs or self._waiters or self.host.ledger or self.host.locks.queue or self.shard_events.active:
             self._sweep_at = 0
             self.host.peers.end_round_soon()
 
     @property
     def coordinates_writes(self) -> bool:
-        """Whether one of its running transactions may write."""
+        """Whether a transaction that this node coordinates may write."""
         return any(each.request.writes for each in self._running.values())
 
     @property
@@ -250,11 +252,11 @@ class Machine:
         """Handle the timers that are due."""
         deadline = self.deadline
         if deadline is not None and (now >= deadline or self._sweep_at > now + SWEEP_MS):
-            self.work(partial(self._tick, now))
+            self.work(partial(self._run_timers, now))
 
-    def _tick(self, now: int) -> None:
+    def _run_timers(self, now: int) -> None:
         host = self.host
-        host.ring(now)
+        host.wake_due_tasks(now)
         if not now < self._sweep_at <= now + SWEEP_MS:
             self._sweep_at = now + SWEEP_MS
             if host.writable:
@@ -264,7 +266,7 @@ class Machine:
             self.shard_events.sweep()
 
     def receive(self, session: Session, packed: Sequence[bytes]) -> Encoded:
-        """See ``TransactionsPort``."""
+        """Serve the messages of another node's ``_TXN``, and return their answers. Raises ReplyError."""
         try:
             messages = list(map(decode_message, packed))
         except Malformed as error:
@@ -273,91 +275,97 @@ class Machine:
         return Encoded(b"$%d\r\n%b\r\n" % (len(data), data))
 
     def freeze(self, session: Session, *, on: bool) -> bool:
-        """See ``TransactionsPort``. One that has ended does not begin again before it is turned off."""
+        """Begin or end a client's lock on all shards, and return whether they are locked. A freeze that has timed out
+        must be turned off before it can begin again."""
         job = self._freezes.get(session) if on else self._freezes.pop(session, None)
         if job is None and on:
             job = self._freezes[session] = Freeze(self.host, self._scripts, self._running, self._counts, LOCK_ALL)
-            self.start(self._run(job, job.token, None))
+            self.start(self._run_job(job, job.token, None))
         elif job is not None and not on:
             job.cancel(error=False)
             self.host.peers.end_round_soon()
-        return job is not None and job.holds
+        return job is not None and job.has_locks
 
     def disconnect(self, session: Session) -> None:
-        """See ``TransactionsPort``."""
+        """Cancel the requests, the freeze and the waits of a connection that has closed."""
         self.cancel(session, error=False)
         self.freeze(session, on=False)
         if session.knows_cluster and (self._jobs or self._waiters):
             for job, channel in self._jobs.values():
                 if channel is session:
                     job.cancel(error=False)
-            self._closed.append(session)
+            self._closed_connections.append(session)
             self.host.peers.end_round_soon()
 
     def send(self) -> None:
         """Hand this round's messages to ``Peers``."""
         self.host.send(self.work)
 
-    def after_round(self) -> bool:
-        """The AOF is written, and the replies and the stream are sent. Returns whether another round has to end."""
+    def on_round_end(self) -> bool:
+        """Resume the tasks that waited for the AOF to be written and for the replies and the stream to be sent. Returns
+        whether they need the end of another round."""
         host = self.host
         if self._ctx.scripts.running is not None:
             return False
         if host.awaits_log:
-            host.look()
+            host.refresh_role()
             host.check_log()
         if self._woke_clients:
             self._woke_clients = False
             host.locks.passed()
-        elif not (host.ready or self._closed or (host.locks.changed and host.locks.queue)):
+        elif not (host.ready or self._closed_connections or (host.locks.changed and host.locks.queue)):
             return False
         self.work()
         return True
 
-    def pushed(self, node: NodeId, data: bytes) -> None:
-        """A push has arrived on a connection to another node."""
-        if data.startswith(_NOTICE):
-            self.work(partial(self._hear, decode_notice(data[data.index(b"\n", len(_NOTICE)) + 1 : -2])))
+    def on_push(self, node: NodeId, data: bytes) -> None:
+        """Handle a push from another node, which is a notice or an event of its shard."""
+        if data.startswith(_NOTICE_PREFIX):
+            self.work(
+                partial(self._handle_notice, decode_notice(data[data.index(b"\n", len(_NOTICE_PREFIX)) + 1 : -2]))
+            )
         else:
-            self.shard_events.pushed(node, data)
+            self.shard_events.on_push(node, data)
 
-    def lost(self, node: NodeId, on: str) -> None:
-        """A connection to another node has closed. Its unanswered messages have been returned."""
+    def on_connection_lost(self, node: NodeId, on: str) -> None:
+        """Handle the end of a connection to another node. Its unanswered messages have already been reported as
+        failed."""
         if on == CHANNEL:
-            self._try_again()
+            self._wake_all_jobs()
             for client in self._submitted.values():
                 if client.node == node and client.outcome is None and client.task is not None:
                     client.outcome = Outcome(End.UNKNOWN)
                     self.host.wake(client.task)
         else:
-            self.host.look()
-            self.shard_events.lost(node, on)
+            self.host.refresh_role()
+            self.shard_events.on_connection_lost(node, on)
         self.host.peers.end_round_soon()
 
     # ---- requests of clients
 
     def begin(self, session: Session, request: Request, done: Finish) -> None:
-        """Run a client's request. ``done`` gets an outcome other than LATER, perhaps at once. Unless the node is idle,
-        it may share a transaction with others."""
-        alone = partial(self._start_client, session, request)
-        if not (self._running and self._groups.join(request, done, alone)):
-            alone(done)
+        """Run a client's request. ``done`` gets an outcome other than LATER, perhaps at once. While other transactions
+        run, the request may join a group."""
+        start_separately = partial(self._start_client, session, request)
+        if not (self._running and self._groups.join(request, done, start_separately)):
+            start_separately(done)
             self.work()
 
     def take_over(self, request: Request, journal: Journal, done: Finish) -> None:
-        """Finish a script that has written as an ordinary one. It gets its locks before any other task runs."""
+        """Continue as a transaction a script that has already written locally. The transaction gets its locks before
+        any other task runs."""
 
         def run() -> Waits[None]:
             outcome = Outcome(End.UNKNOWN)
             try:
-                outcome = yield from self._job(request).take_over(journal)
+                outcome = yield from self._make_job(request).take_over(journal)
             finally:
                 done(outcome)
 
         self.work(lambda: self.host.start(run(), first=True))
 
     def _start_client(self, session: Session, request: Request, done: Finish) -> None:
-        client = self._clients[session] = _Client(
+        client = self._clients[session] = _ClientRequest(
             request,
             session.mode.hides_cluster and self._needs_front(request),
             cancelled=False if session.closed else None,
@@ -365,7 +373,8 @@ class Machine:
         client.task = self.host.start(self._route(session, client, done))
 
     def _needs_front(self, request: Request) -> bool:
-        """A script runs at its coordinator, and only that knows when an XREAD has read ``$``."""
+        """Whether the front must coordinate a request. Some scripts need the front's state, and only the coordinator of
+        a blocking XREAD knows when it has resolved ``$``."""
         blocks, sharding = request.timeout is not None, self._ctx.sharding
         return any(
             needs_front(sharding, source.code) if source else blocks and name == "xread"
@@ -373,12 +382,13 @@ class Machine:
         )
 
     def _run_group(self, request: Request) -> Waits[Outcome]:
-        job = self._job(request)
+        job = self._make_job(request)
         job.patience, job.expects_conflict = PATIENCE_MS, True
-        return self._run(job, job.token, None)
+        return self._run_job(job, job.token, None)
 
     def cancel(self, session: Session, *, error: bool) -> bool:
-        """End a client's request unless it has begun to write. Returns whether it is a blocking command."""
+        """End a blocking command or the request of a closed client, unless it has begun to write. Returns whether the
+        client has such a request."""
         client = self._clients.get(session)
         if client is None or not (session.closed or client.request.timeout is not None):
             return False
@@ -390,19 +400,20 @@ class Machine:
         self.host.peers.end_round_soon()
         return True
 
-    def _route(self, session: Session, client: _Client, done: Finish) -> Waits[None]:
+    def _route(self, session: Session, client: _ClientRequest, done: Finish) -> Waits[None]:
+        """Run a request on this node or delegate it, and retry while that is safe and there is time."""
         host, request = self.host, client.request
         began = since = self._ctx.time.now
         outcome = Outcome(End.UNKNOWN)
         try:
             while True:
-                node, tried = self._coordinator(request, client.stays), self._ctx.time.now
+                node, tried = self._choose_coordinator(request, client.must_stay), self._ctx.time.now
                 if node == host.view.myself or client.cancelled is not None:
-                    client.job = job = self._job(request)
-                    job.waiting = partial(_show_blocked, session)
+                    client.job = job = self._make_job(request)
+                    job.on_blocked = partial(_show_blocked, session)
                     if client.cancelled is not None:
                         job.cancel(error=client.cancelled)
-                    outcome = yield from self._run(job, job.token, None)
+                    outcome = yield from self._run_job(job, job.token, None)
                 else:
                     _show_blocked(session)
                     outcome = yield from self._delegate(client, node, request)
@@ -412,7 +423,7 @@ class Machine:
                 now = self._ctx.time.now
                 since = now if request.timeout is not None and now - tried > host.patience // 2 else since
                 if now - since > host.patience:
-                    outcome = Outcome(End.DONE, reply=DOWN)
+                    outcome = Outcome(End.DONE, reply=SHARD_DOWN)
                     return
                 yield from host.sleep(RETRY_MS)
                 if client.request.timeout:
@@ -423,10 +434,10 @@ class Machine:
             del self._clients[session]
             done(outcome)
 
-    def _coordinator(self, request: Request, stays: bool) -> NodeId | None:
-        """This node if it owns one of the keys; otherwise the owner of the first."""
+    def _choose_coordinator(self, request: Request, must_stay: bool) -> NodeId | None:
+        """Choose this node if it owns one of the keys, and otherwise the owner of the first key."""
         view, served = self.host.view, self._ctx.sharding.served
-        if stays and view.me.slots:
+        if must_stay and view.me.slots:
             return view.myself
         for key in request.keys:
             if served[key_slot(key)]:
@@ -435,26 +446,26 @@ class Machine:
             return view.owners[key_slot(request.keys[0])]
         return view.my_shard_primary.id if view.my_shard_primary.slots else view.owners[0]
 
-    def _job(self, request: Request) -> Job:
+    def _make_job(self, request: Request) -> Job:
         return Job(self.host, self._scripts, self._running, self._counts, request)
 
-    def _run(self, job: Job, token: bytes, channel: Session | None) -> Waits[Outcome]:
+    def _run_job(self, job: Job, token: bytes, channel: Session | None) -> Waits[Outcome]:
         self._jobs[token] = (job, channel)
         try:
             return (yield from job.run())
         finally:
             del self._jobs[token]
 
-    def _delegate(self, client: _Client, node: NodeId | None, request: Request) -> Waits[Outcome]:
+    def _delegate(self, client: _ClientRequest, node: NodeId | None, request: Request) -> Waits[Outcome]:
         """Have another node coordinate a request."""
-        client.node, client.token, client.outcome = node, self.host.token(), None
+        client.node, client.token, client.outcome = node, self.host.make_token(), None
         self._submitted[client.token] = client
         try:
             (answer,) = yield from self.host.ask([(node, Submit(client.token, request))])
             if isinstance(answer, Refused):
                 return Outcome(End.DONE, reply=answer.reply)
             if not isinstance(answer, Queued):
-                return Outcome(_ENDS.get(type(answer), End.LATER))
+                return Outcome(_END_BY_ANSWER.get(type(answer), End.LATER))
             while client.outcome is None:
                 yield
             return client.outcome
@@ -467,7 +478,8 @@ class Machine:
         return self._handlers[type(message)](session, message)
 
     def _serve_contained(self, session: Session, message: Message) -> Answer:
-        """The message is valid, so a fault is this node's. The other messages of its batch are still answered."""
+        """Serve a message, and log an internal error instead of raising it, so that the rest of its batch is
+        answered."""
         try:
             return self._serve(session, message)
         except FAULTS as error:
@@ -475,29 +487,29 @@ class Machine:
             self._ctx.statistics.stats.unexpected_errors += 1
             return LATER
 
-    def _hear(self, notice: Notice) -> None:
+    def _handle_notice(self, notice: Notice) -> None:
         match notice:
             case Granted(id, ticket, answer) if id in self._running:
-                self._running[id].granted(ticket, answer)
+                self._running[id].on_granted(ticket, answer)
             case Woken(token) if token in self._jobs:
                 self._jobs[token][0].wake()
             case Finished(token, outcome) if (client := self._submitted.get(token)) and client.task is not None:
                 client.outcome = outcome
                 self.host.wake(client.task)
 
-    def _submit(self, session: Session | None, message: Submit) -> Answer:
+    def _handle_submit(self, session: Session | None, message: Submit) -> Answer:
         token, request = message.token, message.request
-        alone = partial(self._start_submitted, session, token, request)
+        start_separately = partial(self._start_submitted, session, token, request)
 
         def finish(outcome: Outcome) -> None:
             self.host.notify(session, Finished(token, outcome))
 
-        if not (self._running and self._groups.join(request, finish, alone)):
-            alone(finish)
+        if not (self._running and self._groups.join(request, finish, start_separately)):
+            start_separately(finish)
         return Queued()
 
     def _start_submitted(self, session: Session | None, token: bytes, request: Request, finish: Finish) -> None:
-        job = self._job(request)
+        job = self._make_job(request)
         job.token = token
         if session is not None and session.closed:
             job.cancel(error=False)
@@ -505,30 +517,30 @@ class Machine:
         def run() -> Waits[None]:
             outcome = Outcome(End.UNKNOWN)
             try:
-                outcome = yield from self._run(job, token, session)
+                outcome = yield from self._run_job(job, token, session)
             finally:
                 finish(outcome)
 
         self._jobs[token] = (job, session)
         self.host.start(run())
 
-    def _cancel(self, session: Session | None, message: Cancel) -> Answer:
+    def _handle_cancel(self, session: Session | None, message: Cancel) -> Answer:
         if message.token in self._jobs:
             self._jobs[message.token][0].cancel(error=message.error)
         return DONE
 
-    def _known(self, session: Session | None, message: Known) -> Answer:
+    def _handle_known(self, session: Session | None, message: Known) -> Answer:
         host = self.host
         if not host.leading or host.view.owners[message.home] != host.view.myself:
             return LATER
         return Truth(message.id in self._running or message.id in host.ledger.records)
 
-    def _wound(self, session: Session | None, message: Wound) -> Answer:
+    def _handle_wound(self, session: Session | None, message: Wound) -> Answer:
         if message.id in self._running:
             self._running[message.id].wound(message.waiting)
         return DONE
 
-    def _kill(self, session: Session | None, message: Kill) -> Answer:
+    def _handle_kill(self, session: Session | None, message: Kill) -> Answer:
         before = self._ctx.time.now - self._ctx.config.busy_reply_threshold
         slow = [
             each for each in self._running.values() if each.script_since is not None and each.script_since <= before
@@ -537,7 +549,7 @@ class Machine:
             transaction.killed = True
         return Truth(bool(slow))
 
-    def _mark(self, session: Session | None, message: Mark) -> Answer:
+    def _handle_mark(self, session: Session | None, message: Mark) -> Answer:
         if session is not None:
             self._ctx.replication.propagation.note_write(session)
         return DONE
@@ -547,16 +559,18 @@ class Machine:
     def _recover(self) -> None:
         host = self.host
         for id, stored in list(host.ledger.records.items()):
-            if id not in self._running and (record := self._to_recover(id, stored)) is not None:
-                host.start(self._job(record.request).recover(id, record))
+            if id not in self._running and (record := self._read_or_drop_record(id, stored)) is not None:
+                host.start(self._make_job(record.request).recover(id, record))
                 host.run()
 
-    def _to_recover(self, id: bytes, stored: Stored) -> Record | None:
-        """None if this node cannot finish the transaction. It is given up, unless a later release could."""
+    def _read_or_drop_record(self, id: bytes, stored: Stored) -> Record | None:
+        """Return the record if this node can finish its transaction. Otherwise drop the record, unless a later release
+        could finish it."""
         host, log = self.host, self._ctx.world.log
         try:
-            record = Record.of(stored)
-            if host.view.owners[record.home] in (host.view.myself, None):  # else the data are older than the slot map
+            record = Record.from_stored(stored)
+            # If another node owns the home, this node's data are older than its slot map.
+            if host.view.owners[record.home] in (host.view.myself, None):
                 return record
         except TooNew:
             if id not in self._too_new:
@@ -572,7 +586,7 @@ class Machine:
     # ---- INFO
 
     def statistics(self) -> Iterator[tuple[str, int]]:
-        """See ``TransactionsPort``."""
+        """Yield the fields for INFO."""
         counts, locks, now = self._counts, self.host.locks, self._ctx.time.now
         yield "cross_shard_transactions", counts.transactions
         yield "cross_shard_grouped_requests", counts.grouped

@@ -1,10 +1,10 @@
-"""What nodes say to each other about transactions. ``wire`` encodes it, by the order of the fields.
+"""The messages of transactions across shards. ``wire`` encodes their fields by position.
 
 Messages are the arguments of the command ``_TXN``, whose reply has an answer for each. That command never waits: what
 takes time is answered with ``Queued``, and later with a *notice*, a push on the same connection.
 
-The first release with transactions refuses a message that has more fields than it knows. So what has to be said to
-its nodes cannot grow; anything new is a new class.
+The first release with transactions refuses a message that has more fields than it knows. So the existing
+messages cannot get further fields, and anything new needs a new class.
 """
 
 from __future__ import annotations
@@ -19,23 +19,25 @@ from ....keyspace.slots import SLOT_COUNT
 Words: TypeAlias = list[bytes]
 #: A watched key, its database, and the node and the connection that watch it.
 Watch: TypeAlias = tuple[bytes, int, str, int]
-#: What a node listens to at others: one of the kinds in ``shard_events``, and a name.
+#: A subscription of one node at another: one of the kinds in ``shard_events``, and a name.
 Interest: TypeAlias = tuple[int, bytes]
 
-#: The limits of one transaction: its keys, the bytes of its requests, and those of the values that one command copies.
+#: The most keys of one transaction.
 KEYS_MAX: Final = 1_000_000
+#: The most bytes of a transaction's arguments, and of the values that one command copies between shards.
 BYTES_MAX: Final = 64 * 1024 * 1024
 
 #: A shard does not log the replies of steps from this number on. Earlier releases do, which is harmless.
 UNLOGGED_STEPS: Final = 1 << 40
 
-#: A command's name or one of those below, its database, whether the reply is RESP3, its words, and further data.
+#: A step has a name, a database, whether its reply is RESP3, words, and further data. The name is that of a command, or
+#: one of the special names that begin with a space.
 Step: TypeAlias = tuple[str, int, bool, Words, Any]
-EXPORT: Final = " export"  #: the words are keys; the reply has a copy of each
-MERGE: Final = " merge"  #: run the commands in the data beside copies of other shards' keys
+EXPORT: Final = " export"  #: return a copy of each key in the step's words
+MERGE: Final = " merge"  #: run the commands in the step's data, with copies of other shards' keys
 INSTALL: Final = " install"  #: store the copies that MERGE has changed
-GATHER: Final = " gather"  #: run the command that the data name, with the shards' replies to its requests so far
-INPUT: Final = " input"  #: the reply is the data; it runs only at home
+GATHER: Final = " gather"  #: run a module's command, given the shards' replies to its requests so far
+INPUT: Final = " input"  #: return the step's data, so that the home logs it
 
 
 class Source(NamedTuple):
@@ -43,7 +45,7 @@ class Source(NamedTuple):
 
     name: str  #: the SHA-1, or the function's name
     code: bytes
-    flags: int  #: ``ScriptFlags``
+    flags: int  #: the bits of ``ScriptFlags``
 
 
 #: A command of a request: its name in the command table, its database, its words, and its script.
@@ -54,14 +56,14 @@ class Request(NamedTuple):
     """All that a node needs to coordinate a client's request."""
 
     commands: list[Invocation]
-    keys: list[bytes]  #: declared or watched
+    keys: list[bytes]  #: the declared and the watched keys
     resp3: bool
     user: bytes | None  #: the name and the rules of a restricted user
     is_exec: bool
-    writes: bool  #: it may write, or relies on its locks in another way, so that they are logged
-    whole: bool  #: it works on the whole keyspace
+    writes: bool  #: the locks are logged, because the request may write or has watched keys
+    whole: bool  #: the request works on the whole keyspace
     watches: list[Watch]
-    timeout: int | None  #: of a blocking command, in milliseconds; 0: none
+    timeout: int | None  #: the milliseconds of a blocking command, 0 for no limit; None for any other request
 
 
 class End(IntEnum):
@@ -70,7 +72,7 @@ class End(IntEnum):
     DONE = 0
     LATER = 3  #: nothing has happened, and another attempt may succeed
     OUTDATED = 7  #: nothing has happened: a shard runs a release without transactions
-    UNKNOWN = 9
+    UNKNOWN = 9  #: the request may or may not have been applied
 
 
 class Outcome(NamedTuple):
@@ -79,23 +81,23 @@ class Outcome(NamedTuple):
     kind: End
     replies: list[bytes] | None = None  #: one for each command, or None if ``reply`` is for the request as a whole
     reply: bytes = b""
-    written: tuple[int, ...] = ()  #: a slot of each shard that it may have written to
+    written: tuple[int, ...] = ()  #: a slot of each shard that the request may have written to
 
 
 class Grant(NamedTuple):
     """A shard's locks for one transaction."""
 
     anchor: int
-    grant: int
+    grant: int  #: a random number that each step must present
     refusal: bytes  #: the error for writes, if the shard refuses them
     starved: bool  #: the shard is out of memory
     absent: list[bytes]  #: for a blocking command: the keys that do not exist
-    reserved: list[bytes]  #: and those that are reserved for a client that has waited longer
-    slots: bytes  #: with a lock on the whole shard: its slots
+    reserved: list[bytes]  #: for a blocking command: the keys that are reserved for a client that has waited longer
+    slots: bytes  #: the bitmap of the shard's slots, if the whole shard is locked
 
 
 def checksum_of(words: Words) -> int:
-    """By this a shard tells that a repeated step is the one that it has logged."""
+    """The checksum by which a shard verifies that a repeated step is the one that it has logged."""
     return crc32(b"\0".join(words))
 
 
@@ -118,7 +120,7 @@ class Lock:
     whole: bool
     logged: bool
     anchor: int = -1  #: the slot that has to be the anchor
-    ticket: int = 0  #: 0: do not queue; otherwise it is repeated in the notice
+    ticket: int = 0  #: the number to repeat in ``Granted`` if the request has to queue; 0 forbids queueing
     on_demand: bool = False  #: the transaction is running already
     asking: bool = False  #: keys of importing slots are accepted
     watches: list[Watch] = field(default_factory=list)
@@ -131,7 +133,7 @@ class Lock:
 
 @dataclass(slots=True)
 class LockSlot(Lock):
-    """Also keep other transactions out of the home slot. A node says this only to itself."""
+    """A ``Lock`` that also keeps other transactions out of the home slot. A node sends it only to itself."""
 
 
 @dataclass(slots=True)
@@ -158,7 +160,7 @@ class Release:
 
 @dataclass(slots=True)
 class Known:
-    """May a transaction of this home still need its locks?"""
+    """Ask the owner of a transaction's home whether the transaction may still need its locks."""
 
     id: bytes
     home: int
@@ -169,7 +171,7 @@ class Known:
 
 @dataclass(slots=True)
 class Wound:
-    """Other transactions wait for this one, directly or not."""
+    """Tell a transaction that others wait for it, directly or not, so that it gives way if it can."""
 
     id: bytes
     waiting: list[bytes]
@@ -177,25 +179,26 @@ class Wound:
 
 @dataclass(slots=True)
 class Wait:
-    """Begin to wait for keys, or go on in the same place. They are still locked by the attempt that found nothing."""
+    """Queue a blocking command for keys, or keep its place in the queue. The attempt that found nothing still holds the
+    keys' locks."""
 
     token: bytes
     db: int
     keys: list[bytes]
     command: str
-    missed: bool  #: it has left a key alone that was reserved for another client
+    missed: bool  #: the attempt has skipped a key that was reserved for another client
 
 
 @dataclass(slots=True)
 class Unwait:
-    """Stop waiting."""
+    """Remove a blocking command from the queues of its keys."""
 
     token: bytes
 
 
 @dataclass(slots=True)
 class Submit:
-    """Coordinate the request of another node's client. Its outcome is a notice."""
+    """Coordinate the request of another node's client, and send the outcome in a ``Finished``."""
 
     token: bytes
     request: Request
@@ -203,7 +206,7 @@ class Submit:
 
 @dataclass(slots=True)
 class Cancel:
-    """The client of a submitted request has left, or was unblocked."""
+    """Cancel a submitted request, because its client has left or was unblocked."""
 
     token: bytes
     error: bool
@@ -211,7 +214,7 @@ class Cancel:
 
 @dataclass(slots=True)
 class Kill:
-    """Stop the scripts that have run for longer than ``busy-reply-threshold``. Were there any?"""
+    """Stop the scripts that have run for longer than ``busy-reply-threshold``, and answer whether there were any."""
 
 
 @dataclass(slots=True)
@@ -265,30 +268,31 @@ class Done:
 
 @dataclass(slots=True)
 class Locked:
-    """``Done`` for ``Lock``."""
+    """The keys of a ``Lock`` are locked."""
 
     grant: Grant
 
 
 @dataclass(slots=True)
 class Ran:
-    """``Done`` for ``Run``."""
+    """The steps of a ``Run`` have run, with these replies."""
 
     replies: list[bytes]
 
 
 @dataclass(slots=True)
 class Truth:
-    """``Done`` for a question."""
+    """The answer to a message that asks a yes-or-no question."""
 
     yes: bool
 
 
 @dataclass(slots=True)
 class Queued:
-    """A notice follows."""
+    """The message was accepted, and a notice will bring its result."""
 
-    holders: list[tuple[bytes, int]] = field(default_factory=list)  #: of the locks: transactions and their homes
+    #: The ID and home of each transaction that holds a wanted lock.
+    holders: list[tuple[bytes, int]] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -298,7 +302,7 @@ class Busy:
 
 @dataclass(slots=True)
 class Later:
-    """The node cannot serve it now, or was not reached."""
+    """The node cannot serve the message now, or was not reached."""
 
 
 @dataclass(slots=True)
@@ -318,7 +322,7 @@ class Lost:
     """The locks are gone, or the step differs from the one that was logged."""
 
 
-# The remaining answers are never sent: they stand for what has become of a message.
+# The remaining answers are never sent: the sender of a message makes them up when it gets no real answer.
 
 
 @dataclass(slots=True)
@@ -328,7 +332,7 @@ class Unsupported:
 
 @dataclass(slots=True)
 class Refused:
-    """The node does not let this one in."""
+    """The other node denies this node access, with this error."""
 
     reply: bytes
 

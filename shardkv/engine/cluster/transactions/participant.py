@@ -42,7 +42,8 @@ _QUEUED_MS: Final = 3000
 
 
 class Participant:
-    """Serves the messages about this shard's keys. ``session`` is the coordinator's connection, None on this node."""
+    """Serves the messages about this shard's keys. In each method, ``session`` is the coordinator's connection, or None
+    if this node is the coordinator."""
 
     def __init__(self, host: Host, steps: Steps) -> None:
         self._host = host
@@ -50,8 +51,8 @@ class Participant:
         self._locks = host.locks
         self._ledger = host.ledger
         self._steps = steps
-        self._queued: dict[bytes, tuple[Claim, int]] = {}  #: by transaction, each with when it came
-        self._doubted: set[bytes] = set()  #: transactions whose home is being asked
+        self._queued: dict[bytes, tuple[Claim, int]] = {}  #: each transaction's queued claim, and when it arrived
+        self._being_checked: set[bytes] = set()  #: transactions whose home is being asked
 
     @property
     def idle(self) -> bool:
@@ -60,52 +61,55 @@ class Participant:
 
     # ---- locks
 
-    def lock(self, session: Session | None, wish: Lock) -> Answer:
-        """See the message, as for the other handlers."""
-        refusal = self._refusal(wish)
+    def lock(self, session: Session | None, message: Lock) -> Answer:
+        """Grant the locks if they are free. Otherwise queue the request if it has a ticket, or answer ``Busy``."""
+        refusal = self._find_refusal(message)
         if refusal is not None:
             return refusal
         if self._queued:
-            self._withdraw(wish.id)
-        slots = EVERYTHING if wish.whole else 1 << wish.home if isinstance(wish, LockSlot) else 0
-        claim = Claim(dict.fromkeys(wish.keys), slots, wish.id, urgent=wish.on_demand)
+            self._withdraw(message.id)
+        slots = EVERYTHING if message.whole else 1 << message.home if isinstance(message, LockSlot) else 0
+        claim = Claim(dict.fromkeys(message.keys), slots, message.id, urgent=message.on_demand)
         if self._locks.is_free(claim):
-            return self._grant(wish)
-        if not wish.ticket:
+            return self._grant(message)
+        if not message.ticket:
             return Busy()
-        claim.grant = partial(self._grant_queued, session, wish)
-        self._queued[wish.id] = (claim, self._ctx.time.now)
+        claim.grant = partial(self._grant_queued, session, message)
+        self._queued[message.id] = (claim, self._ctx.time.now)
         self._locks.enqueue(claim)
         return Queued(list(dict.fromkeys((hold.id, hold.home) for hold in self._locks.obstacles(claim))))
 
-    def _grant_queued(self, session: Session | None, wish: Lock) -> None:
-        claim, _ = self._queued.pop(wish.id)
+    def _grant_queued(self, session: Session | None, message: Lock) -> None:
+        claim, _ = self._queued.pop(message.id)
         assert not self._locks.obstacles(claim), "locks are exclusive"
         if session is None or not session.closed:
-            self._host.notify(session, Granted(wish.id, wish.ticket, self._refusal(wish) or self._grant(wish)))
+            self._host.notify(
+                session, Granted(message.id, message.ticket, self._find_refusal(message) or self._grant(message))
+            )
 
     def _withdraw(self, id: bytes) -> None:
         if (queued := self._queued.pop(id, None)) is not None:
             self._locks.withdraw(queued[0])
 
-    def _refusal(self, wish: Lock) -> Answer | None:
-        """Why these keys cannot be locked here, even if they are free."""
+    def _find_refusal(self, message: Lock) -> Answer | None:
+        """Return the answer that refuses these locks even if the keys are free, or None."""
         host, sharding = self._host, self._ctx.sharding
-        if not (host.writable if wish.logged else host.leading):
+        if not (host.writable if message.logged else host.leading):
             return LATER
-        if wish.on_demand and wish.id in self._ledger.ended:
+        if message.on_demand and message.id in self._ledger.ended:
             return Lost()
-        if (wish.anchor >= 0 and not self._owns(wish.anchor)) or (wish.whole and self._has_keys_elsewhere()):
+        if (message.anchor >= 0 and not self._owns(message.anchor)) or (message.whole and self._has_keys_elsewhere()):
             return LATER
         served = sharding.served
-        unsettled = [key for key in wish.keys if not served[key_slot(key)]]
-        return self._refusal_while_moving(wish, unsettled) if unsettled else None
+        moving = [key for key in message.keys if not served[key_slot(key)]]
+        return self._find_refusal_while_moving(message, moving) if moving else None
 
     def _has_keys_elsewhere(self) -> bool:
-        """Whether keys are in transit, or at a target that has no slots yet and so is not one of all shards."""
+        """Whether a lock on all shards would miss keys, because they are in transit or at a target that has no slots
+        yet."""
         view = self._host.view
-        spare = any(not view.nodes[target].slots for target in view.migrating.values())
-        return spare or bool(self._ctx.sharding.migrating_keys)
+        has_empty_target = any(not view.nodes[target].slots for target in view.migrating.values())
+        return has_empty_target or bool(self._ctx.sharding.migrating_keys)
 
     def _owns(self, slot: int) -> bool:
         sharding, view = self._ctx.sharding, self._host.view
@@ -113,69 +117,69 @@ class Participant:
             view.owners[slot] == view.myself and not sharding.migrating_keys.in_slot(slot)
         )
 
-    def _refusal_while_moving(self, wish: Lock, keys: list[bytes]) -> Answer | None:
-        """In a slot that moves key by key, a key is locked where a request for it would be served. So a slot that has
-        neither keys nor locks here gets no new ones."""
-        view, held = self._host.view, self._locks.holds.get(wish.id)
+    def _find_refusal_while_moving(self, message: Lock, keys: list[bytes]) -> Answer | None:
+        """Check keys of slots that move key by key. Such a key is locked where a request for it would be served, so a
+        slot that has neither keys nor locks here gets no new ones."""
+        view, held = self._host.view, self._locks.holds.get(message.id)
         gone: list[tuple[bytes, str]] = []
         for key in keys:
             slot = key_slot(key)
             if held is not None and self._locks.keys.get(key) is held:
                 continue
-            if not (self._owns(slot) or (wish.asking and slot in view.importing)):
+            if not (self._owns(slot) or (message.asking and slot in view.importing)):
                 return LATER
             exists = any(database.get(key) is not None for database in self._ctx.keys.databases.opened)
             if slot in view.migrating and not exists and not self._locks.is_held(key):
                 gone.append((key, view.migrating[slot]))
         return Ask(gone) if gone else None
 
-    def _grant(self, wish: Lock) -> Answer:
+    def _grant(self, message: Lock) -> Answer:
         ctx, locks = self._ctx, self._locks
-        if wish.watches and not self._watches_hold(wish):
+        if message.watches and not self._are_watches_intact(message):
             return Changed()
-        starved = wish.logged and ctx.keys.memory.pressed and not ctx.keys.memory.relieve()
-        hold = locks.holds.get(wish.id)
+        starved = message.logged and ctx.keys.memory.pressed and not ctx.keys.memory.relieve()
+        hold = locks.holds.get(message.id)
         if hold is None:
-            anchor = self._anchor(wish)
+            anchor = self._choose_anchor(message)
             if anchor < 0:
                 return LATER
             grant = ctx.rng.getrandbits(62)
-            hold = Hold(wish.id, wish.home, anchor, grant, ctx.time.now, wish.logged)
-        hold.on_demand |= wish.on_demand
-        self._ledger.hold(hold, wish.keys, wish.whole)
-        if isinstance(wish, LockSlot):
-            locks.fence(wish.id)
-        refusal = ctx.readiness.write_refusal() if wish.logged and not ctx.readiness.skips_checks else None
+            hold = Hold(message.id, message.home, anchor, grant, ctx.time.now, message.logged)
+        hold.on_demand |= message.on_demand
+        self._ledger.hold(hold, message.keys, message.whole)
+        if isinstance(message, LockSlot):
+            locks.fence(message.id)
+        refusal = ctx.readiness.write_refusal() if message.logged and not ctx.readiness.skips_checks else None
         absent: list[bytes] = []
         reserved: list[bytes] = []
-        if wish.waiter:
+        if message.waiter:
             opened = ctx.keys.databases.opened
-            absent = [key for key in wish.keys if all(database.get(key) is None for database in opened)]
-            reserved = [key for key in wish.keys if locks.turns.get(key, wish.waiter) != wish.waiter]
+            absent = [key for key in message.keys if all(database.get(key) is None for database in opened)]
+            reserved = [key for key in message.keys if locks.turns.get(key, message.waiter) != message.waiter]
         text = b"" if refusal is None else refusal.text.encode("utf-8", "surrogateescape")
-        slots = pack_bitmap(self._host.view.me.slots) if wish.whole else b""
+        slots = pack_bitmap(self._host.view.me.slots) if message.whole else b""
         return Locked(Grant(hold.anchor, hold.grant, text, starved, absent, reserved, slots))
 
-    def _anchor(self, wish: Lock) -> int:
-        """A slot of this node for a new hold, or -1."""
-        if wish.anchor >= 0:
-            return wish.anchor
-        if wish.keys and self._owns(slot := key_slot(wish.keys[0])):
+    def _choose_anchor(self, message: Lock) -> int:
+        """Choose a slot of this node as the anchor of new locks. Returns -1 if the node has none."""
+        if message.anchor >= 0:
+            return message.anchor
+        if message.keys and self._owns(slot := key_slot(message.keys[0])):
             return slot
         return self._ctx.sharding.served.find(1)
 
-    def _watches_hold(self, wish: Lock) -> bool:
+    def _are_watches_intact(self, message: Lock) -> bool:
         """Whether these keys have been watched here, and have not changed."""
         clients = self._ctx.clients
-        for key, index, node, client in wish.watches:
+        for key, index, node, client in message.watches:
             watcher = clients.sessions.get(client) if node == self._host.view.myself else None
             if watcher is None or (index, key) not in watcher.watching:
                 return False
-        watchers = {clients.sessions[watch[3]] for watch in wish.watches}
+        watchers = {clients.sessions[watch[3]] for watch in message.watches}
         return not any(map(clients.transactions.is_watch_broken, watchers))
 
     def release(self, session: Session | None, message: Release) -> Answer:
-        """If that fails, ``sweep`` does it later."""
+        """Release a transaction's locks. If this node cannot log that now, ``sweep`` releases them later."""
         id = message.id
         if self._queued:
             self._withdraw(id)
@@ -187,7 +191,7 @@ class Participant:
     # ---- steps
 
     def run(self, session: Session | None, message: Run) -> Answer:
-        """No step runs without its grant."""
+        """Run steps, if the transaction still holds the grant that they name. A repeated step gets its logged reply."""
         host, hold = self._host, self._locks.holds.get(message.id)
         if not host.leading or host.view.owners[message.anchor] != host.view.myself:
             return LATER
@@ -221,14 +225,14 @@ class Participant:
             self._withdraw(id)
         if host.leading:
             for hold in list(self._locks.holds.values()):
-                if abs(now - hold.since) >= STUCK_MS and hold.id not in self._doubted:
-                    self._doubted.add(hold.id)
+                if abs(now - hold.since) >= STUCK_MS and hold.id not in self._being_checked:
+                    self._being_checked.add(hold.id)
                     question = Known(hold.id, hold.home)
-                    host.tell(host.view.owners[hold.home], question, partial(self._home_answered, hold))
-        self._locks.changed = True  # what waits for a lock that has become old stops holding others back
+                    host.tell(host.view.owners[hold.home], question, partial(self._on_home_answer, hold))
+        self._locks.changed = True  # A claim that waits for an old lock must stop holding back the claims behind it.
 
-    def _home_answered(self, hold: Hold, answer: Answer) -> None:
-        self._doubted.discard(hold.id)
+    def _on_home_answer(self, hold: Hold, answer: Answer) -> None:
+        self._being_checked.discard(hold.id)
         if self._is_orphan(answer):
             self._host.start(self._release_orphan(hold))
 
@@ -242,7 +246,7 @@ class Participant:
         yield from ()
 
     def abandon(self) -> None:
-        """This node is no primary any more. The locks that it has logged are its successor's now."""
+        """Drop the queue and the unlogged locks, because this node was deposed. Its successor has the logged locks."""
         for id in list(self._queued):
             self._withdraw(id)
         for hold in [hold for hold in self._locks.holds.values() if not hold.logged]:

@@ -1,7 +1,7 @@
 """How one command becomes steps.
 
-A command whose keys share a shard is one step. Any other runs beside copies of its foreign keys, which needs no code
-per command. The plans of their own are for commands for which copying would turn a small cost into a large one.
+A command whose keys share a shard is one step. Any other command runs on one shard with copies of its foreign keys,
+which needs no code per command. A command has a plan of its own only if copying would make it much more expensive.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ _FOR_EACH_STREAM: Final = frozenset({b"GROUP", b"COUNT", b"BLOCK", b"NOACK", b"S
 #: The bounds of ``claim_interval``, which is a tenth of the idle time.
 _CLAIM_MS_MIN: Final = 20
 _CLAIM_MS_MAX: Final = 10_000
-#: In a transaction, the bits of a SCAN cursor from here on count the shards.
+#: In a transaction, the bits of a SCAN cursor from this one upwards hold the number of the shard.
 _SHARD_SHIFT: Final = 46
 
 
@@ -62,19 +62,19 @@ class Call(NamedTuple):
 
     @property
     def writes(self) -> bool:
-        """Whether it has effects, and so must not run twice."""
+        """Whether the command has effects, and so must not run twice."""
         return has_effects(self.command)
 
-    def step(self, words: Words | None = None) -> Step:
+    def make_step(self, words: Words | None = None) -> Step:
         return self.command.name, self.db, self.resp3, words or self.words, None
 
-    def other(self, name: str, *arguments: bytes) -> Step:
-        """Another command in the same database, with a reply in RESP2."""
+    def make_other_step(self, name: str, *arguments: bytes) -> Step:
+        """Make a step for another command in the same database, with a reply in RESP2."""
         return name, self.db, False, [name.upper().encode(), *arguments], None
 
 
-class Round(NamedTuple):
-    """Steps that do not depend on each other's replies, and the function that merges those."""
+class RoundTrip(NamedTuple):
+    """Steps that do not depend on each other, and the function that merges their replies."""
 
     steps: Sequence[tuple[int, Step]]
     join: Callable[[Sequence[bytes]], bytes]
@@ -87,8 +87,8 @@ def has_effects(command: Command) -> bool:
 
 
 @cache
-def needs_one_round(command: Command) -> bool:
-    """Whether ``round_of`` has the steps of a command, whatever its arguments are."""
+def needs_one_round_trip(command: Command) -> bool:
+    """Whether a command needs only one round trip, whatever its arguments are."""
     return command.reach is Reach.EACH_KEY or _has_one_key(command)
 
 
@@ -97,26 +97,28 @@ def _has_one_key(command: Command) -> bool:
     return command.simple_range and command.first == command.last == 1
 
 
-def round_of(transaction: Transaction, call: Call) -> Round | None:
-    """The steps of a command that needs only one round, or None. Its keys must be locked."""
+def round_trip_of(transaction: Transaction, call: Call) -> RoundTrip | None:
+    """The steps of a command if it needs only one round trip, and otherwise None. The command's keys must be locked."""
     places = transaction.places
     if _has_one_key(call.command):
-        return Round([(places[call.words[1]], call.step())], _first)
+        return RoundTrip([(places[call.words[1]], call.make_step())], _first_reply)
     keys = call.keys
     if not keys:
-        return None if is_for_all_shards(call.command) else Round([(transaction.home, call.step())], _first)
+        return (
+            None if is_for_all_shards(call.command) else RoundTrip([(transaction.home, call.make_step())], _first_reply)
+        )
     if uses_patterns(call.command, call.words):
         return None
     anchor = places[keys[0]]
     if all(places[key] == anchor for key in keys):
-        return Round([(anchor, call.step())], _first)
+        return RoundTrip([(anchor, call.make_step())], _first_reply)
     if call.command.reach is not Reach.EACH_KEY:
         return None
     division = divide(call.command, call.words, places.__getitem__)
-    return Round([(anchor, call.step(words)) for anchor, words in division.parts], division.join)
+    return RoundTrip([(anchor, call.make_step(words)) for anchor, words in division.parts], division.join)
 
 
-_first: Final = itemgetter(0)
+_first_reply: Final = itemgetter(0)
 
 
 def plan_of(transaction: Transaction, call: Call) -> StepPlan:
@@ -125,24 +127,24 @@ def plan_of(transaction: Transaction, call: Call) -> StepPlan:
     if reach is Reach.FIRST_KEY:
         return _pop_first(transaction, call)
     if reach is Reach.MOVE and call.words[1] in transaction.reserved:
-        return _at_once(_on_no_keys(transaction, call))
-    simple = round_of(transaction, call)
-    if simple is not None:
-        return _run_round(transaction, call, simple)
-    return _PLANS.get(name, _gather if call.command.asks_shards else _on_copies)(transaction, call)
+        return _reply_at_once(_run_without_keys(transaction, call))
+    trip = round_trip_of(transaction, call)
+    if trip is not None:
+        return _run_round_trip(transaction, call, trip)
+    return _PLANS.get(name, _gather if call.command.asks_shards else _run_one_on_copies)(transaction, call)
 
 
-def _at_once(reply: bytes) -> StepPlan:
+def _reply_at_once(reply: bytes) -> StepPlan:
     yield from ()
     return reply
 
 
-def _run_round(transaction: Transaction, call: Call, simple: Round) -> StepPlan:
-    return simple.join((yield from transaction.run(simple.steps, writes=call.writes)))
+def _run_round_trip(transaction: Transaction, call: Call, trip: RoundTrip) -> StepPlan:
+    return trip.join((yield from transaction.run(trip.steps, writes=call.writes)))
 
 
-def _on_no_keys(transaction: Transaction, call: Call) -> bytes:
-    """The reply of a command none of whose keys exists: null, or its syntax error."""
+def _run_without_keys(transaction: Transaction, call: Call) -> bytes:
+    """Run a command on an empty database. The reply is null, or the command's syntax error."""
     ctx = transaction.host.ctx
     ctx.db = Database(call.db, ctx.sharding.served, sparse=True)
     ctx.session = Session(id=0, db=ctx.db, created=0, resp3=call.resp3)
@@ -153,16 +155,16 @@ def _on_no_keys(transaction: Transaction, call: Call) -> bytes:
         return encode_error(error.text)
 
 
-# ---- beside copies
+# ---- with copies of foreign keys
 
 
-def _on_copies(transaction: Transaction, call: Call, more: Sequence[bytes] = ()) -> StepPlan:
-    return (yield from run_on_copies(transaction, [call], more))[0]
+def _run_one_on_copies(transaction: Transaction, call: Call, unnamed_keys: Sequence[bytes] = ()) -> StepPlan:
+    return (yield from run_on_copies(transaction, [call], unnamed_keys))[0]
 
 
-def sharing_copies(call: Call, following: Iterable[Call]) -> list[Call]:
-    """If a command runs beside copies, it and the following ones that repeat it or only use the key that it writes.
-    Otherwise nothing."""
+def find_calls_sharing_copies(call: Call, following: Iterable[Call]) -> list[Call]:
+    """Return the calls that can share one set of copies: ``call``, and the following ones that repeat it or use only
+    the key that it writes. The list is empty if ``call`` does not run on copies."""
     name, keys = call.command.name, call.keys
     if not keys or name in _PLANS or call.command.reach in (Reach.FIRST_KEY, Reach.MOVE):
         return []
@@ -173,20 +175,22 @@ def sharing_copies(call: Call, following: Iterable[Call]) -> list[Call]:
             return False
         if other.command is call.command:
             return other.words == call.words
-        plain = not (other.command.module or other.command.runs_script or uses_patterns(other.command, other.words))
-        return plain and call.writes and other.keys == written
+        is_simple = not (other.command.module or other.command.runs_script or uses_patterns(other.command, other.words))
+        return is_simple and call.writes and other.keys == written
 
     return [call, *takewhile(fits, following)]
 
 
-def run_on_copies(transaction: Transaction, calls: Sequence[Call], more: Sequence[bytes] = ()) -> Waits[list[bytes]]:
-    """Run commands where the key that the first one writes lives. ``more``: keys that it reads without naming them.
-    Returns their replies, or only the first one's error if the keys cannot be copied."""
+def run_on_copies(
+    transaction: Transaction, calls: Sequence[Call], unnamed_keys: Sequence[bytes] = ()
+) -> Waits[list[bytes]]:
+    """Run commands on the shard of the key that the first one writes. That command also reads ``unnamed_keys``, as SORT
+    does with its patterns. Returns the replies, or a single error if the keys cannot be copied."""
     call, writes = calls[0], any(each.writes for each in calls)
     places, keys = transaction.places, call.keys
     target = places[_written_key(call)]
     foreign: dict[int, Words] = {}
-    for key in dict.fromkeys((*keys, *more)):
+    for key in dict.fromkeys((*keys, *unnamed_keys)):
         if places[key] != target:
             foreign.setdefault(places[key], []).append(key)
     exports = [(anchor, (EXPORT, call.db, False, names, None)) for anchor, names in foreign.items()]
@@ -224,62 +228,77 @@ def _written_key(call: Call) -> bytes:
 
 def _sort(transaction: Transaction, call: Call) -> StepPlan:
     if not uses_patterns(call.command, call.words):
-        return (yield from _on_copies(transaction, call))
+        return (yield from _run_one_on_copies(transaction, call))
     key = call.words[1]
-    listing = [(transaction.places[key], call.other("sort_ro", key, b"ALPHA"))]
+    listing = [(transaction.places[key], call.make_other_step("sort_ro", key, b"ALPHA"))]
     (found,) = yield from transaction.run(listing, writes=False)
     members = [] if found[0] == _ERROR else [text_of(member) or b"" for member in elements(found)]
-    more = pattern_keys(call.words, members)
-    yield from transaction.demand(more)
-    return (yield from _on_copies(transaction, call, more))
+    unnamed_keys = pattern_keys(call.words, members)
+    yield from transaction.demand(unnamed_keys)
+    return (yield from _run_one_on_copies(transaction, call, unnamed_keys))
 
 
 # ---- lists, sets and sorted sets
 
 
 def _pop_first(transaction: Transaction, call: Call) -> StepPlan:
+    """Run BLPOP, LMPOP or the like on one key after another, until one has an element."""
     words = call.words
     positions = call.command.key_positions(words)
     for key in dict.fromkeys(call.keys):
         if key not in transaction.absent and key not in transaction.reserved:
-            before = [*words[: positions[0] - 1], b"1"] if positions[0] > 1 else words[:1]  # with the count of keys
-            step = call.step([*before, key, *words[positions[-1] + 1 :]])
+            # A command that has a count of keys gets the count 1.
+            before = [*words[: positions[0] - 1], b"1"] if positions[0] > 1 else words[:1]
+            step = call.make_step([*before, key, *words[positions[-1] + 1 :]])
             (reply,) = yield from transaction.run([(transaction.places[key], step)], writes=True)
             if reply not in NULLS:
                 return reply
-    return _on_no_keys(transaction, call)
+    return _run_without_keys(transaction, call)
 
 
 def _move_element(transaction: Transaction, call: Call) -> StepPlan:
-    """LMOVE and its variants."""
-    nothing = _on_no_keys(transaction, call)
+    """Run LMOVE or one of its variants as a push on one shard and a pop on another."""
+    empty_reply = _run_without_keys(transaction, call)
     source, target = call.words[1:3]
-    if nothing[0] == _ERROR or source in transaction.absent:
-        return nothing
+    if empty_reply[0] == _ERROR or source in transaction.absent:
+        return empty_reply
     ends = [word.upper() for word in call.words[3:5]] if "lmove" in call.command.name else [b"RIGHT", b"LEFT"]
     left, to_left = (end == b"LEFT" for end in ends)
-    here, there = transaction.places[source], transaction.places[target]
-    probes = [(here, call.other("lindex", source, b"0" if left else b"-1")), (there, call.other("type", target))]
+    source_anchor, target_anchor = transaction.places[source], transaction.places[target]
+    probes = [
+        (source_anchor, call.make_other_step("lindex", source, b"0" if left else b"-1")),
+        (target_anchor, call.make_other_step("type", target)),
+    ]
     found, kind = yield from transaction.run(probes, writes=False)
     if found[0] == _ERROR or (element := text_of(found)) is None:
-        return found if found[0] == _ERROR else nothing
+        return found if found[0] == _ERROR else empty_reply
     if kind not in (b"+list\r\n", b"+none\r\n"):
         return _WRONG_TYPE
-    push = call.other("lpush" if to_left else "rpush", target, element)
-    pop = call.other("lpop" if left else "rpop", source)
-    return first_error((yield from transaction.run([(there, push), (here, pop)], writes=True))) or found
+    push = call.make_other_step("lpush" if to_left else "rpush", target, element)
+    pop = call.make_other_step("lpop" if left else "rpop", source)
+    return (
+        first_error((yield from transaction.run([(target_anchor, push), (source_anchor, pop)], writes=True))) or found
+    )
 
 
 def _move_member(transaction: Transaction, call: Call) -> StepPlan:
-    """SMOVE."""
+    """Run SMOVE as an SREM on one shard and an SADD on another."""
     _, source, target, member = call.words
-    here, there = transaction.places[source], transaction.places[target]
-    probes = [(here, call.other("type", source)), (here, call.other("sismember", source, member))]
-    own, found, kind = yield from transaction.run([*probes, (there, call.other("type", target))], writes=False)
-    if own != b"+none\r\n" and not {own, kind} <= {b"+set\r\n", b"+none\r\n"}:
+    source_anchor, target_anchor = transaction.places[source], transaction.places[target]
+    probes = [
+        (source_anchor, call.make_other_step("type", source)),
+        (source_anchor, call.make_other_step("sismember", source, member)),
+    ]
+    source_type, found, kind = yield from transaction.run(
+        [*probes, (target_anchor, call.make_other_step("type", target))], writes=False
+    )
+    if source_type != b"+none\r\n" and not {source_type, kind} <= {b"+set\r\n", b"+none\r\n"}:
         return _WRONG_TYPE
     if found == b":1\r\n":
-        moves = [(here, call.other("srem", source, member)), (there, call.other("sadd", target, member))]
+        moves = [
+            (source_anchor, call.make_other_step("srem", source, member)),
+            (target_anchor, call.make_other_step("sadd", target, member)),
+        ]
         return first_error((yield from transaction.run(moves, writes=True))) or found
     return found
 
@@ -288,19 +307,19 @@ def _move_member(transaction: Transaction, call: Call) -> StepPlan:
 
 
 def _read_streams(transaction: Transaction, call: Call) -> StepPlan:
-    """XREAD and XREADGROUP, stream by stream. Where one stream could fail or limit another, copies decide."""
+    """Run XREAD or XREADGROUP stream by stream, or on copies if one stream could fail or limit the others."""
     words, keys, places = call.words, call.keys, transaction.places
     start = len(words) - 2 * len(keys)
     ids, options = words[start + len(keys) :], stream_options(words)
-    by_itself = options.get(b"STREAMS") == start and options.keys() <= _FOR_EACH_STREAM
-    if by_itself and call.writes:
+    is_separable = options.get(b"STREAMS") == start and options.keys() <= _FOR_EACH_STREAM
+    if is_separable and call.writes:
         group = words[options.get(b"GROUP", 0)]
-        probes = [(places[key], call.other("xpending", key, group, b"-", b"+", b"0")) for key in keys]
+        probes = [(places[key], call.make_other_step("xpending", key, group, b"-", b"+", b"0")) for key in keys]
         failed = first_error((yield from transaction.run(probes, writes=False)))
-        by_itself = not failed and all(map(_STREAM_ID.fullmatch, ids))
-    if not by_itself:
-        return (yield from _on_copies(transaction, call))
-    reads = [(places[key], call.step([*words[:start], key, id])) for key, id in zip(keys, ids, strict=True)]
+        is_separable = not failed and all(map(_STREAM_ID.fullmatch, ids))
+    if not is_separable:
+        return (yield from _run_one_on_copies(transaction, call))
+    reads = [(places[key], call.make_step([*words[:start], key, id])) for key, id in zip(keys, ids, strict=True)]
     replies = yield from transaction.run(reads, writes=call.writes)
     found = [reply[reply.index(b"\n") + 1 :] for reply in replies if reply not in NULLS]
     head = b"%%%d\r\n" if call.resp3 else b"*%d\r\n"
@@ -315,12 +334,13 @@ def claim_interval(words: Words) -> int:
 
 
 def pin_last_ids(transaction: Transaction, call: Call) -> Waits[Words]:
-    """A blocking XREAD with the ID that each ``$`` stands for now, for its later attempts."""
+    """Return the words for the later attempts of a blocking XREAD, with each ``$`` replaced by the stream's last ID."""
     words, keys = call.words.copy(), call.keys
     first = len(words) - len(keys)
     latest = [at for at in range(len(keys)) if words[first + at] in (b"$", b"+")]
     probes = [
-        (transaction.places[keys[at]], call.other("xrevrange", keys[at], b"+", b"-", b"COUNT", b"1")) for at in latest
+        (transaction.places[keys[at]], call.make_other_step("xrevrange", keys[at], b"+", b"-", b"COUNT", b"1"))
+        for at in latest
     ]
     for at, reply in zip(latest, (yield from transaction.run(probes, writes=False)), strict=True):
         words[first + at] = last_id(reply)
@@ -330,30 +350,31 @@ def pin_last_ids(transaction: Transaction, call: Call) -> Waits[Words]:
 # ---- the whole keyspace
 
 
-def _everywhere(transaction: Transaction, call: Call, step: Step | None = None) -> Waits[list[bytes]]:
+def _run_on_all_shards(transaction: Transaction, call: Call, step: Step | None = None) -> Waits[list[bytes]]:
     yield from transaction.demand((), whole=True)
-    steps = [(anchor, step or call.step()) for anchor in transaction.shards]
+    steps = [(anchor, step or call.make_step()) for anchor in transaction.shards]
     return (yield from transaction.run(steps, writes=call.writes))
 
 
 def _change_all(transaction: Transaction, call: Call) -> StepPlan:
-    return join_oks((yield from _everywhere(transaction, call)))
+    return join_oks((yield from _run_on_all_shards(transaction, call)))
 
 
 def _count_all(transaction: Transaction, call: Call) -> StepPlan:
-    return join_counts((yield from _everywhere(transaction, call)))
+    return join_counts((yield from _run_on_all_shards(transaction, call)))
 
 
 def _list_all(transaction: Transaction, call: Call) -> StepPlan:
-    replies = yield from _everywhere(transaction, call)
+    replies = yield from _run_on_all_shards(transaction, call)
     if error := first_error(replies):
         return error
     found = zip(transaction.shards, map(elements, replies), strict=True)
-    return join_array([key for anchor, keys in found for key in _listed(transaction, call, anchor, keys)])
+    return join_array([key for anchor, keys in found for key in _remember_listed(transaction, call, anchor, keys)])
 
 
-def _listed(transaction: Transaction, call: Call, anchor: int, keys: list[bytes]) -> list[bytes]:
-    """Note encoded keys that a script has found on a locked shard. They need no locks of their own."""
+def _remember_listed(transaction: Transaction, call: Call, anchor: int, keys: list[bytes]) -> list[bytes]:
+    """Remember and return the encoded keys that a script has found on a locked shard. They need no locks of their
+    own."""
     for key in keys if transaction.script_since is not None else ():
         name = text_of(key) or b""
         transaction.places.setdefault(name, anchor)
@@ -362,24 +383,26 @@ def _listed(transaction: Transaction, call: Call, anchor: int, keys: list[bytes]
 
 
 def delete_listed(transaction: Transaction, call: Call) -> StepPlan | None:
-    """The plan for a DEL of keys that KEYS or SCAN has just found, which need not wait for its reply; else None."""
+    """Return a plan that does not wait for the shards, if the call deletes keys that KEYS or SCAN has just found.
+    Otherwise return None."""
     if not transaction.listed:
         return None
     named = {(call.db, key) for key in call.keys}
     is_known = call.command.name in ("del", "unlink") and named <= transaction.listed
-    transaction.listed -= named  # also a read removes a hash whose fields have all expired
+    transaction.listed -= named  # Even a read removes a hash whose fields have all expired.
     return _delete(transaction, call, len(named)) if is_known else None
 
 
 def _delete(transaction: Transaction, call: Call, count: int) -> StepPlan:
-    simple = round_of(transaction, call)
-    assert simple is not None
-    yield from transaction.defer(simple.steps)
+    trip = round_trip_of(transaction, call)
+    assert trip is not None
+    yield from transaction.defer(trip.steps)
     return b":%d\r\n" % count
 
 
 def _gather(transaction: Transaction, call: Call) -> StepPlan:
-    """A module's command that asks all shards. It runs at home, and starts again after each of its requests."""
+    """Run a module's command that asks all shards. The command runs at home, and starts again after each of its
+    requests."""
     answers: list[bytes] = []
     while True:
         attempt: Step = (GATHER, call.db, call.resp3, call.words, (call.command.name, answers))
@@ -390,13 +413,15 @@ def _gather(transaction: Transaction, call: Call) -> StepPlan:
         if not name:
             return bytes(reply)
         answers.append(
-            join_array((yield from _everywhere(transaction, call, (name, call.db, call.resp3, words, None))))
+            join_array((yield from _run_on_all_shards(transaction, call, (name, call.db, call.resp3, words, None))))
         )
 
 
-def _random_key(transaction: Transaction, call: Call) -> StepPlan:
-    sizes = [int(reply[1:]) for reply in (yield from _everywhere(transaction, call, call.other("dbsize")))]
-    keys = yield from _everywhere(transaction, call)
+def _pick_random_key(transaction: Transaction, call: Call) -> StepPlan:
+    sizes = [
+        int(reply[1:]) for reply in (yield from _run_on_all_shards(transaction, call, call.make_other_step("dbsize")))
+    ]
+    keys = yield from _run_on_all_shards(transaction, call)
     found = [(key, size) for key, size in zip(keys, sizes, strict=True) if key not in NULLS]
     draw = int.from_bytes(transaction.id) * 2654435761 % 2**32 * sum(size for _, size in found) >> 32
     for key, size in found:
@@ -413,12 +438,12 @@ def _scan(transaction: Transaction, call: Call) -> StepPlan:
         shard, cursor = min(int(cursor) >> _SHARD_SHIFT, len(shards) - 1), b"%d" % (int(cursor) % (1 << _SHARD_SHIFT))
     found: list[bytes] = []
     for number in range(shard, len(shards)):
-        step = call.step([words[0], cursor, *words[2:]])
+        step = call.make_step([words[0], cursor, *words[2:]])
         (reply,) = yield from transaction.run([(shards[number], step)], writes=False)
         if reply[0] == _ERROR:
             return reply
         following, keys = elements(reply)
-        found += _listed(transaction, call, shards[number], elements(keys))
+        found += _remember_listed(transaction, call, shards[number], elements(keys))
         if (cursor := text_of(following) or b"0") != b"0":
             cursor = b"%d" % (number << _SHARD_SHIFT | int(cursor))
             break
@@ -433,6 +458,6 @@ _PLANS: Final[dict[str, Callable[[Transaction, Call], StepPlan]]] = {
     "smove": _move_member,
     "dbsize": _count_all,
     "keys": _list_all,
-    "randomkey": _random_key,
+    "randomkey": _pick_random_key,
     "scan": _scan,
 }

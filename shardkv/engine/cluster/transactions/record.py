@@ -1,8 +1,8 @@
 """The record of a transaction: all that another node needs to run it again, and how the ledger stores it.
 
-A replica of the first release with transactions has to finish the transaction of a later primary. It expects exactly
-the values of ``_POSITIONAL``, so these are stored as it stores them. Every other field is stored by its name, which
-that release ignores, and needs a default: for the records of earlier releases, and for those that they pass on.
+A replica of the first release with transactions must be able to finish the transaction of a newer primary. That release
+expects exactly the fields of ``_POSITIONAL``, in this order, and ignores named fields. So every other field is stored
+by name. It needs a default, because it is missing from records that an earlier release has written or passed on.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from ....values.corruption import Malformed
 from .messages import Request, check_slot
 from .wire import decode_as
 
-#: Raise it when a node that ignores the new fields, or that plans other steps, would finish a transaction wrongly.
+#: Increase the version when a node that ignores new fields, or plans other steps, would finish a transaction wrongly.
 VERSION: Final = 1
 _POSITIONAL: Final = ("request", "home", "now", "places", "shards", "refusal", "starved", "absent", "reserved")
 
@@ -26,7 +26,7 @@ class TooNew(Exception):
 
 @dataclass(slots=True)
 class Record:
-    """See ``Transaction`` for the fields."""
+    """The state of a transaction before its first write. ``Transaction`` explains the fields."""
 
     grants: dict[int, int]
     request: Request
@@ -41,14 +41,14 @@ class Record:
     version: int = 1
     varies_seeds: bool = False
 
-    def stored(self) -> Stored:
-        """For the ledger."""
+    def to_stored(self) -> Stored:
+        """Convert the record to the form that the ledger stores."""
         values = [getattr(self, name) for name in _POSITIONAL]
         return Stored(dict(self.grants), values, {name: getattr(self, name) for name in _DEFAULTS})
 
     @classmethod
-    def of(cls, stored: Stored) -> Record:
-        """Undo ``stored``. Raises TooNew and Malformed."""
+    def from_stored(cls, stored: Stored) -> Record:
+        """Read a record from the ledger. Raises TooNew and Malformed."""
         version = stored.named.get("version")
         if isinstance(version, int) and version > VERSION:
             raise TooNew

@@ -20,8 +20,9 @@ if TYPE_CHECKING:
     from ....state.context import Context
     from ....state.session import Session
 
-#: For each command of an EXEC: None if the transaction answers it; its error; or the command, for this node to run.
-Layout: TypeAlias = "list[bytes | Queued | None]"
+#: Says where each reply of an EXEC comes from. An item is None if the transaction gives the reply, bytes for an error
+#: that is already known, or a command that this node runs afterwards.
+ReplySources: TypeAlias = "list[bytes | Queued | None]"
 
 
 def keys_of(command: Command, words: Words) -> Words:
@@ -30,10 +31,10 @@ def keys_of(command: Command, words: Words) -> Words:
 
 def request_of(
     ctx: Context, session: Session, queue: Sequence[Queued], watches: list[Watch] | None
-) -> tuple[Request, Layout]:
+) -> tuple[Request, ReplySources]:
     """The request for one command, or with ``watches`` for an EXEC. Raises ReplyError if it is too large."""
     commands: list[Invocation] = []
-    layout: Layout = []
+    reply_sources: ReplySources = []
     keys = dict.fromkeys(watch[0] for watch in watches) if watches else {}
     db, size, writes, whole = session.db.index, 0, bool(watches), False
     for command, words in queue:
@@ -44,12 +45,12 @@ def request_of(
             try:
                 source = Source(*ctx.scripts.source_of(command, words))
             except ReplyError as error:
-                layout.append(encode(error, session.resp3))
+                reply_sources.append(encode(error, session.resp3))
                 continue
         elif not command.keys:
             if not is_for_all_shards(command):
-                db = _prepare(ctx, name, words, db)
-                layout.append((command, words))
+                db = _anticipate(ctx, name, words, db)
+                reply_sources.append((command, words))
                 continue
             whole = True
         for at in command.key_positions(words):
@@ -57,37 +58,39 @@ def request_of(
         size += sum(map(len, words))
         writes = writes or source is not None or has_effects(command)
         commands.append((name, db, words, source))
-        layout.append(None)
+        reply_sources.append(None)
     if len(keys) > KEYS_MAX or size > BYTES_MAX:
         raise ReplyError(
             f"ERR a transaction across shards is limited to {KEYS_MAX} keys and {BYTES_MAX >> 20} MB of arguments"
         )
-    timeout = _timeout(*queue[0]) if watches is None and Flags.BLOCKING in queue[0][0].flags else None
-    user, is_exec = _rules(session), watches is not None
-    return Request(commands, [*keys], session.resp3, user, is_exec, writes, whole, watches or [], timeout), layout
+    timeout = _timeout_of(*queue[0]) if watches is None and Flags.BLOCKING in queue[0][0].flags else None
+    user, is_exec = _rules_of(session), watches is not None
+    return Request(
+        commands, [*keys], session.resp3, user, is_exec, writes, whole, watches or [], timeout
+    ), reply_sources
 
 
-def _prepare(ctx: Context, name: str, words: Words, db: int) -> int:
-    """Anticipate a command that runs after the transaction, as far as its later commands depend on it. Returns their
-    database."""
+def _anticipate(ctx: Context, name: str, words: Words, db: int) -> int:
+    """Apply a SELECT or SCRIPT LOAD early, because it runs only after the transaction, whose commands may depend on it.
+    Returns the database of the following commands."""
     try:
         if name == "select":
             return ctx.keys.databases.open(parse_int(words[1])).index
         if name == "script|load":
             ctx.scripts.load(words[2])
     except ReplyError:
-        pass  # it fails again when it runs
+        pass  # The client gets the error when the command really runs.
     return db
 
 
-def _timeout(command: Command, words: Words) -> int | None:
+def _timeout_of(command: Command, words: Words) -> int | None:
     timeout = Timeout(command.name, words, lambda: 0.0)
     if not timeout.waits:
         return None
     return 0 if timeout.until is None else max(1, round(min(timeout.until * 1000, 2.0**52)))
 
 
-def _rules(session: Session) -> bytes | None:
+def _rules_of(session: Session) -> bytes | None:
     """A restricted user's name and rules, separated by NUL, for ``Steps.user_of``."""
     user = session.user
     if user is None or user.unrestricted:

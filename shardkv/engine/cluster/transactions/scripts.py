@@ -1,15 +1,17 @@
 """Scripts and functions as plans: Lua runs at the coordinator, and each ``redis.call`` becomes steps.
 
-Whether a script keeps to one node is known only at its end, and an ordinary script cannot be suspended when it reaches
-for another shard. So it runs here, but as it would in Redis: while all its keys are on this node nothing else runs, and
-its effects are logged at once. Only after ``busy-reply-threshold``, or with keys elsewhere, does it take turns.
+Whether a script keeps to one node is known only at its end, and the engine's ordinary interpreter cannot suspend a
+script that needs another shard. So a script runs as a transaction, but as it would in Redis: while all its keys are on
+this node nothing else runs, and its effects are logged together. It lets other clients run only after
+``busy-reply-threshold``, or once it has keys elsewhere.
 
 A script that has always kept to one slot begins *alone*: its calls run at once, in the fast path where possible, and
 are only noted in a journal. If it has to wait after all, the journal becomes the locks and the logged steps that it
 would have had by then (``Transaction.catch_up``).
 
-If its client is on the same node, such a script is *settled*, and does not come here at all. It runs as an ordinary
-one, with a journal. Should it stray, it is stopped and run again as after a crash (``Job.take_over``).
+If the client of such a script is on the same node, the script bypasses this module, and runs in the ordinary
+interpreter with a journal. If it then needs another shard, it is stopped and run again as after a crash
+(``Job.take_over``).
 """
 
 from __future__ import annotations
@@ -31,12 +33,12 @@ from ....state.sharding.ways import is_excluded, is_one_step
 from .coordinator import Failed, Phase, Transaction
 from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
-from .interpreters import Interpreter, Wish
+from .interpreters import Interpreter, ScriptNeed
 from .messages import Source, Words
 from .plans import Call, StepPlan, delete_listed, plan_of
 from .steps import Steps
 
-#: A script runs without the token after it has kept to its declared keys this often.
+#: A script runs without the script lock after it has kept to its declared keys this often.
 _TRUSTED_AFTER: Final = 16
 _REMEMBERED_MAX: Final = 4096
 _NO_WRITES: Final = int(ScriptFlags.NO_WRITES)
@@ -52,23 +54,25 @@ class Scripts:
     def __init__(self, host: Host, steps: Steps) -> None:
         self._host = host
         self._steps = steps
-        self._unrestricted = Session(id=0, db=host.ctx.keys.databases.open(0), created=0)
+        self._unrestricted_session = Session(id=0, db=host.ctx.keys.databases.open(0), created=0)
         self._pools = {functions: InterpreterPool(host, functions=functions) for functions in (False, True)}
-        self._runs: OrderedDict[str, int] = OrderedDict()  #: how often each kept to its keys; -1 once it has not
-        self._writers: set[str] = set()  #: those of them that have written
+        #: How often each script has kept to its declared keys or their slot; -1 once it has not.
+        self._confined_runs: OrderedDict[str, int] = OrderedDict()
+        self._writers: set[str] = set()  #: the scripts that have ever written
 
-    def needs_token(self, name: str) -> bool:
+    def needs_script_lock(self, name: str) -> bool:
         """Whether a script may lock keys on demand, other than in the one slot of its declared keys."""
-        return self._runs.get(name, 0) < _TRUSTED_AFTER
+        return self._confined_runs.get(name, 0) < _TRUSTED_AFTER
 
     def only_reads(self, command: str, source: Source) -> bool:
-        """Whether a script cannot write, or never has. A function could tell that it is started twice."""
+        """Whether a script cannot write, or never has. The past does not count for a function, because a wrong guess
+        starts it twice, which its library's state would show."""
         if command.endswith("_ro") or source.flags & _NO_WRITES:
             return True
-        return command != "fcall" and source.name in self._runs and source.name not in self._writers
+        return command != "fcall" and source.name in self._confined_runs and source.name not in self._writers
 
     def may_run_alone(self, transaction: Transaction) -> bool:
-        """Whether a transaction is one script that needs no token, on a node where nothing could make it wait."""
+        """Whether a transaction is a single script of its home slot, on a node where nothing could make it wait."""
         host, request = self._host, transaction.request
         if transaction.slot != transaction.home or request.is_exec or len(request.commands) != 1:
             return False
@@ -83,39 +87,39 @@ class Scripts:
         """Run EVAL, FCALL or one of their variants."""
         host, pool, interpreter = self._host, self._pools[call.command.name.startswith("fcall")], None
         user = self._steps.user_of(transaction.request.user)
-        session = self._unrestricted if user is None else Session(id=0, db=host.ctx.db, created=0, user=user)
+        session = self._unrestricted_session if user is None else Session(id=0, db=host.ctx.db, created=0, user=user)
         try:
             interpreter = yield from pool.take()
-            transaction.check_term()
+            transaction.check_not_deposed()
             transaction.script_since = host.ctx.time.now
-            interpreter.keeps_state = transaction.slot >= 0 and self._runs.get(source.name, 0) >= 0
-            result = yield from _Run(transaction, call, source, session, interpreter, self._steps).run()
+            interpreter.keeps_state = transaction.slot >= 0 and self._confined_runs.get(source.name, 0) >= 0
+            result = yield from _ScriptRun(transaction, call, source, session, interpreter, self._steps).run()
             return result[1] if type(result) is tuple else encode(result, call.resp3)
         except ReplyError as error:
             return encode_error(error.text)
         finally:
             transaction.script_since = None
             if interpreter is not None:
-                self._learn(source.name, transaction)
+                self._record_behaviour(source.name, transaction)
                 pool.put_back(interpreter)
-                while interpreter.lines:
-                    host.ctx.world.log(*interpreter.lines.pop(0))
+                while interpreter.log_lines:
+                    host.ctx.world.log(*interpreter.log_lines.pop(0))
 
-    def _learn(self, name: str, transaction: Transaction) -> None:
+    def _record_behaviour(self, name: str, transaction: Transaction) -> None:
         if transaction.wants_to_write:
             self._writers.add(name)
-        runs = self._runs.pop(name, 0)
-        self._runs[name] = -1 if transaction.roamed or runs < 0 else runs + 1
+        runs = self._confined_runs.pop(name, 0)
+        self._confined_runs[name] = -1 if transaction.roamed or runs < 0 else runs + 1
         script = self._host.ctx.scripts.cache.by_sha(name.encode("utf-8", "surrogateescape"))
-        if script is not None and self._runs[name] < 0:
+        if script is not None and self._confined_runs[name] < 0:
             script.settled = False
-        elif script is not None and script.settled is None and not self.needs_token(name):
+        elif script is not None and script.settled is None and not self.needs_script_lock(name):
             script.settled = can_settle(script.body)
-        if len(self._runs) > _REMEMBERED_MAX:
-            self._writers.discard(self._runs.popitem(last=False)[0])
+        if len(self._confined_runs) > _REMEMBERED_MAX:
+            self._writers.discard(self._confined_runs.popitem(last=False)[0])
 
 
-class _Run:
+class _ScriptRun:
     """One call of a script."""
 
     def __init__(
@@ -128,7 +132,7 @@ class _Run:
         steps: Steps,
     ) -> None:
         self._steps = steps
-        self._journal: list[tuple[Words, bytes]] | None = None  #: while it is alone: its calls and their replies
+        self._journal: list[tuple[Words, bytes]] | None = None  #: the calls and replies while the script runs alone
         self._inputs: list[bytes] = []
         self._monitored: list[Call] = []
         self._transaction = transaction
@@ -147,7 +151,7 @@ class _Run:
             self._check_flags(flags)
 
     def _check_flags(self, flags: ScriptFlags) -> None:
-        """A script with a shebang line is refused before it starts."""
+        """Raise ReplyError if the flags of a script's shebang line forbid it to start now."""
         if flags & ScriptFlags.NO_WRITES:
             self._running.read_only = True
         elif self._transaction.refusal:
@@ -158,17 +162,17 @@ class _Run:
             raise ReplyError(_OUT_OF_MEMORY)
 
     def run(self) -> Waits[Any]:
-        """Run the script to its end. Returns what ``Sandbox.run`` does."""
+        """Run the script to its end, and return the result of ``Sandbox.run``."""
         call, interpreter, transaction = self._call, self._interpreter, self._transaction
-        seed = (int.from_bytes(transaction.id) + transaction.scripts * 1_000_003) * 2654435761 % 2**31
-        transaction.scripts += transaction.varies_seeds
+        seed = (int.from_bytes(transaction.id) + transaction.scripts_started * 1_000_003) * 2654435761 % 2**31
+        transaction.scripts_started += transaction.varies_seeds
         try:
             if transaction.phase is Phase.ALONE:
                 self._begin_alone()
-            wish = interpreter.start(self._source, call.words, call.resp3, seed)
+            need = interpreter.start(self._source, call.words, call.resp3, seed)
             while interpreter.suspended:
-                yield from self._take_turns()
-                wish = interpreter.resume((yield from self._fulfil(wish)))
+                yield from self._let_others_run()
+                need = interpreter.resume((yield from self._fulfil(need)))
             result = interpreter.take_result()
             yield from transaction.flush()
             for each in self._monitored:  # only now is it certain that the script does not start again
@@ -190,33 +194,34 @@ class _Run:
             self._interpreter.close_fast_path()
             self._steps.end()
             if self._running.wrote:
-                self._note_write()
+                self._record_write()
 
-    def _note_write(self) -> None:
+    def _record_write(self) -> None:
         self._transaction.written[self._transaction.home] = None
         self._transaction.wants_to_write = True
 
     def _catch_up(self) -> None:
-        """Call before anything that may wait."""
+        """Stop running alone, and take the locks for the calls so far. Call this before anything that may wait."""
         if (journal := self._journal) is not None:
             self._end_alone()
             self._transaction.catch_up(journal, self._inputs)
 
-    def _fulfil(self, wish: Wish) -> Waits[Any]:
-        if isinstance(wish, bytes) and self._journal is not None:
-            self._inputs.append(wish)
-            return wish
-        if isinstance(wish, bytes):
-            return (yield from self._transaction.recall(wish))
-        return (yield from self._command(wish)) if wish else None
+    def _fulfil(self, need: ScriptNeed) -> Waits[Any]:
+        """Return what the suspended script waits for."""
+        if isinstance(need, bytes) and self._journal is not None:
+            self._inputs.append(need)
+            return need
+        if isinstance(need, bytes):
+            return (yield from self._transaction.log_input(need))
+        return (yield from self._run_command(need)) if need else None
 
-    def _take_turns(self) -> Waits[None]:
+    def _let_others_run(self) -> Waits[None]:
         transaction, stopwatch = self._transaction, self._ctx.time.stopwatch
         if stopwatch() > self._slice_ends:
             if stopwatch() >= self._busy_at or not transaction.is_local:
                 self._catch_up()
                 yield from transaction.host.sleep(0)
-                transaction.check_term()
+                transaction.check_not_deposed()
             self._slice_ends = stopwatch() + _SLICE_SECONDS
         if transaction.killed:
             kind = "FUNCTION" if self._interpreter.functions else "SCRIPT"
@@ -224,7 +229,7 @@ class _Run:
 
     # ---- redis.call
 
-    def _command(self, words: Words) -> Waits[Any]:
+    def _run_command(self, words: Words) -> Waits[Any]:
         """Run a command of the script. Returns its reply as a value."""
         transaction, running = self._transaction, self._running
         command = self._ctx.scripts.vet(running, words)
@@ -258,8 +263,8 @@ class _Run:
     def _call_alone(self, call: Call, journal: list[tuple[Words, bytes]]) -> Any:
         self._running.wrote |= call.command.is_write
         if call.writes:
-            self._note_write()
-        journal.append((call.words, self._steps.run(call.step())))
+            self._record_write()
+        journal.append((call.words, self._steps.run(call.make_step())))
         return parse_reply(journal[-1][1])
 
     def _select(self, word: bytes) -> Any:

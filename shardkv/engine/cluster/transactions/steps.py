@@ -1,7 +1,7 @@
 """Runs the steps of transactions on this node's keys.
 
-A command whose keys lie on several shards runs on one of them, beside *copies* of the others' keys. These exist only
-during the command, so its effects are propagated as the values that it leaves.
+A command whose keys lie on several shards runs on one of them, with *copies* of the others' keys. The copies exist
+only during the command, so its effects are propagated as the values that it leaves.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ _USERS_MAX: Final = 256
 
 
 class Steps:
-    """Between ``begin`` and ``end`` the engine's time is that of a transaction."""
+    """Runs steps. Between ``begin`` and ``end``, the engine uses the time and the user of their transaction."""
 
     def __init__(self, ctx: Context) -> None:
         self._ctx = ctx
@@ -75,7 +75,7 @@ class Steps:
         self._session.refresh()
 
     def end(self) -> None:
-        """Undo ``begin``."""
+        """Give the engine its own time back after a transaction's steps."""
         ctx = self._ctx
         ctx.sharding.locks.stepping = False
         if ctx.now != ctx.time.now:
@@ -104,7 +104,7 @@ class Steps:
             return encode_error(error.text)
         except (SaveError, RdbFault) as error:
             return encode_error(f"ERR a value cannot be copied between shards: {error}")
-        except FAULTS as error:  # it must not keep the transaction from ending
+        except FAULTS as error:  # An internal error must not keep the transaction from ending.
             log_fault(ctx.world.log, f"The step '{name.strip()}' of a transaction", error)
             ctx.statistics.stats.unexpected_errors += 1
             return encode_error("ERR internal error")
@@ -120,7 +120,8 @@ class Steps:
         return b"" if reply is NO_REPLY else encode(reply, self._session.resp3)
 
     def _gather(self, words: Words, name: str, answers: Sequence[bytes]) -> bytes:
-        """Returns the command's reply, or the name and the words of its next request to all shards."""
+        """Run a command that asks all shards. Returns its reply, or the name and the words of its next request to
+        them."""
         sharding = self._ctx.sharding
         gathering = sharding.gathering = Gathering(iter(answers))
         try:
@@ -151,41 +152,42 @@ class Steps:
         packed: bytes = msgpack.packb(copies)
         return packed
 
-    def _value_of(self, payload: bytes) -> Any:
+    def _load_value(self, payload: bytes) -> Any:
         opened = unsealed(payload)
         if opened is None:
             raise ReplyError("ERR DUMP payload version or checksum are wrong")
         return load(*opened, self._ctx.config)
 
     def _merge(self, calls: Sequence[tuple[str, Words]], copies: Sequence[Copy]) -> bytes:
-        """Returns the commands' replies, and the copies that they have changed."""
+        """Run commands with copies of foreign keys. Returns the replies, and the copies that the commands have
+        changed."""
         ctx, database = self._ctx, self._ctx.db
         observers, propagation = ctx.observers, ctx.replication.propagation
-        guests = {key: (payload and self._value_of(payload), at) for _, key, payload, at in copies}
-        # Keys of these names can only be the hidden ones of a slot that is arriving or has left.
-        strays = {key: (database.get(key), database.expiry(key)) for key in guests}
+        copied = {key: (payload and self._load_value(payload), at) for _, key, payload, at in copies}
+        # This node may have hidden keys of the same names, in a slot that is arriving or has left.
+        hidden = {key: (database.get(key), database.expiry(key)) for key in copied}
         changed: dict[tuple[Database, bytes], None] = {}
         migration, pending = observers.migration, len(propagation.pending)
 
-        def note(where: Database, key: bytes) -> None:
+        def record_change(where: Database, key: bytes) -> None:
             changed[where, key] = None
             if migration is not None:
                 migration(where, key)
 
-        _put_all(database, guests)
-        observers.report_to_migration(note)
+        _put_all(database, copied)
+        observers.report_to_migration(record_change)
         try:
             replies = [self._call(name, list(words)) for name, words in calls]
             results = [self._copy(*place) for place in changed]
         finally:
             observers.report_to_migration(migration)
-            _put_all(database, strays)
+            _put_all(database, hidden)
         if results:
             expired = [each for each in propagation.pending[pending:] if each[1][0] in (b"DEL", b"UNLINK")]
-            propagation.pending[pending:] = [each for each in expired if guests.keys().isdisjoint(each[1][1:])]
+            propagation.pending[pending:] = [each for each in expired if copied.keys().isdisjoint(each[1][1:])]
         foreign = []
         for copy in results:
-            if copy[0] == database.index and copy[1] in guests:
+            if copy[0] == database.index and copy[1] in copied:
                 foreign.append(copy)
             else:
                 self._propagate(copy)
@@ -193,14 +195,15 @@ class Steps:
         return packed
 
     def _install(self, copies: Sequence[Copy]) -> bytes:
-        """The shard that ran the command has published the events."""
+        """Store changed copies in their keys. The shard that ran the command has already published the keyspace
+        events."""
         ctx = self._ctx
         ctx.command = ctx.commands.names.table["restore"]
         for copy in copies:
             _, key, payload, at = copy
             ctx.delete(key, None)
             if payload is not None:
-                ctx.create(key, self._value_of(payload))
+                ctx.create(key, self._load_value(payload))
                 ctx.expire_at(key, at)
             ctx.touch(key, None)
             self._propagate(copy)
@@ -215,7 +218,7 @@ class Steps:
 
 
 def _put_all(database: Database, values: dict[bytes, tuple[Any, int | None]]) -> None:
-    """Set or remove keys without reporting that."""
+    """Set or remove keys without notifying any observer."""
     for key, (value, at) in values.items():
         database.remove(key)
         if value is not None:

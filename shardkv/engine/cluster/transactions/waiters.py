@@ -22,20 +22,21 @@ if TYPE_CHECKING:
     from ....declaration.spec import Command
     from ....state.context import Context
 
-#: A client that does not take its turn within this many milliseconds loses its place.
-_TURN_MS: Final = 1000
+#: A woken client that does not run its command within this many milliseconds loses its place.
+_RESERVATION_MS: Final = 1000
 #: The type of value that the blocking commands of a group take elements from.
-_TAKEN: Final = {"list": ListValue, "sorted-set": ZSetValue}
+_TYPE_BY_GROUP: Final = {"list": ListValue, "sorted-set": ZSetValue}
 
 
 @dataclass(slots=True, eq=False)
 class _Waiter:
     token: bytes
-    channel: Session | None  #: to the node that coordinates it
-    session: Session  #: stands for the client: it is blocked on the keys, and watches them to tell whether they changed
+    channel: Session | None  #: the connection of the coordinator, or None if that is this node
+    #: A stand-in for the client. It is blocked on the keys, and watches them to tell whether they have changed.
+    session: Session
     db: int
     command: Command
-    turns: list[bytes] = field(default_factory=list)
+    reserved_keys: list[bytes] = field(default_factory=list)
     woken_at: int | None = None
 
 
@@ -51,7 +52,7 @@ class Waiters:
         return len(self._waiters)
 
     def wait(self, channel: Session | None, message: Wait) -> Answer:
-        """See the message."""
+        """Queue a blocking command for its keys. A command that already waits keeps its place."""
         ctx, view, table = self._ctx, self._host.view, self._ctx.commands.names.table
         token, index, keys, name, missed = message.token, message.db, message.keys, message.command, message.missed
         if (
@@ -70,7 +71,7 @@ class Waiters:
             ctx.observers.waiting.add(
                 session, Blocked(tuple(keys), None, attempt, None, session.db, ping, [b"PING"], ctx.now, elsewhere=True)
             )
-        self._end_turns(waiter)
+        self._release_reserved_keys(waiter)
         waiter.channel, waiter.woken_at, waiter.session.watch_broken = channel, None, missed
         if missed:
             for key in keys:
@@ -78,15 +79,15 @@ class Waiters:
         return DONE
 
     def _offer(self, waiter: _Waiter, ctx: Context) -> None:
-        """A key is ready, and the clients before this one have been served."""
+        """Wake a waiter for a key that is ready. The clients ahead of it have been served."""
         blocked = waiter.session.blocked
         assert blocked is not None
         key, command = blocked.woken_by, waiter.command
-        if (kind := _TAKEN.get(command.group)) is not None:
-            # Without a change it would fail again, and two such clients would pass the turn back and forth.
+        if (kind := _TYPE_BY_GROUP.get(command.group)) is not None:
+            # On an unchanged key the command would fail again, and two such clients would wake each other for ever.
             if not waiter.session.watch_broken or not isinstance(ctx.peek(key), kind):
                 return
-            waiter.turns.append(key)
+            waiter.reserved_keys.append(key)
             self._host.locks.reserve(key, waiter.token)
         elif command.name == "xread" and not isinstance(ctx.peek(key), StreamValue):
             return
@@ -95,9 +96,9 @@ class Waiters:
             self._host.notify(waiter.channel, Woken(waiter.token))
             self._host.peers.end_round_soon()
 
-    def _end_turns(self, waiter: _Waiter) -> None:
-        while waiter.turns:
-            key = waiter.turns.pop()
+    def _release_reserved_keys(self, waiter: _Waiter) -> None:
+        while waiter.reserved_keys:
+            key = waiter.reserved_keys.pop()
             self._host.locks.end_turn(key)
             self._mark_ready(waiter, key)
 
@@ -105,23 +106,25 @@ class Waiters:
         self._ctx.observers.waiting.touched(self._ctx.keys.databases.open(waiter.db), key)
 
     def unwait(self, channel: Session | None, message: Unwait) -> Answer:
-        """Stop waiting."""
+        """Remove a waiter, and offer its reserved keys to the next clients."""
         waiter = self._waiters.pop(message.token, None)
         if waiter is not None:
             self._ctx.observers.waiting.remove(waiter.session)
             self._ctx.observers.watches.remove(waiter.session)
-            self._end_turns(waiter)
+            self._release_reserved_keys(waiter)
         return DONE
 
     def sweep(self, now: int) -> None:
-        """Drop the waiters whose node has gone or does not come back, and return those that were unblocked here."""
+        """Dismiss the waiters that were unblocked here, have lost their connection, or have not reacted to being
+        woken."""
         for waiter in list(self._waiters.values()):
-            late = waiter.woken_at is not None and now - waiter.woken_at > _TURN_MS
+            late = waiter.woken_at is not None and now - waiter.woken_at > _RESERVATION_MS
             if late or waiter.session.blocked is None or (waiter.channel is not None and waiter.channel.closed):
                 self._dismiss(waiter)
 
     def dismiss(self, channel: Session | None = None) -> None:
-        """Send the waiters of one connection back to their coordinators; None: all of them."""
+        """Drop the waiters of one connection, or all if ``channel`` is None, and tell their coordinators to try
+        again."""
         for waiter in list(self._waiters.values()):
             if channel is None or waiter.channel is channel:
                 self._dismiss(waiter)

@@ -1,6 +1,6 @@
 """Encodes and decodes ``messages``. Each is a msgpack array of its code and its fields.
 
-Decoding checks every field against its type hint, with the compiler of the bus. As there, further fields are ignored.
+Decoding checks every field against its type hint, with the compiler of the bus, and ignores extra fields.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from .messages import Answer, Message, Notice
 
 T = TypeVar("T")
 
-#: In the order of their codes, each with the class of its answer with the code 0.
+#: The messages in the order of their codes. Each maps to its answer for success, which has the code 0.
 _MESSAGES: Final[dict[type, type]] = {
     m.Lock: m.Locked,
     m.Run: m.Ran,
@@ -37,24 +37,25 @@ _MESSAGES: Final[dict[type, type]] = {
     m.AboutScans: m.Truth,
     m.Adjust: m.Done,
 }
-#: The answers from the code 1 on.
+#: The answers that any message can get, in the order of their codes, which begin at 1.
 _OTHER_ANSWERS: Final = (m.Queued, m.Busy, m.Later, m.Ask, m.Changed, m.Lost)
 _NOTICES: Final = (m.Granted, m.Woken, m.Finished)
 
 
 class _Compiler(Compiler):
-    """Also reads lists, dicts, data of any type, and the answer in a notice. msgpack writes them all by itself."""
+    """Extends the compiler of the bus with readers for lists, dicts, data of any type, and the answer in a notice.
+    These need no writers, because msgpack encodes them by itself."""
 
     def hint(self, hint: Any) -> tuple[Check, Check]:
         origin, arguments = get_origin(hint), get_args(hint)
         if hint is Any:
-            return _same, _same
+            return _identity, _identity
         if hint == Answer:
-            return self.one_of((m.Locked, *_OTHER_ANSWERS)), _same
+            return self.make_union_reader((m.Locked, *_OTHER_ANSWERS)), _identity
         if origin is list:
-            return _words if arguments == (bytes,) else _list_of(self.hint(arguments[0])[0]), _same
+            return _read_words if arguments == (bytes,) else _make_list_reader(self.hint(arguments[0])[0]), _identity
         if origin is dict:
-            return _dict_of(*(self.hint(each)[0] for each in arguments)), _same
+            return _make_dict_reader(*(self.hint(each)[0] for each in arguments)), _identity
         return super().hint(type(None) if hint is None else hint)
 
     @staticmethod
@@ -66,10 +67,10 @@ class _Compiler(Compiler):
                 raise ValueError("expected an array")
             return tuple([read(item) for read, item in zip(checks, value, strict=True)])
 
-        return read_row, _same
+        return read_row, _identity
 
-    def one_of(self, classes: Sequence[type]) -> Check:
-        """The reader of an array that begins with the position of its class."""
+    def make_union_reader(self, classes: Sequence[type]) -> Check:
+        """Make the reader of an array whose first item is the index of its class in ``classes``."""
         readers = [self.record(each)[0] for each in classes]
 
         def read(value: Any) -> Any:
@@ -80,11 +81,11 @@ class _Compiler(Compiler):
         return read
 
 
-def _same(value: Any) -> Any:
+def _identity(value: Any) -> Any:
     return value
 
 
-def _words(value: Any) -> list[bytes]:
+def _read_words(value: Any) -> list[bytes]:
     if type(value) is not tuple:
         raise ValueError("expected an array")
     for word in value:
@@ -93,7 +94,7 @@ def _words(value: Any) -> list[bytes]:
     return list(value)
 
 
-def _list_of(read: Check) -> Check:
+def _make_list_reader(read: Check) -> Check:
     def read_all(value: Any) -> list[Any]:
         if type(value) is not tuple:
             raise ValueError("expected an array")
@@ -102,7 +103,7 @@ def _list_of(read: Check) -> Check:
     return read_all
 
 
-def _dict_of(read_key: Check, read_value: Check) -> Check:
+def _make_dict_reader(read_key: Check, read_value: Check) -> Check:
     def read_all(value: Any) -> dict[Any, Any]:
         if type(value) is not dict:
             raise ValueError("expected a map")
@@ -111,7 +112,7 @@ def _dict_of(read_key: Check, read_value: Check) -> Check:
     return read_all
 
 
-def _writer(code: int, kind: type) -> Callable[[Any], tuple[Any, ...]]:
+def _make_writer(code: int, kind: type) -> Callable[[Any], tuple[Any, ...]]:
     names = [each.name for each in fields(kind)]
     if not names:
         return lambda value: (code,)
@@ -120,18 +121,20 @@ def _writer(code: int, kind: type) -> Callable[[Any], tuple[Any, ...]]:
 
 
 _COMPILER: Final = _Compiler()
-_read_message: Final = _COMPILER.one_of([*_MESSAGES])
-_read_notice: Final = _COMPILER.one_of(_NOTICES)
-_ANSWER_READERS: Final = {kind: _COMPILER.one_of((done, *_OTHER_ANSWERS)) for kind, done in _MESSAGES.items()}
+_read_message: Final = _COMPILER.make_union_reader([*_MESSAGES])
+_read_notice: Final = _COMPILER.make_union_reader(_NOTICES)
+_ANSWER_READERS: Final = {
+    kind: _COMPILER.make_union_reader((done, *_OTHER_ANSWERS)) for kind, done in _MESSAGES.items()
+}
 _WRITERS: Final[Mapping[type, Callable[[Any], tuple[Any, ...]]]] = {
-    kind: _writer(code, kind)
+    kind: _make_writer(code, kind)
     for family in (_MESSAGES, _NOTICES, *((done, *_OTHER_ANSWERS) for done in set(_MESSAGES.values())))
     for code, kind in enumerate(family)
 }
 
 
-def packer() -> Callable[[Message | Notice | list[Answer]], bytes]:
-    """A function that encodes. It keeps a buffer, so threads cannot share it."""
+def make_packer() -> Callable[[Message | Notice | list[Answer]], bytes]:
+    """Make a function that encodes messages, notices and answers. It keeps a buffer, so threads cannot share it."""
     pack: Callable[[Any], bytes] = msgpack.Packer(default=lambda value: _WRITERS[type(value)](value)).pack
     return pack
 
@@ -139,28 +142,28 @@ def packer() -> Callable[[Message | Notice | list[Answer]], bytes]:
 def _decode(read: Callable[[Any], T], data: bytes) -> T:
     try:
         return read(msgpack.unpackb(data, use_list=False, strict_map_key=False))
-    except (ValueError, TypeError) as error:  # the second for a map's key
+    except (ValueError, TypeError) as error:  # msgpack raises TypeError for an unhashable key of a map.
         raise Malformed(str(error) or "invalid msgpack") from None
 
 
 def decode_message(data: bytes) -> Message:
-    """Raises Malformed, like those that follow."""
+    """Decode one argument of ``_TXN``. Raises Malformed."""
     message: Message = _decode(_read_message, data)
     return message
 
 
 def decode_notice(data: bytes) -> Notice:
-    """The data of a push."""
+    """Decode the data of a push. Raises Malformed."""
     notice: Notice = _decode(_read_notice, data)
     return notice
 
 
 def decode_answers(data: bytes, kinds: Sequence[type]) -> list[Answer]:
-    """The answers to messages of these classes."""
+    """Decode the answers to messages of these classes. Raises Malformed."""
     return _decode(lambda all: [_ANSWER_READERS[kind](each) for kind, each in zip(kinds, all, strict=True)], data)
 
 
 def decode_as(kind: type[T], values: Any) -> T:
-    """A dataclass from the values of its fields, as msgpack has or would have decoded them."""
+    """Build a dataclass from the values of its fields, and check their types. Raises Malformed."""
     read: Callable[[Any], T] = _COMPILER.record(kind)[0]
     return _decode(read, msgpack.packb(values))
