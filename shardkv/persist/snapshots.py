@@ -40,7 +40,7 @@ class SnapshotState:
     last_seconds: int = -1  #: the duration of the last background save
     saves: int = 0  #: saves requested
     last_copied: int = 0  #: bytes copied on write by the last one
-    settled: int = 0  #: the change counter as of the snapshot on disk
+    saved_changes: int = 0  #: the change counter as of the snapshot on disk
     scheduled: bool = False  #: start one as soon as no other child is active
     loaded_keys: int = 0  #: by the last file that was loaded
     expired_keys: int = 0  #: keys skipped in that file because they had expired
@@ -65,13 +65,13 @@ class SnapshotState:
         """Record that a snapshot up to this change count is on disk."""
         self.ok = True
         self.last_save = now
-        self.settled = changes
+        self.saved_changes = changes
 
     def wanted(self, now: int, changes: int, rules: Iterable[Rule]) -> Rule | None:
         """The first save rule that is met now."""
         if not self._may_try(now):
             return None
-        unsaved, passed = changes - self.settled, now - self.last_save
+        unsaved, passed = changes - self.saved_changes, now - self.last_save
         return next((rule for rule in rules if unsaved >= rule[1] and passed > rule[0]), None)
 
     def due(self, now: int) -> bool:

@@ -8,7 +8,7 @@ from typing import Final
 from .heap import Movable
 from .zsets import ZSetValue
 
-#: The limits of the listpack encoding: names, and bytes of one. The normal encoding takes more than a kilobyte.
+#: The limits of the compact encoding: names, and bytes of one. The large encoding takes more than a kilobyte.
 _FEW: Final = 32
 _SHORT: Final = 256
 _OBJECT: Final = 48  #: bytes of the object itself

@@ -2,7 +2,7 @@
 
 A small hash is a ``Pack`` in the order of insertion, and a large one is ``Elements``. As in Redis it is a ``listpack``
 until it has too many fields or too long a value, and a ``hashtable`` from then on. A *record*, a ``hashtable`` with few
-fields such as a job or a session, still has the listpack encoding.
+fields such as a job or a session, still has the compact encoding.
 """
 
 from __future__ import annotations
@@ -91,7 +91,7 @@ class HashValue(Collection):
 
     @staticmethod
     def is_large(fields: int, longest: int, total: int, limits: HashLimits) -> bool:
-        """Whether ``of`` gives the normal encoding to so many fields, with names and values of these sizes."""
+        """Whether ``of`` gives the large encoding to so many fields, with names and values of these sizes."""
         return not _fits(fields, longest, limits) and not _fits_record(fields, total)
 
     # ---- reading
@@ -174,7 +174,7 @@ class HashValue(Collection):
         return self._data
 
     def enlarge(self) -> None:
-        """Change from the listpack encoding to the large one."""
+        """Change from the compact encoding to the large one."""
         self._times = Deadlines(self.expiries()) if self.timed else None
         self._data = Elements(self.as_dict())
 

@@ -60,7 +60,7 @@ class ListValue(Collection):
                 self.enlarge()
 
     def enlarge(self) -> None:
-        """Change from the listpack encoding to the large one."""
+        """Change from the compact encoding to the large one."""
         self._data = Quicklist(self.nodes)
 
     def shrink(self, fill: int, share: int = 2) -> None:

@@ -1,4 +1,4 @@
-"""The listpack encodings of collections: ``Pack``, which is a listpack, and ``IntSet``.
+"""The compact encodings of collections: ``Pack``, which is a listpack, and ``IntSet``.
 
 Compiled (``pack_kernels``), each is one block of bytes in Redis's format. The key table keeps those bytes in the key's
 entry, where the fast path edits them with the same functions. The classes here define the behaviour, on Python's
@@ -22,7 +22,7 @@ from . import listpack
 if TYPE_CHECKING:
     from .heap import Movable
 
-#: The kinds of listpack encodings. A record is a hash with few fields that Redis would hold in a ``hashtable``.
+#: The kinds of compact encodings. A record is a hash with few fields that Redis would hold in a ``hashtable``.
 LIST, SET, INTSET, ZSET, HASH, RECORD, TIMED_HASH = range(3, 10)
 #: The elements of a row, by kind: a member; a member and its score; a field, its value and perhaps its time.
 WIDTHS: Final = {LIST: 1, SET: 1, ZSET: 2, HASH: 2, RECORD: 2, TIMED_HASH: 3}
@@ -244,7 +244,7 @@ if not TYPE_CHECKING and is_compiled(".pack_kernels", __package__):
 
 
 class Collection:
-    """A list, set, sorted set or hash. ``_data`` is its listpack encoding or its large one."""
+    """A list, set, sorted set or hash. ``_data`` is its compact encoding or its large one."""
 
     __slots__ = ("_data",)
 
@@ -255,12 +255,12 @@ class Collection:
 
     @property
     def small(self) -> Pack | IntSet | None:
-        """The listpack encoding, to be read only; None if it has the large one."""
+        """The compact encoding, to be read only; None if it has the large one."""
         return self._data if self.rests else None
 
     @property
     def rests(self) -> bool:
-        """Whether it has its listpack encoding."""
+        """Whether it has its compact encoding."""
         return type(self._data) in (Pack, IntSet)
 
     @property

@@ -1,4 +1,4 @@
-"""The normal encoding of a list: as in Redis, a chain of listpacks of limited size, so that a change moves few bytes.
+"""The large encoding of a list: as in Redis, a chain of listpacks of limited size, so that a change moves few bytes.
 
 ``fill`` is the current ``list-max-listpack-size``: the elements of a node, or -1 to -5 for 4 to 64 KiB.
 """

@@ -101,7 +101,7 @@ class SetValue(Collection):
 
     @staticmethod
     def is_large(count: int, longest: int, _total: int, limits: SetLimits) -> bool:
-        """Whether ``of`` gives the normal encoding to so many members of these sizes, unless it begins with an
+        """Whether ``of`` gives the large encoding to so many members of these sizes, unless it begins with an
         intset."""
         return not _fits(count, longest, limits)
 
@@ -146,7 +146,7 @@ class SetValue(Collection):
             self.enlarge()
 
     def enlarge(self) -> None:
-        """Change from a listpack encoding to the large one."""
+        """Change from a compact encoding to the large one."""
         self._data = Elements(dict.fromkeys(self._data, True))
 
     def add(self, member: bytes, limits: SetLimits) -> bool:

@@ -61,7 +61,7 @@ class ZSetValue(Collection):
 
     def __init__(self, data: Pack | None = None) -> None:
         self._data: Pack | Elements[float] = Pack(ZSET) if data is None else data
-        self._order: SharedField[Pack | Order] = self._data  #: the listpack encoding is its own order
+        self._order: SharedField[Pack | Order] = self._data  #: the compact encoding is its own order
 
     @classmethod
     def of(cls, scores: dict[bytes, float], config: Config) -> Self:
@@ -82,14 +82,14 @@ class ZSetValue(Collection):
 
     @staticmethod
     def is_large(count: int, longest: int, _total: int, config: Config) -> bool:
-        """Whether ``of`` gives the normal encoding to so many members of these sizes."""
+        """Whether ``of`` gives the large encoding to so many members of these sizes."""
         return not _fits(count, longest, config)
 
     def _fill(self, scores: Elements[float]) -> None:
         self._data, self._order = scores, Order.of(scores)
 
     def enlarge(self) -> None:
-        """Change from the listpack encoding to the large one."""
+        """Change from the compact encoding to the large one."""
         self._fill(Elements(dict(self.items())))
 
     @property
@@ -114,7 +114,7 @@ class ZSetValue(Collection):
         self.add_within(member, score, config.zset_max_listpack_entries, config.zset_max_listpack_value)
 
     def add_within(self, member: bytes, score: float, most: int, longest: int) -> None:
-        """``add``, with these limits of the listpack encoding."""
+        """``add``, with these limits of the compact encoding."""
         data = self._data
         if isinstance(data, Pack):
             if self.remove(member) or fits(len(data) + 1, len(member), most, longest):
@@ -125,7 +125,7 @@ class ZSetValue(Collection):
         self.add_to_large(member, score)
 
     def add_to_large(self, member: bytes, score: float) -> None:
-        """``add``, for a set that has the normal encoding."""
+        """``add``, for a set that has the large encoding."""
         scores, order = self._large
         old = scores.get(member)
         if old != score:

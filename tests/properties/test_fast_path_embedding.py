@@ -1,4 +1,4 @@
-"""The fast path equals the Python commands while values cross the limits of their listpack encodings, embedded or
+"""The fast path equals the Python commands while values cross the limits of their compact encodings, embedded or
 not."""
 
 from __future__ import annotations

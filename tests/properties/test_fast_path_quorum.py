@@ -104,7 +104,7 @@ class Primary:
     def step(self, what, value):
         if what == "order":
             self.held.abandoned_by(value, self.now, list)
-            self.acks.obey(value)
+            self.acks.apply_order(value)
         elif what == "write":
             self.acks.wrote(self.acks.written + 1, value)
         elif what == "wait":

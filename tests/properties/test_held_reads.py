@@ -176,10 +176,10 @@ def test_a_read_needs_the_lease_and_ping_does_not(compiled):
 
 def test_a_replica_of_a_restarted_primary_needs_all_loaded_writes_to_join():
     acks = EngineClient().engine.replication.quorum_acks
-    acks.obey(AwaitCopies(None, 1, 0.0))
+    acks.apply_order(AwaitCopies(None, 1, 0.0))
     acks.wrote(1000, b"")
     acks.acknowledged(COPY, 900, 0.0)
-    acks.obey(AwaitCopies((COPY,), 2, inf))
+    acks.apply_order(AwaitCopies((COPY,), 2, inf))
     assert [state.whole for state in acks.states([COPY], 0.0)] == [False]
 
 

@@ -1,4 +1,4 @@
-"""The compiled listpack encodings behave like the plain ones, have Redis's bytes, and take nothing invalid from
+"""The compiled compact encodings behave like the plain ones, have Redis's bytes, and take nothing invalid from
 outside."""
 
 from __future__ import annotations

@@ -60,7 +60,7 @@ SMALL = st.one_of(
 KEY = st.binary(max_size=8) | WORD | st.sampled_from([b"{tag}:%d" % number for number in range(9)])
 KEYS = st.dictionaries(KEY, VALUE | SMALL | WORD, max_size=12)
 ROW_TYPES = (opcodes.SET, opcodes.HASH, opcodes.ZSET_2)
-#: Numbers of members around the limits of listpack encodings, and of an order's blocks.
+#: Numbers of members around the limits of compact encodings, and of an order's blocks.
 FILLING = st.sampled_from([0, 0, 55, 62, 120, 124, 250, 510])
 COUNTERS = (b"-1", b"0", b"1", b"2", b"3", b"4", b"8", b"x", b"%d" % (2**63 - 1), b"%d" % -(2**63))
 POLICY = st.sampled_from([b"noeviction", b"allkeys-lru", b"allkeys-lfu"])

@@ -199,7 +199,7 @@ class DurableWorld(Cluster):
             if lost := store.held.abandoned_by(effect, self.now + host.skew, lambda: store.unanswered):
                 self.cut_off += len(lost)
                 store.unanswered.clear()
-            store.quorum_acks.obey(effect)
+            store.quorum_acks.apply_order(effect)
         elif isinstance(effect, Follow) and (effect.primary is None or effect.primary != host.following):
             store.linked = ""
             store.loaded = len(store.log) if effect.primary is None else None

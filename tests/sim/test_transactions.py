@@ -116,7 +116,7 @@ def test_a_coordinator_that_has_lost_its_slots_does_not_count_its_record_as_repl
         heir = world.owner(3300)
         slotless, owner = Node(old.id, shard_id="0"), replace(heir.view.me, shard_id="0")
         old.view = heir.view.with_nodes([slotless, owner]).but(myself=old.id)
-        old.handle(old.quorum_acks.obey, AwaitCopies((), 2, float("inf")))
+        old.handle(old.quorum_acks.apply_order, AwaitCopies((), 2, float("inf")))
         world.run(30_000)
         assert world.ask(world.connect(heir), "GET b", "GET c") == [b"$-1\r\n"] * 2, f"seed {seed}"
 
@@ -142,7 +142,7 @@ def test_a_coordinator_that_has_lost_its_slots_does_not_reply_with_a_write_that_
         old.view = heir.view.with_nodes([slotless, owner]).but(myself=old.id)
         old.engine.sharding.migrating_keys.route(served_bitmap(old.view))
         old.held.queue.clear()
-        old.handle(old.quorum_acks.obey, AwaitCopies((), 2, float("inf")))
+        old.handle(old.quorum_acks.apply_order, AwaitCopies((), 2, float("inf")))
         world.run(30_000, lambda: replies)
         assert replies == [b"*2\r\n%b$-1\r\n" % value], f"seed {seed}"
 

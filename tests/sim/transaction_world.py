@@ -88,7 +88,7 @@ class Process(NoWorld):
         self.held: HeldReplies[Connection] = HeldReplies(self.quorum_acks)
         self.quorum_acks.begin(len(log))
         if world.quorum:
-            self.quorum_acks.obey(AwaitCopies((REPLICA,), 0, inf))
+            self.quorum_acks.apply_order(AwaitCopies((REPLICA,), 0, inf))
             self.quorum_acks.acknowledged(REPLICA, len(log), 0.0)
 
     # ---- for the engine
@@ -196,7 +196,7 @@ class Process(NoWorld):
         if self.view.me.is_replica and not engine.readiness.is_replica:
             engine.readiness.set_replica(True)
             self.abandon_replies(AwaitCopies((), 0, inf, abandon=True))
-            self.quorum_acks.obey(AwaitCopies((), 0, inf))
+            self.quorum_acks.apply_order(AwaitCopies((), 0, inf))
         engine.end_shard_channels(lambda slot: True)
         engine.proxy.view_changed()
 
@@ -475,7 +475,7 @@ class TransactionWorld:
         self.processes[new.id] = new
         new.handle(new.learn)
         if self.quorum:
-            old.quorum_acks.obey(AwaitCopies((REPLICA,), 1, self.now / 1000))
+            old.quorum_acks.apply_order(AwaitCopies((REPLICA,), 1, self.now / 1000))
         self.later(0 if kill else self._cut_off_for(old) + self.dice.randrange(200, 3000), old.kill)
         self._spread_news()
 

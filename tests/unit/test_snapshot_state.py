@@ -23,7 +23,7 @@ def test_only_what_was_there_at_the_beginning_is_safe() -> None:
     state.began(1100, changes=100)
     state.ended(1103, 3.7, 4096, ok=True)
     assert (state.last_save, state.last_seconds, state.last_copied) == (1103, 3, 4096)
-    assert state.settled == 100
+    assert state.saved_changes == 100
     assert state.wanted(1164, 199, RULES) is None
     assert state.wanted(1164, 200, RULES) == (60, 100)
 
@@ -34,7 +34,7 @@ def test_after_a_failure_the_next_try_waits_a_little_and_writes_are_refused() ->
     assert state.refusal(config) is None
     state.began(1100, changes=100)
     state.ended(1100, 0.1, 0, ok=False)
-    assert (state.settled, state.last_save) == (0, 1000)
+    assert (state.saved_changes, state.last_save) == (0, 1000)
     assert state.refusal(config) == MISCONF
     assert state.wanted(1100 + RETRY_SECONDS, 100, RULES) is None
     assert state.wanted(1101 + RETRY_SECONDS, 100, RULES) == (60, 100)
@@ -45,7 +45,7 @@ def test_after_a_failure_the_next_try_waits_a_little_and_writes_are_refused() ->
     config.set([(b"save", b"60 1")])
     state.stored(1110, changes=110)
     assert state.refusal(config) is None
-    assert state.settled == 110
+    assert state.saved_changes == 110
 
 
 def test_an_aborted_save_is_no_failure() -> None:
@@ -53,7 +53,7 @@ def test_an_aborted_save_is_no_failure() -> None:
     state.began(1100, changes=100)
     state.ended(1101, 1.0, 0, ok=False, aborted=True)
     assert state.ok
-    assert state.settled == 0
+    assert state.saved_changes == 0
 
 
 def test_a_scheduled_save_is_due_until_one_begins() -> None:

@@ -131,7 +131,7 @@ class AppendOnly:
         if self._preloaded is None:
             engine.replication.history.written = loader.marks.written
             self.point, self.writer.checksum = loader.point, loader.checksum
-        engine.readiness.snapshots.settled = engine.keys.databases.changes
+        engine.readiness.snapshots.saved_changes = engine.keys.databases.changes
         engine.end_loading()
         self._log("notice", f"DB loaded from append only file: {clock.stopwatch() - started:.3f} seconds")
 
@@ -330,7 +330,7 @@ class AppendOnly:
             engine.end_loading()
             engine.replication.propagation.sinks[:] = sinks
             engine.time.begin(now)
-        engine.readiness.snapshots.settled = engine.keys.databases.changes
+        engine.readiness.snapshots.saved_changes = engine.keys.databases.changes
 
     def refuse_shutdown(self, order: Shutdown) -> None:
         """Raise OSError if the node must not exit now."""

@@ -136,8 +136,8 @@ class AofLoader:
 
     # ---- for the commands of one file
 
-    def obey(self) -> Replay:
-        """A new replay on the engine."""
+    def start_replay(self) -> Replay:
+        """Prepare the engine for the commands of a file, and return the replay that runs them."""
         self._engine.time.begin(clock.unix_ms(), applying_stream=True)
         return Replay(self._engine)
 
@@ -226,7 +226,7 @@ class _Commands:
         self._last = last
         self._manifest = manifest
         self._reader = AofReader(offset)
-        self._replay = loader.obey()
+        self._replay = loader.start_replay()
         self._half = b""  #: an incomplete command, buffered for the compiled data plane
         self._transaction_at: int | None = None  #: the offset of the open transaction
 

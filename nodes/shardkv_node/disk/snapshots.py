@@ -333,7 +333,7 @@ class Snapshots:
     def _loaded(self, loader: RdbLoader) -> None:
         state, remarks = self.state, loader.remarks
         state.loaded_keys, state.expired_keys = loader.keys, loader.expired
-        state.settled = self._engine.keys.databases.changes
+        state.saved_changes = self._engine.keys.databases.changes
         self.remarks = remarks
         is_known = len(loader.left_out) == loader.expired and not loader.reader.importing
         self.left_out = loader.left_out if is_known else None

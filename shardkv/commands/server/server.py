@@ -79,7 +79,7 @@ def flushall(ctx: Context, words: list[bytes]) -> Simple:
             database.clear()
     ctx.dirty += 1
     if ctx.world.emptied():
-        ctx.readiness.snapshots.settled += ctx.dirty
+        ctx.readiness.snapshots.saved_changes += ctx.dirty
     return OK
 
 

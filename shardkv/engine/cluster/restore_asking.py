@@ -1,4 +1,4 @@
-"""Decodes values for the fast path's path for RESTORE-ASKING, which MIGRATE sends to a node that imports a slot."""
+"""Decodes values for the fast path's handler of RESTORE-ASKING, which MIGRATE sends to a node that imports a slot."""
 
 from __future__ import annotations
 

@@ -52,7 +52,7 @@ class Evicting:
         self.policy = Policy.named("noeviction")
         self._eviction = eviction(self.policy, rng)
 
-    def obey(self, policy: Policy) -> None:
+    def set_policy(self, policy: Policy) -> None:
         """Switch to this policy."""
         if policy != self.policy:
             self.policy = policy

@@ -85,7 +85,7 @@ class MemoryLimit:
         has_loaded = bool(self._known) and self._known[2] and not self._readiness.loading
         self._known = known
         policy = Policy.named(str(config.maxmemory_policy))
-        self._evicting.obey(policy)
+        self._evicting.set_policy(policy)
         self.refuses_only = False
         kind = policy.order if policy.order == "lfu" or (policy.order == "lru" and config.maxmemory) else ""
         kind = "lrm" if policy.writes_only else kind

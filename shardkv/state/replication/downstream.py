@@ -166,7 +166,7 @@ class Downstream:
         """Set the replicas whose acknowledgements replies wait for."""
         self.flush()
         before = self.quorum_acks.order
-        self.quorum_acks.obey(order)
+        self.quorum_acks.apply_order(order)
         if order.copies and order.copies != before.copies:
             self.ask()
         self._readiness.require_checks(CheckReason.NO_QUORUM, bool(order.refusal))

@@ -123,7 +123,7 @@ class HeldReplies(Generic[Client]):
         return taken
 
     def abandoned_by(self, order: AwaitCopies, now: float, unanswered: Callable[[], Iterable[Client]]) -> list[Client]:
-        """The clients that must get no further byte if this order is obeyed. ``unanswered`` returns those whose replies
+        """The clients that must get no further byte if this order applies. ``unanswered`` returns those whose replies
         have not come here yet, or whose requests are still running. After a refusal those replies would not wait."""
         if not (order.abandon or (order.refusal and self.acks.holds)) or self.may_send(now):
             return []

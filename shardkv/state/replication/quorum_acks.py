@@ -73,7 +73,7 @@ class QuorumAcks:
         self.written = self.released = offset
         self._looks = deque([(-inf, offset)])
         self.recent.begin(offset)
-        self.obey(self.order)
+        self.apply_order(self.order)
 
     def wrote(self, offset: int, data: bytes) -> None:
         """Record a piece of the stream whose last write ends at this offset."""
@@ -87,7 +87,7 @@ class QuorumAcks:
         """The offset that the reply to a read of these keys has to wait for."""
         return self.recent.last_write(keys, self.safe)
 
-    def obey(self, order: AwaitCopies) -> None:
+    def apply_order(self, order: AwaitCopies) -> None:
         """Set the replicas to wait for."""
         if not self.waits or self.order.copies is None:
             # These writes may have been acknowledged without a wait, or before this node led its shard.

@@ -28,7 +28,7 @@ def persistence(ctx: Context, facts: Facts) -> Fields:
         ("current_fork_perc", two_decimals(100 * keys / total if total else 0)),
         ("current_save_keys_processed", keys),
         ("current_save_keys_total", total),
-        ("rdb_changes_since_last_save", ctx.keys.databases.changes - state.settled),
+        ("rdb_changes_since_last_save", ctx.keys.databases.changes - state.saved_changes),
         ("rdb_bgsave_in_progress", int(saving)),
         ("rdb_last_save_time", state.last_save),
         ("rdb_last_bgsave_status", "ok" if state.ok else "err"),
