@@ -85,10 +85,12 @@ class Sandbox:
         self.api = Api(port, self._lua.table_from, self, self._lua.get_memory_used)
         names = [name for name in NAMES if not (functions and name in EVAL_ONLY)]
         self.compiled_calls = port.compiled_calls()
-        quicken = None if self.compiled_calls is None else self.compiled_calls.quickener(self._lua, lua51.__file__)
+        quicken = (
+            None if self.compiled_calls is None else self.compiled_calls.make_call_wrapper(self._lua, lua51.__file__)
+        )
         if quicken is None:
             self.compiled_calls = None
-        compiled = None if self.compiled_calls is None else self.compiled_calls.libraries(self._lua)
+        compiled = None if self.compiled_calls is None else self.compiled_calls.load_libraries(self._lua)
         self._make_table = None if compiled is None else compiled[b"own"][b"make_table"]
         options = self._lua.table_from(
             {
@@ -237,7 +239,7 @@ class Sandbox:
     def _table_of(self, words: list[bytes]) -> Any:
         if len(words) <= FEW_WORDS or self.compiled_calls is None or self._make_table is None:
             return self._lua.table_from(words)
-        return self.compiled_calls.string_table(self._make_table, words)
+        return self.compiled_calls.make_string_table(self._make_table, words)
 
     def aborted(self, message: str) -> ScriptError:
         """The reply for an error that Lua raised outside of the script's own code."""

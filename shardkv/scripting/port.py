@@ -8,15 +8,15 @@ from typing import Any, Protocol
 class CompiledCalls(Protocol):
     """The compiled fast path for redis.call, which bypasses Python."""
 
-    def quickener(self, runtime: Any, library: str) -> Any:
+    def make_call_wrapper(self, runtime: Any, library: str) -> Any:
         """The Lua function that wraps redis.call with the fast path; None if unavailable."""
 
-    def libraries(self, runtime: Any) -> Any:
+    def load_libraries(self, runtime: Any) -> Any:
         """A Lua table of the compiled functions by library and name; None if unavailable. The library ``own`` has
         ``compile_json(cjson, settings, null)``, ``pace(hook)``, which wraps the instruction hook, and
         perhaps ``make_table``."""
 
-    def string_table(self, make: Any, strings: list[bytes]) -> Any:
+    def make_string_table(self, make: Any, strings: list[bytes]) -> Any:
         """A Lua table of these strings, in linear time even if their hashes are equal. ``make`` is ``make_table``."""
 
     def set_ceiling(self, ceiling: float) -> None:

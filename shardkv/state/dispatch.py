@@ -1,6 +1,6 @@
 """Runs a command that has passed the gates: calls its function, counts it, propagates it and serves blocked clients.
 
-This is Redis's ``call``. The compiled equivalent is ``invoke`` in ``engine/fast_path/core_parts/plain_commands.pxi``.
+This is Redis's ``call``. The compiled equivalent is ``invoke`` in ``engine/fast_path/core_parts/python_commands.pxi``.
 """
 
 from __future__ import annotations

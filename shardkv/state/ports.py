@@ -302,8 +302,8 @@ class NestedCalls(CompiledCalls, Protocol):
     def begin(self, run: Running, free: bool, reads_only: bool, starved: bool) -> None:
         """Start a script. ``free``: the fast path may answer its calls; ``starved``: not those that need memory."""
 
-    def speak(self, free: bool) -> None:
-        """Change ``free``."""
+    def allow_handlers(self, free: bool) -> None:
+        """Say whether the fast path may answer the running script's calls from now on."""
 
     def end(self) -> None:
         """Answer no more calls of the script."""
@@ -312,15 +312,15 @@ class NestedCalls(CompiledCalls, Protocol):
         self,
         session: Session,
         queue: list[tuple[Command, list[bytes]]],
-        plain: Callable[[Session, Command, list[bytes], Body | None], bytes],
+        in_python: Callable[[Session, Command, list[bytes], Body | None], bytes],
     ) -> list[bytes]:
-        """Run a transaction, calling ``plain`` for commands without a handler, with their compiled function if they
-        have one. Returns the encoded replies."""
+        """Run a transaction, calling ``in_python`` for commands without a handler, with their compiled function if
+        they have one. Returns the encoded replies."""
 
     def apply(
         self,
         session: Session,
         queue: list[tuple[Command, list[bytes]]],
-        plain: Callable[[Session, Command, list[bytes], Body | None], bytes],
+        in_python: Callable[[Session, Command, list[bytes], Body | None], bytes],
     ) -> list[bytes]:
         """``execute`` as on a replica: all slots count as served, and nothing is refused."""

@@ -221,7 +221,7 @@ class NoString:
     encoding = "odd"
 
     def copy(self) -> NoString:
-        """Another one."""
+        """Return a new value of this type."""
         return NoString()
 
 

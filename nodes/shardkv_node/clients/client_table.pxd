@@ -6,31 +6,32 @@ from .io_threads cimport Channel, IoThreads
 
 
 cdef enum Place:
-    MAIN  #: the main thread reads and writes the socket
-    THREAD  #: an I/O thread does, and has nothing to send
-    SENDING  #: an I/O thread may still have replies to send
-    RUNNING  #: the main thread holds the channel and runs its requests
+    MAIN  #: The main thread reads and writes the socket.
+    THREAD  #: An I/O thread serves the socket, and has nothing to send.
+    SENDING  #: An I/O thread may still have replies to send.
+    RUNNING  #: The main thread holds the channel and runs its requests.
 
 
 cdef struct Client:
     PyObject *connection
     PyObject *session
     PyObject *parser
-    Channel *channel  #: outlives the client
+    Channel *channel  #: The buffer that is shared with an I/O thread. It outlives the client.
     Place place
-    bint secure  #: TLS: read and written by its connection, and polled level-triggered
-    int streak  #: rounds counted toward moving it to, or back from, an I/O thread
+    bint secure  #: The client uses TLS, so its connection reads and writes the socket, and polling is level-triggered.
+    int streak  #: The rounds that count toward moving the client to an I/O thread, or back.
 
 
 cdef class ClientTable:
     cdef int epoll
     cdef Client *clients
     cdef int capacity
-    cdef IoThreads threads  #: None without any
-    cdef int wakeup  #: their eventfd, or -1
-    cdef readonly int threaded  #: clients that they serve
-    cdef list recalled  #: connections that came back from a thread with input or output
-    cdef long long bytes_in, bytes_out, reads, writes, threaded_reads, threaded_writes  #: not yet in the engine's stats
+    cdef IoThreads threads  #: None if there are no I/O threads.
+    cdef int wakeup  #: The eventfd with which the I/O threads wake the main thread, or -1.
+    cdef readonly int threaded  #: The number of clients that I/O threads serve.
+    cdef list recalled  #: Connections that came back from a thread with input or output.
+    #: These counts are not yet in the engine's statistics.
+    cdef long long bytes_in, bytes_out, reads, writes, threaded_reads, threaded_writes
 
     cdef void rearm(self, int fd) noexcept
     cdef int balance(self, int fd, bint crowded) except -1

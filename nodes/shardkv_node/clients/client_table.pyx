@@ -8,16 +8,16 @@ from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from cpython.ref cimport Py_CLEAR, Py_INCREF
 from libc.string cimport memset
 
-from .io_threads cimport INPUT, NOTHING, OUTPUT, clear, free_ring
-from .system cimport EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLRDHUP, epoll_ctl, epoll_event, eventfd_write
+from .io_threads cimport INPUT, NOTHING, OUTPUT, free_buffer, free_ring
+from .system cimport EPOLLET, EPOLLIN, EPOLLRDHUP, EPOLL_CTL_MOD, epoll_ctl, epoll_event, eventfd_write
 
 from functools import partial
 
 from .poller import READ
 
 cdef enum:
-    ATTACH_AFTER = 16  #: rounds shared with other clients
-    RECALL_AFTER = 64  #: consecutive rounds alone
+    ATTACH_AFTER = 16  #: A client moves to an I/O thread after this many rounds with other clients.
+    RECALL_AFTER = 64  #: A client is recalled after this many consecutive rounds alone.
 
 
 cdef void forget(Client *client) noexcept:
@@ -35,7 +35,7 @@ cdef void poll_for(int epoll, int fd, unsigned int events) noexcept:
 
 
 cdef class ClientTable:
-    """The base of ``Rounds``."""
+    """The clients by descriptor. This is the base class of ``Rounds``."""
 
     def __cinit__(self):
         self.wakeup = -1
@@ -43,7 +43,7 @@ cdef class ClientTable:
 
     def __dealloc__(self):
         cdef int fd
-        self.threads = None  # ends them
+        self.threads = None  # Dropping the object ends the threads.
         for fd in range(self.capacity):
             forget(&self.clients[fd])
             free_ring(self.clients[fd].channel)
@@ -101,7 +101,7 @@ cdef class ClientTable:
                 self.recall(fd)
             elif self.threads.is_misplaced(client.channel):
                 self.recall(fd)
-                client.streak = ATTACH_AFTER  # it moves on after its next round
+                client.streak = ATTACH_AFTER  # The client moves to the right thread after its next round.
             return 0
         client.streak += crowded and not client.secure
         if client.streak < ATTACH_AFTER:
@@ -115,7 +115,7 @@ cdef class ClientTable:
             or not connection.session.on_fast_path
         ):
             return 0
-        channel = self.threads.channel_for(fd, client.channel)
+        channel = self.threads.get_channel(fd, client.channel)
         if channel == NULL:
             return 0
         client.channel = channel
@@ -148,7 +148,7 @@ cdef class ClientTable:
         if channel.content != NOTHING:
             self.recalled.append(connection)
             eventfd_write(self.wakeup, 1)
-        clear(channel)
+        free_buffer(channel)
 
     def recall_if_sending(self, int fd):
         """Call this before writing to a socket, so that a reply that its thread still has is not overtaken."""
@@ -162,5 +162,5 @@ cdef class ClientTable:
             for fd in range(self.capacity):
                 self.recall(fd)
         if self.recalled:
-            eventfd_write(self.wakeup, 1)  # the caller's own poll may have consumed the event
+            eventfd_write(self.wakeup, 1)  # The caller's own poll may have consumed the event.
         return self.recalled.copy()

@@ -46,7 +46,7 @@ cdef extern from "<netdb.h>" nogil:
 cdef enum:
     MOST_PEERS = 256
     HINT_ROOM = 64
-    STEPS = 16  #: how often in one interval the thread tries to send on connections that are not established yet
+    STEPS = 16  #: How often in one interval the thread tries to send on connections that are not established yet.
 
 #: The main thread counts as computing if it has had at least this share of a core.
 cdef double LEAST_SHARE = 0.05
@@ -55,16 +55,16 @@ cdef size_t VALUE_SIZE = busy.VALUE_SIZE, HINT_SIZE = busy.HINT_SIZE
 
 cdef struct Address:
     sockaddr_storage storage
-    unsigned int size  #: 0 if there is no address
+    unsigned int size  #: 0 if there is no address.
 
 
 cdef struct Settings:
-    char[HINT_ROOM] head  #: what precedes the value in a hint
+    char[HINT_ROOM] head  #: What precedes the value in a hint.
     Address source
     Address[MOST_PEERS] peers
     int peer_count
     double interval
-    long most  #: the number of hints after which the thread is silent until the main thread checks in
+    long most  #: The number of hints after which the thread is silent until the main thread checks in.
 
 
 cdef Address parse_address(str ip, int port) except *:
@@ -95,21 +95,21 @@ cdef int start_connecting(Address *source, Address *peer) noexcept nogil:
 cdef void sleep_for(double seconds) noexcept nogil:
     cdef timespec left
     left.tv_sec, left.tv_nsec = <long>seconds, <long>((seconds - <long>seconds) * 1e9)
-    while nanosleep(&left, &left):  # a signal has interrupted it
+    while nanosleep(&left, &left):  # A signal has interrupted the sleep.
         pass
 
 
 @cython.final
 cdef class HintThread:
-    """Create it in the main thread. Raises OSError if the thread cannot start."""
+    """The thread that sends busy hints. Create it in the main thread. Raises OSError if the thread cannot start."""
 
     cdef clockid_t main_clock
-    cdef pthread_mutex_t lock  #: guards the fields below
+    cdef pthread_mutex_t lock  #: This lock guards the fields below.
     cdef Settings settings
     cdef bytes kept_values
     cdef const char *values
-    cdef size_t count, sent  #: the number of values, and how many of them have been sent
-    cdef long missed  #: how often the thread has woken since the main thread last checked in
+    cdef size_t count, sent  #: The number of values, and how many of them have been sent.
+    cdef long missed  #: How often the thread has woken since the main thread last checked in.
 
     def __init__(self):
         pthread_mutex_init(&self.lock, NULL)
@@ -150,7 +150,7 @@ cdef class HintThread:
         return sent
 
     def run(self):
-        """The thread. It ends with the process."""
+        """Run the thread's loop until the process ends."""
         cdef double before, used = 0
         with nogil:
             while True:

@@ -3,47 +3,47 @@
 from .system cimport pthread_mutex_t, pthread_t
 
 cdef enum:
-    RECEIVE = 32 * 1024  #: bytes per read
+    READ_BYTES = 32 * 1024  #: The most bytes per read.
 
 cdef enum Content:
-    NOTHING  #: when passed to the main thread: end of input, or an error
+    NOTHING  #: A worker passes this to the main thread at the end of input, or after an error.
     INPUT
-    OUTPUT  #: when passed to the main thread: what the socket did not accept
+    OUTPUT  #: A worker passes this to the main thread if the socket did not accept all output.
 
 
-cdef struct Link:  #: of a circular list, whose head is a Link, too
+cdef struct Link:  #: A link of a circular list, whose head is also a Link.
     Link *before
     Link *after
 
 
 cdef struct Shared:
-    pthread_mutex_t lock  #: guards ``ready``, and each worker's ``replies`` and ``sleeping``
-    Link ready  #: channels for the main thread
-    int wakeup  #: an eventfd in the main thread's epoll
+    pthread_mutex_t lock  #: This lock guards ``ready``, and each worker's ``replies`` and ``sleeping``.
+    Link ready  #: The channels that wait for the main thread.
+    int wakeup  #: An eventfd in the main thread's epoll.
 
 
 cdef struct Worker:
     pthread_t thread
-    pthread_mutex_t busy  #: held while the thread uses sockets or channels
+    pthread_mutex_t busy  #: This lock is held while the thread uses sockets or channels.
     Shared *shared
-    Link replies  #: channels that the main thread has returned
-    Link returning  #: the same before ``submit``; only the main thread uses it
+    Link replies  #: Channels that the main thread has returned.
+    Link returning  #: The channels that the next ``submit`` moves to ``replies``. Only the main thread uses this list.
     bint sleeping
-    bint stopping  #: guarded by ``busy``
+    bint stopping  #: The worker must end. ``busy`` guards this flag.
     int epoll, wakeup
 
 
 cdef struct Channel:
     Link link
     Worker *worker
-    Channel *sibling  #: the next in the ring of this descriptor's channels, one per worker that has served it
+    Channel *sibling  #: The next in the ring of this descriptor's channels, one per worker that has served it.
     int fd
     # ---- for the thread that holds the channel
     Content content
     char *data
     size_t size, capacity
     # ---- guarded by ``Worker.busy``
-    bint listening  #: the worker holds the channel and waits for input
+    bint listening  #: The worker holds the channel and waits for input.
     bint readable
     bint hung_up
 
@@ -51,15 +51,15 @@ cdef struct Channel:
 cdef class IoThreads:
     cdef Shared shared
     cdef Worker *workers
-    cdef int count  #: of running threads
-    cdef int active  #: the first this many share the clients
-    cdef double adjusted, worked  #: at the last ``adjust``: the time, and the CPU time of all workers
+    cdef int count  #: The number of running threads.
+    cdef int active  #: The number of workers that share the clients.
+    cdef double adjusted, worked  #: The time of the last ``adjust``, and the CPU time of all workers then.
     cdef Link collected
 
     cdef int start_worker(self, Worker *worker) except -1
     cdef int adjust(self, object config) except -1
     cdef bint is_misplaced(self, Channel *channel) noexcept
-    cdef Channel *channel_for(self, int fd, Channel *ring) noexcept
+    cdef Channel *get_channel(self, int fd, Channel *ring) noexcept
     cdef bint attach(self, Channel *channel) noexcept
     cdef void detach(self, Channel *channel) noexcept
     cdef void collect(self, int most) noexcept
@@ -69,5 +69,5 @@ cdef class IoThreads:
     cdef void stop(self) noexcept
 
 
-cdef void clear(Channel *channel) noexcept nogil
+cdef void free_buffer(Channel *channel) noexcept nogil
 cdef void free_ring(Channel *ring) noexcept

@@ -18,7 +18,7 @@ from posix.types cimport clockid_t
 from posix.unistd cimport close
 
 from .system cimport (
-    EFD_CLOEXEC, EFD_NONBLOCK, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLLET, EPOLLIN, EPOLLRDHUP, MSG_DONTWAIT,
+    EFD_CLOEXEC, EFD_NONBLOCK, EPOLLET, EPOLLIN, EPOLLRDHUP, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, MSG_DONTWAIT,
     MSG_NOSIGNAL, SHUT_RDWR, SIG_SETMASK, clock_seconds, epoll_create1, epoll_ctl, epoll_event, epoll_wait, eventfd,
     eventfd_write, pthread_create, pthread_getcpuclockid, pthread_join, pthread_mutex_init, pthread_mutex_lock,
     pthread_mutex_unlock, pthread_setname_np, pthread_sigmask, recv, send, shutdown, sigfillset, sigset_t,
@@ -27,9 +27,9 @@ from .system cimport (
 from os import strerror
 
 cdef enum:
-    EVENTS = 32  #: per poll
+    EVENTS = 32  #: The most events per poll.
     BUFFER_MIN = 256
-    BUFFER_KEPT = 4096  #: a larger buffer is freed when its reply is sent
+    BUFFER_KEPT = 4096  #: A larger buffer is freed when its reply is sent.
 
 cdef double ADJUST_SECONDS = 0.1
 #: The share of a core per active worker above which one more is activated, and below which fewer are enough.
@@ -75,7 +75,7 @@ cdef inline void move_all(Link *source, Link *target) noexcept nogil:
 
 # ---- a channel's buffer
 
-cdef void clear(Channel *channel) noexcept nogil:
+cdef void free_buffer(Channel *channel) noexcept nogil:
     """Free the buffer."""
     free(channel.data)
     channel.data = NULL
@@ -91,14 +91,14 @@ cdef void free_ring(Channel *ring) noexcept:
         ring.sibling = channel.sibling
         if channel == ring:
             ring = NULL
-        clear(channel)
+        free_buffer(channel)
         free(channel)
 
 
 cdef bint fill(Channel *channel, Content content, const char *data, size_t size) noexcept nogil:
     """Replace the buffer's content; False if out of memory."""
     if size > channel.capacity:
-        clear(channel)
+        free_buffer(channel)
         channel.data = <char *>malloc(size + BUFFER_MIN)
         if channel.data == NULL:
             return False
@@ -110,7 +110,7 @@ cdef bint fill(Channel *channel, Content content, const char *data, size_t size)
 
 
 cdef bint send_output(Channel *channel) noexcept nogil:
-    """Send the output, if any; whether none is left."""
+    """Send the channel's output, if it has any. Return whether none is left."""
     cdef ssize_t sent
     if channel.content != OUTPUT:
         return True
@@ -127,22 +127,23 @@ cdef bint send_output(Channel *channel) noexcept nogil:
 # ---- a worker
 
 cdef void read_input(Channel *channel, Link *done) noexcept nogil:
-    cdef char[RECEIVE] data
-    cdef ssize_t got = recv(channel.fd, data, RECEIVE, MSG_DONTWAIT)
+    cdef char[READ_BYTES] data
+    cdef ssize_t got = recv(channel.fd, data, READ_BYTES, MSG_DONTWAIT)
     if got < 0 and errno == EAGAIN:
         channel.readable = channel.hung_up = False
         return
-    channel.readable = got == RECEIVE or channel.hung_up  # no new event reports either
+    channel.readable = got == READ_BYTES or channel.hung_up  # No new event would report further input, or its end.
     if got > 0 and not fill(channel, INPUT, data, got):
-        shutdown(channel.fd, SHUT_RDWR)  # input is lost, so discard what follows it
-        while recv(channel.fd, data, RECEIVE, MSG_DONTWAIT) > 0:
+        shutdown(channel.fd, SHUT_RDWR)  # Input is lost, so discard what follows it.
+        while recv(channel.fd, data, READ_BYTES, MSG_DONTWAIT) > 0:
             pass
     channel.listening = False
     append(done, channel)
 
 
 cdef bint exchange(Worker *worker, Link *done, Link *replies) noexcept nogil:
-    """Pass ``done`` to the main thread and fetch ``replies``. With NULL instead, returns whether the worker may sleep."""
+    """Pass the channels in ``done`` to the main thread, and fetch the returned ones into ``replies``. If ``replies`` is
+    NULL, return whether the worker may sleep."""
     cdef Shared *shared = worker.shared
     cdef bint wake, sleeping
     pthread_mutex_lock(&shared.lock)
@@ -170,7 +171,8 @@ cdef void *work(void *argument) noexcept nogil:
         ready = epoll_wait(worker.epoll, events, EVENTS, -1 if sleeping else 0)
         pthread_mutex_lock(&worker.busy)
         for i in range(ready):
-            channel = <Channel *>events[i].data.ptr  # it may have been detached since, but is not freed
+            # The channel may have been detached since the poll, but it is not freed.
+            channel = <Channel *>events[i].data.ptr
             if channel != NULL:
                 channel.readable = True
                 channel.hung_up |= events[i].events != EPOLLIN
@@ -183,7 +185,7 @@ cdef void *work(void *argument) noexcept nogil:
                 append(&done, channel)
                 continue
             if channel.capacity > BUFFER_KEPT:
-                clear(channel)
+                free_buffer(channel)
             channel.listening = True
             if channel.readable:
                 read_input(channel, &done)
@@ -195,14 +197,14 @@ cdef void *work(void *argument) noexcept nogil:
 
 # ---- the main thread's side
 
-cdef int checked(int result) except -1:
+cdef int check_result(int result) except -1:
     if result < 0:
         PyErr_SetFromErrno(OSError)
     return result
 
 
 cdef class IoThreads:
-    """``count`` workers, which wake the main thread through its ``epoll``. Raises OSError."""
+    """A pool of ``count`` workers, which wake the main thread through its ``epoll``. Raises OSError."""
 
     def __cinit__(self, int count, int epoll):
         cdef epoll_event event
@@ -214,9 +216,9 @@ cdef class IoThreads:
         self.workers = <Worker *>calloc(count, sizeof(Worker))
         if self.workers == NULL:
             raise MemoryError
-        self.shared.wakeup = event.data.fd = checked(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))
+        self.shared.wakeup = event.data.fd = check_result(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))
         event.events = EPOLLIN | EPOLLET
-        checked(epoll_ctl(epoll, EPOLL_CTL_ADD, self.shared.wakeup, &event))
+        check_result(epoll_ctl(epoll, EPOLL_CTL_ADD, self.shared.wakeup, &event))
         while self.count < count:
             self.start_worker(&self.workers[self.count])
             self.count += 1
@@ -239,12 +241,12 @@ cdef class IoThreads:
         reset(&worker.replies)
         reset(&worker.returning)
         try:
-            worker.epoll = checked(epoll_create1(EPOLL_CLOEXEC))
-            worker.wakeup = checked(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))
+            worker.epoll = check_result(epoll_create1(EPOLL_CLOEXEC))
+            worker.wakeup = check_result(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))
             event.events = EPOLLIN | EPOLLET
             event.data.ptr = NULL
-            checked(epoll_ctl(worker.epoll, EPOLL_CTL_ADD, worker.wakeup, &event))
-            sigfillset(&everything)  # signals are for the main thread
+            check_result(epoll_ctl(worker.epoll, EPOLL_CTL_ADD, worker.wakeup, &event))
+            sigfillset(&everything)  # Signals are for the main thread.
             pthread_sigmask(SIG_SETMASK, &everything, &before)
             error = pthread_create(&worker.thread, NULL, work, worker)
             pthread_sigmask(SIG_SETMASK, &before, NULL)
@@ -294,10 +296,11 @@ cdef class IoThreads:
         """Whether another worker should serve this channel's socket now."""
         return channel.worker != &self.workers[channel.fd % self.active]
 
-    cdef Channel *channel_for(self, int fd, Channel *ring) noexcept:
+    cdef Channel *get_channel(self, int fd, Channel *ring) noexcept:
         """The channel between a descriptor and its worker, from its ``ring`` or added to it; NULL if out of memory.
 
-        A worker may still have an event for a detached channel. So a channel keeps its worker, and lives until ``stop``.
+        A worker may still have an event for a detached channel. So a channel keeps its worker, and lives until
+        ``stop``.
         """
         cdef Channel *channel = ring
         while channel != NULL:

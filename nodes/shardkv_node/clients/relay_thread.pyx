@@ -10,8 +10,8 @@ from libc.string cimport memcpy
 from posix.unistd cimport close, read
 
 from .system cimport (
-    EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, EPOLLET, EPOLLIN, EPOLLRDHUP, MSG_DONTWAIT, MSG_NOSIGNAL,
-    SHUT_RDWR, epoll_create1, epoll_ctl, epoll_event, epoll_wait, recv, send, shutdown,
+    EPOLLET, EPOLLIN, EPOLLRDHUP, EPOLL_CLOEXEC, EPOLL_CTL_ADD, EPOLL_CTL_DEL, EPOLL_CTL_MOD, MSG_DONTWAIT,
+    MSG_NOSIGNAL, SHUT_RDWR, epoll_create1, epoll_ctl, epoll_event, epoll_wait, recv, send, shutdown,
 )
 
 import os
@@ -32,18 +32,18 @@ cdef extern from "<netinet/tcp.h>" nogil:
 
 cdef enum:
     PIECE = 64 * 1024
-    PIECES_MOST = 4  #: of one socket before the others get their turn
+    PIECES_MOST = 4  #: The most pieces that are read from one socket before the others get their turn.
     EVENTS = 64
-    ALL = -1  #: in place of a pair's descriptors: close all pairs
-    DEAD = -2  #: in place of the first descriptor, and followed by milliseconds: see ``close_dead``
+    ALL = -1  #: This order to the thread closes all pairs. It is sent in place of both descriptors.
+    DEAD = -2  #: This order to the thread is that of ``close_dead``. It is followed by milliseconds.
 
 
 cdef struct End:
     int fd
-    bint readable  #: there may be input; events are edge-triggered
-    bint hung_up  #: the end of input follows what has arrived, so a short read does not mean that all is read
-    bint ended  #: nothing more is copied from it
-    char *held  #: input that the other end has not taken yet
+    bint readable  #: There may be input; events are edge-triggered.
+    bint hung_up  #: The end of input follows what has arrived, so a short read does not mean that all is read.
+    bint ended  #: Nothing more is copied from this end.
+    char *held  #: Input that the other end has not taken yet.
     size_t held_at, held_size
     Pair *pair
 
@@ -51,7 +51,7 @@ cdef struct End:
 cdef struct Pair:
     End client, front
     bint closed
-    bint in_flight  #: the front's host may not have acknowledged all that was sent to it
+    bint in_flight  #: The front's host may not have acknowledged all that was sent to it.
     Pair *before
     Pair *after
 
@@ -64,13 +64,13 @@ cdef inline bint watch(int epoll, int operation, End *end) noexcept nogil:
 
 
 cdef ssize_t send_some(End *target, const char *data, size_t size) noexcept nogil:
-    """The bytes that the socket has accepted, or -1."""
+    """Send without waiting. Return the number of bytes that the socket has accepted, or -1."""
     cdef ssize_t sent = send(target.fd, data, size, MSG_DONTWAIT | MSG_NOSIGNAL)
     return 0 if sent < 0 and errno == EAGAIN else sent
 
 
 cdef bint is_dead(Pair *pair, unsigned int patience_ms) noexcept nogil:
-    """Compare ``platforms.seconds_unanswered`` with a limit."""
+    """Whether the front has left data unacknowledged for too long; compare ``platforms.seconds_unanswered``."""
     cdef tcp_info info
     cdef unsigned int size = sizeof(info)
     if not pair.in_flight or getsockopt(pair.front.fd, SOL_TCP, TCP_INFO, &info, &size):
@@ -81,13 +81,13 @@ cdef bint is_dead(Pair *pair, unsigned int patience_ms) noexcept nogil:
 
 @cython.final
 cdef class ThreadPipes:
-    """Raises OSError if the thread cannot start."""
+    """Relays between pairs of sockets in a thread. Raises OSError if the thread cannot start."""
 
-    cdef int epoll, orders, mailbox  #: the pipe's two ends
-    cdef long opened  #: written by the main thread only
-    cdef long closed  #: written by the thread only
+    cdef int epoll, orders, mailbox  #: The thread reads from ``orders`` what the main thread writes to ``mailbox``.
+    cdef long opened  #: The number of added pairs. Only the main thread writes it.
+    cdef long closed  #: The number of closed pairs. Only the relay thread writes it.
     cdef Pair *pairs
-    cdef Pair *dead  #: closed pairs that events of this round may still name
+    cdef Pair *dead  #: Closed pairs that events of this round may still name.
     cdef char[PIECE] piece
 
     def __init__(self):
@@ -108,20 +108,20 @@ cdef class ThreadPipes:
         return self.opened - self.closed
 
     def add(self, int client, int front):
-        """See Pipes."""
+        """Relay between two descriptors, which the thread owns from now on."""
         self.opened += 1
         os.write(self.mailbox, struct.pack("ii", client, front))
 
     def close_all(self):
-        """See Pipes."""
+        """Close all pairs."""
         os.write(self.mailbox, struct.pack("ii", ALL, ALL))
 
     def close_dead(self, double patience):
-        """See Pipes."""
+        """Close the pairs whose front has acknowledged nothing for ``patience`` seconds."""
         os.write(self.mailbox, struct.pack("ii", DEAD, int(min(patience, 3600) * 1000)))
 
     def run(self):
-        """The thread. It ends with the process."""
+        """Run the thread's loop until the process ends."""
         cdef epoll_event[EVENTS] events
         cdef Pair *pair
         cdef int i
@@ -179,7 +179,8 @@ cdef class ThreadPipes:
         self.closed += 1
 
     cdef void close_end(self, End *end) noexcept nogil:
-        """A forked child may have the descriptor too, so closing it alone would end neither events nor connection."""
+        """Stop polling a socket, shut it down and close it. Closing is not enough, because a forked child may have it
+        too."""
         epoll_ctl(self.epoll, EPOLL_CTL_DEL, end.fd, NULL)
         shutdown(end.fd, SHUT_RDWR)
         close(end.fd)
@@ -199,7 +200,7 @@ cdef class ThreadPipes:
             self.close_pair(pair)
 
     cdef bint copy(self, End *source, End *target) noexcept nogil:
-        """Copy what can be without waiting. False after the end of input, or an error."""
+        """Copy as much as is possible without waiting. Return False at the end of input, or after an error."""
         cdef ssize_t got, sent
         cdef int pieces = 0
         if source.held != NULL:
@@ -211,7 +212,7 @@ cdef class ThreadPipes:
             source.held = NULL
         while source.readable:
             if pieces == PIECES_MOST:
-                return watch(self.epoll, EPOLL_CTL_MOD, source)  # reports it again
+                return watch(self.epoll, EPOLL_CTL_MOD, source)  # The next poll reports the socket again.
             pieces += 1
             got = recv(source.fd, self.piece, PIECE, MSG_DONTWAIT)
             if got <= 0:

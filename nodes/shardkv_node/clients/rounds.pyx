@@ -27,10 +27,10 @@ from shardkv.engine.fast_path.borrowed cimport (
 from shardkv.engine.fast_path.core cimport FastPath
 from shardkv.engine.fast_path.quorum cimport FastPathQuorum
 from shardkv.engine.fast_path.replication cimport encode_words
-from shardkv.engine.fast_path.requests cimport KEPT_MOST, Turn, digits
+from shardkv.engine.fast_path.requests cimport KEPT_MOST, Turn, write_digits
 
 from .client_table cimport MAIN, RUNNING, SENDING, THREAD, Client, ClientTable
-from .io_threads cimport INPUT, NOTHING, RECEIVE, Channel
+from .io_threads cimport INPUT, NOTHING, READ_BYTES, Channel
 from .system cimport (
     EPOLLIN, FIONREAD, MSG_DONTWAIT, MSG_NOSIGNAL, clock_ms, clock_seconds, epoll_event, epoll_wait, ioctl, recv, send,
 )
@@ -62,11 +62,11 @@ from .tls import RECORD, SecureSocket, clear_openssl_errors
 
 cdef enum:
     ROUND = 32
-    ROOM = KEPT_MOST + RECEIVE + 64  #: input of one client: an incomplete request and one read
-    LARGE_ROOM = 1024 * 1024  #: the least that proto-max-bulk-len and client-query-buffer-limit can be
-    LOOKAHEAD = 256  #: bytes read past a large argument: options, and the next request's headers
-    BUSY_INPUT = 64 * 1024  #: after this many bytes the reactor gets its turn, even if no other task needs one
-    PUSHED_MOST = 32 * 1024  #: bytes in a session that are joined and sent here
+    ROOM = KEPT_MOST + READ_BYTES + 64  #: The room for one client's input: an incomplete request and one read.
+    LARGE_ROOM = 1024 * 1024  #: The least that proto-max-bulk-len and client-query-buffer-limit can be.
+    LOOKAHEAD = 256  #: The bytes that are read past a large argument, for options and the next request's headers.
+    BUSY_INPUT = 64 * 1024  #: After this many bytes the reactor gets its turn, even if no other task needs one.
+    PUSHED_MOST = 32 * 1024  #: The most bytes of a session's output that are joined and sent here.
 
 assert ROUND == ROUND_MAX
 
@@ -125,10 +125,10 @@ cdef class Rounds(ClientTable):
     cdef object engine, config, replication, history, propagation, reactor, connections, sender, stats, locks
     cdef list answered, stream, unblocked
     cdef dict woken, postponed
-    cdef public double wait  #: how long a round waits for a request, in seconds
-    cdef public double round_seconds  #: how long the last one took
-    cdef object aof  #: the ``AofWriter``, or None
-    cdef list records  #: what its recorder has for it
+    cdef public double wait  #: How long a round waits for a request, in seconds.
+    cdef public double round_seconds  #: How long the last round took.
+    cdef object aof  #: The ``AofWriter``, or None.
+    cdef list records  #: The records that have yet to be written to the AOF.
     # ---- the link to a primary
     cdef int primary_fd
     cdef object secure_primary, link, upstream, disagree, failed
@@ -136,14 +136,14 @@ cdef class Rounds(ClientTable):
     cdef Turn[ROUND] turns
     cdef int[ROUND] fds
     cdef int count
-    cdef char *input  #: ROOM for each turn, then LARGE_ROOM
-    cdef readonly bint crowded  #: several descriptors are ready in this round
+    cdef char *input  #: The input buffer has ROOM for each turn, then LARGE_ROOM.
+    cdef readonly bint crowded  #: Several descriptors are ready in this round.
     # ---- see ``other_tasks.py``
-    cdef set runnable  #: None while other tasks are not watched
+    cdef set runnable  #: The other tasks that can run, or None while they are not watched.
     cdef int tasks_fd
     cdef readonly bint tasks_have_io
     cdef double tasks_due
-    cdef long long received  #: bytes since ``serve`` was called
+    cdef long long received  #: The bytes received since ``serve`` was called.
 
     def __cinit__(self):
         self.input = <char *>PyMem_Malloc(ROUND * ROOM + LARGE_ROOM)
@@ -213,7 +213,7 @@ cdef class Rounds(ClientTable):
                     return False
                 self.received += 1
                 began = clock_seconds(CLOCK_BOOTTIME)
-                self.round(events, ready)
+                self.run_round(events, ready)
                 wait, now = self.wait, clock_seconds(CLOCK_BOOTTIME)
                 self.round_seconds = now - began
                 if PyDict_GET_SIZE(<PyObject *>self.postponed):
@@ -222,13 +222,13 @@ cdef class Rounds(ClientTable):
             self.flush_stats()
 
     cdef inline double spare_seconds(self, double now) except? -1:
-        """For how long no other task has anything to do."""
+        """Return the seconds until another task has something to do."""
         if self.runnable is None or self.runnable or self.tasks_have_io or not self.wait or self.received > BUSY_INPUT:
             return 0
         if self.fast_path.called_python:
             self.fast_path.called_python = False
             self.tasks_due = now + <double>self.reactor.seconds_to_deadline()
-        return min(self.tasks_due, self.quorum.look_at()) - now
+        return min(self.tasks_due, self.quorum.pace_check_time()) - now
 
     cdef int flush_stats(self) except -1:
         cdef PyObject *stats = <PyObject *>self.stats
@@ -245,7 +245,7 @@ cdef class Rounds(ClientTable):
             self.threaded_reads = self.threaded_writes = 0
         return 0
 
-    cdef int round(self, epoll_event *events, int ready) except -1:
+    cdef int run_round(self, epoll_event *events, int ready) except -1:
         """Serve the ready descriptors in order, then what the I/O threads have read."""
         cdef int i, fd
         cdef bint from_threads = False
@@ -262,7 +262,7 @@ cdef class Rounds(ClientTable):
                 self.tasks_have_io = True
                 continue
             if fd < self.capacity and self.clients[fd].session != NULL:
-                if self.clients[fd].place != MAIN:  # epoll reports errors even without interest
+                if self.clients[fd].place != MAIN:  # epoll reports errors even without interest.
                     self.recall(fd)
                 if events[i].events == EPOLLIN and self.is_read_here(&self.clients[fd]):
                     self.read(fd)
@@ -287,14 +287,14 @@ cdef class Rounds(ClientTable):
     cdef int end_round(self) except -1:
         """Pass the writes on, and send the replies that are due or wait in sessions. The reactor does what is left."""
         if not self.send_ready():
-            if self.quorum.holds():
-                self.queue_replies()  # a change of the node's state would not find them in the fast path
+            if self.quorum.holds_replies():
+                self.queue_replies()  # A change of the node's state must find the replies in their sessions.
             self.fast_path.called_python = True
             self.reactor.end_round()
         return 0
 
     cpdef bint send_ready(self) except -1:
-        """The part of ``end_round`` that needs no Python. Returns whether nothing is left."""
+        """Do the part of ``end_round`` that needs no Python. Return whether nothing is left."""
         if not (send_stream(self) and write_aof(self)):
             return False
         send_due(self)
@@ -333,7 +333,7 @@ cdef class Rounds(ClientTable):
         """Send the output of these sessions. Returns those that need more than that."""
         cdef list others = []
         for session in sessions:
-            if self.quorum.holds() or not self.only_has_output(<PyObject *>session):
+            if self.quorum.holds_replies() or not self.only_has_output(<PyObject *>session):
                 others.append(session)
             else:
                 self.send_session(<PyObject *>session)
@@ -343,7 +343,12 @@ cdef class Rounds(ClientTable):
         """Whether a client has no request to continue with, and its socket is the main thread's."""
         cdef int fd = field_int(session, FD)
         cdef Client *client = &self.clients[fd] if 0 <= fd < self.capacity else NULL
-        if client == NULL or client.session != session or client.place != MAIN or not field_bool(client.parser, SETTLED):
+        if (
+            client == NULL
+            or client.session != session
+            or client.place != MAIN
+            or not field_bool(client.parser, SETTLED)
+        ):
             return False
         if field_bool(session, ON_FAST_PATH):
             return not field_deque_size(session, WAITING)
@@ -362,7 +367,7 @@ cdef class Rounds(ClientTable):
             data = b"".join(out)
             now = holding_since(self)
             keys = REVEALED_IN(out) if now and type(out[0]) is MARKED else None
-            if now and hold(self, self.clients[fd].connection, keys, <bytes>data, size, now):
+            if now and hold_reply(self, self.clients[fd].connection, keys, <bytes>data, size, now):
                 sent = size
             else:
                 sent = self.write(fd, <bytes>data, size)
@@ -388,7 +393,7 @@ cdef class Rounds(ClientTable):
             field_bool(client.parser, SETTLED)
             and not field_deque_size(client.connection, UNSENT)
             and not field_bytes_size(client.connection, PREFETCHED)
-            and field_bytes_size(client.connection, PARTIAL_REQUEST) <= KEPT_MOST  # ROOM holds no more
+            and field_bytes_size(client.connection, PARTIAL_REQUEST) <= KEPT_MOST  # ROOM holds no more.
         )
 
     cdef inline size_t copy_partial(self, int fd, char *room) noexcept:
@@ -403,7 +408,7 @@ cdef class Rounds(ClientTable):
         if got > 0:
             self.bytes_in += got
             self.reads += 1
-        if got == most:  # there may be more
+        if got == most:  # The socket may have more input.
             self.rearm(fd)
         return got
 
@@ -416,9 +421,9 @@ cdef class Rounds(ClientTable):
             return self.read_secure(fd, room, size)
         if size and self.read_large(fd, room, size):
             return 0
-        got = self.receive(fd, room + size, RECEIVE)
+        got = self.receive(fd, room + size, READ_BYTES)
         if got > 0:
-            if got < RECEIVE or not self.read_large(fd, room, size + got):
+            if got < READ_BYTES or not self.read_large(fd, room, size + got):
                 self.add_turn(fd, room, size + got)
         elif got == 0 or (errno != EAGAIN and errno != EINTR):
             self.connections.end_input(<object>self.clients[fd].connection)
@@ -450,15 +455,16 @@ cdef class Rounds(ClientTable):
         return self.add_turn(fd, room, size + len(data))
 
     cdef bint read_large(self, int fd, const char *start, size_t size) except -1:
-        """If the input begins with a large request that has arrived, read the rest of it in one call and run the batch."""
+        """If the input begins with a large request that has arrived, read the rest of it in one call and run the
+        batch."""
         cdef size_t wanted = announced_size(start, size) + LOOKAHEAD
         cdef char *room = self.input + ROUND * ROOM
         cdef ssize_t got
         cdef int arrived = 0
-        if not RECEIVE < wanted <= LARGE_ROOM or 0 <= self.engine.config.commandlog_request_larger_than <= wanted:
+        if not READ_BYTES < wanted <= LARGE_ROOM or 0 <= self.engine.config.commandlog_request_larger_than <= wanted:
             return False
         if ioctl(fd, FIONREAD, &arrived) < 0 or size + arrived + LOOKAHEAD < wanted:
-            return False  # the parser collects it
+            return False  # Python's parser collects the request.
         got = self.receive(fd, room + size, wanted - size)
         if got <= 0:
             return False
@@ -501,11 +507,11 @@ cdef class Rounds(ClientTable):
         if field_bytes_size(client.connection, PARTIAL_REQUEST):
             field_set_bytes(client.connection, PARTIAL_REQUEST, EMPTY)
             field_set_int(client.session, QUERY_PENDING, 0)
-        Py_INCREF(<object>client.session)  # another client's command may close this one
+        Py_INCREF(<object>client.session)  # Another client's command may close this one.
         Py_INCREF(<object>client.connection)
         turn.session = client.session
         turn.owner = client.connection
-        turn.keeps = True
+        turn.keeps_partial = True
         turn.at = start
         turn.end = start + size
         self.fds[self.count] = fd
@@ -524,13 +530,15 @@ cdef class Rounds(ClientTable):
         if not self.count:
             return 0
         try:
-            self.flush_stats()  # INFO may be among the requests
+            self.flush_stats()  # INFO may be among the requests.
             self.fast_path.unblocked = self.unblocked
             self.fast_path.run(self.turns, self.count)
             for i in range(self.count):
                 turn = &self.turns[i]
                 if turn.rest != NULL:
-                    field_set_bytes(turn.owner, PARTIAL_REQUEST, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest))
+                    field_set_bytes(
+                        turn.owner, PARTIAL_REQUEST, PyBytes_FromStringAndSize(turn.rest, turn.end - turn.rest)
+                    )
                     field_set_int(turn.session, QUERY_PENDING, turn.end - turn.rest)
                     if self.is_connected(i):
                         (<set>(<object>turn.session).notable).add(<object>turn.session)
@@ -578,7 +586,7 @@ cdef class Rounds(ClientTable):
                 continue
             sent = 0
             if size < self.fast_path.long_output and not (now and field_list_size(turn.session, OUT)):
-                if now and hold(self, turn.owner, keys_of_turn(self, turn), reply, size, now):
+                if now and hold_reply(self, turn.owner, keys_of_turn(self, turn), reply, size, now):
                     continue
                 sent = self.write(self.fds[i], reply, size)
             if sent < size:

@@ -14,16 +14,16 @@ if TYPE_CHECKING:
 
     from ..engine import Engine
     from .core import FastPath
-    from .inside import FastPathNestedCalls
+    from .nested_calls import FastPathNestedCalls
 
 #: The modules that install command handlers and prefetching.
 HANDLERS: Final = (
     "keys",
     "strings",
     "counters",
-    "parts",
+    "string_ranges",
     "bits",
-    "sketches",
+    "hyperloglogs",
     "hashes",
     "lists",
     "sets",
@@ -42,7 +42,7 @@ HANDLERS: Final = (
     "scripts",
     "transactions",
     "forwarding",
-    "ahead",
+    "prefetching",
     "built_in.bloom",
     "built_in.json",
     "built_in.timeseries",
@@ -50,7 +50,7 @@ HANDLERS: Final = (
 
 
 def import_handlers() -> list[ModuleType]:
-    """Those of ``HANDLERS`` that are compiled."""
+    """Import the modules of ``HANDLERS`` that are compiled."""
     return [import_module(f".{name}", __package__) for name in HANDLERS if is_compiled(f".{name}", __package__)]
 
 
@@ -66,11 +66,11 @@ def make_fast_path(engine: Engine, host: Any, stopwatch: Callable[[], float] | N
     for module in import_handlers():
         module.install(fast_path)
     engine.readiness.fast_path = fast_path
-    engine.commands.nested_calls = partial(_make_inside, fast_path)
+    engine.commands.nested_calls = partial(_make_nested_calls, fast_path)
     return fast_path
 
 
-def _make_inside(fast_path: FastPath) -> FastPathNestedCalls:
-    from .inside import FastPathNestedCalls  # only needed by transactions and scripts
+def _make_nested_calls(fast_path: FastPath) -> FastPathNestedCalls:
+    from .nested_calls import FastPathNestedCalls  # Only transactions and scripts need this module.
 
     return FastPathNestedCalls(fast_path)

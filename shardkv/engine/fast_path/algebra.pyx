@@ -4,7 +4,7 @@ Large operands are left to the Python commands, whose time is measured for the s
 """
 
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
-from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint16_t, uint32_t, uint64_t, uint8_t
 from libc.stdlib cimport qsort
 from libc.string cimport memcmp, memcpy, memset
 
@@ -13,16 +13,16 @@ from ...values.pack_format cimport *
 from .borrowed cimport Py_XDECREF
 from .core cimport FastPath
 from .doubles cimport add_reply_double, parse_double
-from .elements cimport Held, Spelled, count_of, find_key, hold, is_large
-from .keyspace cimport hit
+from .elements cimport ElementText, OpenCollection, count_of, find_key, is_large, open_collection
+from .keyspace cimport count_hit
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
-from .requests cimport Request, Word, clear_requests, integer, is_word, word
+from .requests cimport Request, Word, clear_requests, is_word, parse_integer, word
 
 include "member_table.pxi"
 
 cdef enum:
     MAX_OPERANDS = 8
-    MAX_MEMBERS = 2048  #: of the operands that go into the table
+    MAX_MEMBERS = 2048  #: The most members that go into the table.
 
 cdef enum Operation:
     UNION, INTERSECTION, DIFFERENCE, INTERSECTION_SIZE
@@ -31,7 +31,7 @@ cdef enum Aggregate:
     SUM, MINIMUM, MAXIMUM, COUNT
 
 cdef struct Operand:
-    Held held
+    OpenCollection opened
     Py_ssize_t size
     double weight
 
@@ -39,7 +39,7 @@ cdef struct Query:
     Operation operation
     int count
     Operand[MAX_OPERANDS] operands
-    bint scored  #: they are sorted sets
+    bint scored  #: The operands are sorted sets.
     Aggregate aggregate
     bint with_scores
 
@@ -58,9 +58,11 @@ cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
         for i in range(query.count):
             if not fast_path.seek_entry(&keys[i], &names[i]) or (fast_path.clustered and keys[i].slot != keys[0].slot):
                 return FALLBACK
-            if keys[i].value == NULL or not hold(&keys[i], AS_ZSET if query.scored else AS_SET, &query.operands[i].held):
+            if keys[i].value == NULL or not open_collection(
+                &keys[i], AS_ZSET if query.scored else AS_SET, &query.operands[i].opened
+            ):
                 return FALLBACK
-            query.operands[i].size = count_of(&query.operands[i].held)
+            query.operands[i].size = count_of(&query.operands[i].opened)
             total += query.operands[i].size
         if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
             sort_by_size(query)
@@ -70,7 +72,7 @@ cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
         allocate_table(&table, capacity)
         add_reply_members(fast_path, query, table.members, evaluate(query, &table))
         for i in range(query.count):
-            hit(fast_path, &keys[i])
+            count_hit(fast_path, &keys[i])
         return DONE
     finally:
         PyMem_Free(table.members)
@@ -79,7 +81,7 @@ cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
 
 
 cdef void sort_by_size(Query *query) noexcept:
-    """Stable, since a sum of doubles depends on its order."""
+    """Sort the operands by size. The sort is stable, because a sum of doubles depends on its order."""
     cdef Operand moved
     cdef int i, at
     for i in range(1, query.count):
@@ -98,7 +100,7 @@ cdef int evaluate(Query *query, Table *table) noexcept:
     for i in range(query.count):
         if i == 0 or query.operation == UNION:
             walk(query, i, table, adding=True)
-        elif is_pack(&query.operands[i].held):  # each search in it would be a walk
+        elif has_listpack(&query.operands[i].opened):  # Each search in a listpack would walk through it.
             walk(query, i, table, adding=False)
         else:
             search(query, i, table)
@@ -113,11 +115,11 @@ cdef int evaluate(Query *query, Table *table) noexcept:
 
 cdef void walk(Query *query, int operand, Table *table, bint adding) noexcept:
     """Look up each member of an operand in the table."""
-    cdef Cursor cursor = cursor_of(&query.operands[operand].held)
+    cdef Cursor cursor = cursor_of(&query.operands[operand].opened)
     for _ in range(query.operands[operand].size):
         member = read_next(&cursor, table, query.scored)
         if query.scored:
-            member.score = weighted(query, operand, member.score)
+            member.score = weigh_score(query, operand, member.score)
             if adding:
                 member.score = nan_to_zero(member.score)
         cell = cell_of(table, member.name)
@@ -130,32 +132,32 @@ cdef void walk(Query *query, int operand, Table *table, bint adding) noexcept:
 
 cdef void search(Query *query, int operand, Table *table) noexcept:
     """Look up each member of the table in an intset or a large operand."""
-    cdef Spelled value
+    cdef ElementText value
     cdef double score = 0.0
     cdef int i
     for i in range(table.count):
-        if find_key(&query.operands[operand].held, &table.members[i].name, &value):
+        if find_key(&query.operands[operand].opened, &table.members[i].name, &value):
             if query.scored:
                 memcpy(&score, value.word.text, sizeof(score))
-                score = weighted(query, operand, score)
+                score = weigh_score(query, operand, score)
             add_match(query, &table.members[i], score)
 
 
 cdef inline void add_match(Query *query, Member *member, double score) noexcept:
     member.matches += 1
     if query.scored:
-        member.score = aggregated(query, member.score, score)
+        member.score = aggregate_scores(query, member.score, score)
 
 
 cdef inline double nan_to_zero(double number) noexcept:
     return number if number == number else 0.0
 
 
-cdef inline double weighted(Query *query, int operand, double score) noexcept:
+cdef inline double weigh_score(Query *query, int operand, double score) noexcept:
     return query.operands[operand].weight * (1.0 if query.aggregate == COUNT else score)
 
 
-cdef inline double aggregated(Query *query, double old, double new) noexcept:
+cdef inline double aggregate_scores(Query *query, double old, double new) noexcept:
     if query.aggregate == MINIMUM:
         return new if new < old else old
     if query.aggregate == MAXIMUM:
@@ -193,7 +195,7 @@ cdef int add_reply_members(FastPath fast_path, Query *query, Member *members, in
 
 cdef bint parse_key_count(Request *request, Query *query) noexcept:
     cdef long long count
-    if not integer(&request.word[1], &count) or not 0 < count <= min(<int>MAX_OPERANDS, request.count - 2):
+    if not parse_integer(&request.word[1], &count) or not 0 < count <= min(<int>MAX_OPERANDS, request.count - 2):
         return False
     query.count = <int>count
     return True
@@ -219,7 +221,7 @@ cdef int sdiff(FastPath fast_path, Request *request) except -1:
 
 
 cdef int sintercard(FastPath fast_path, Request *request) except -1:
-    """Without LIMIT."""
+    """Handle SINTERCARD without LIMIT."""
     cdef Query query
     query.scored = query.with_scores = False
     query.operation = INTERSECTION_SIZE

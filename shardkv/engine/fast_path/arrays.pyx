@@ -1,4 +1,4 @@
-"""Handlers of the fast path for arrays that exist, with indexes below 2**63 (see ``values.arrays`` for the layout)."""
+"""Handlers for arrays that exist, with indexes below 2**63 (see ``values.arrays`` for the layout)."""
 
 from cpython.array cimport array
 from cpython.object cimport PyObject
@@ -16,18 +16,18 @@ from ...values.fields cimport (
 from ...values.regex_search import regex
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_SIZE, type_of
 from .core cimport FastPath
-from .keyspace cimport used
+from .keyspace cimport record_access
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
-from .requests cimport Request, Word, integer, is_word, word
+from .requests cimport Request, Word, is_word, parse_integer, word
 
 cdef extern from "string.h":
     void *memmem(const void *text, size_t size, const void *part, size_t part_size) noexcept
 
 cdef enum:
-    MANY = 4096  #: elements of a reply; longer ones are left to Python
-    VISITED_MOST = 1 << 16  #: elements that AROP and ARGREP visit here
-    WORK_MOST = 1 << 22  #: bytes that ARGREP searches here, times the size of the automaton
-    REPLY_MOST = 1 << 20  #: bytes
+    ELEMENTS_MOST = 4096  #: The most elements of a reply; longer ones are left to Python.
+    VISITED_MOST = 1 << 16  #: The most elements that AROP and ARGREP visit here.
+    WORK_MOST = 1 << 22  #: The most bytes that ARGREP searches here, times the size of the automaton.
+    REPLY_MOST = 1 << 20  #: The most bytes of a reply.
 
 cdef PyObject *ARRAY = <PyObject *>ArrayValue
 cdef ArrayField FIRSTS = array_field(ArrayValue, b"firsts", b"array[int]")
@@ -39,24 +39,24 @@ cdef IntField CURSOR = int_field(ArrayValue, b"cursor", b"int")
 cdef Py_ssize_t CHUNK_MOST = CHUNK
 cdef object CURSOR_MOST = LLONG_MAX // 2
 #: Sums below this are exact, and printed without an exponent.
-cdef long long PLAIN_MOST = 100000000000000000
+cdef long long EXACT_SUM_MOST = 100000000000000000
 
 cdef struct Place:
-    PyObject *held
+    PyObject *array_value
     Py_ssize_t chunk, at
-    unsigned long long index  #: of the element that ``step`` found
+    unsigned long long index  #: The index of the element that ``step`` has found.
     PyObject *value
 
 
 # ---- finding
 
-cdef inline unsigned long long *numbers(PyObject *packed) noexcept:
+cdef inline unsigned long long *numbers_of(PyObject *packed) noexcept:
     return (<array>packed).data.as_ulonglongs
 
 
 cdef Py_ssize_t count_below(PyObject *packed, unsigned long long index) noexcept:
     cdef Py_ssize_t low = 0, high = Py_SIZE(packed), middle
-    cdef unsigned long long *found = numbers(packed)
+    cdef unsigned long long *found = numbers_of(packed)
     while low < high:
         middle = (low + high) >> 1
         if found[middle] < index:
@@ -66,68 +66,68 @@ cdef Py_ssize_t count_below(PyObject *packed, unsigned long long index) noexcept
     return low
 
 
-cdef Place place_of(PyObject *held, unsigned long long index) noexcept:
+cdef Place place_of(PyObject *array_value, unsigned long long index) noexcept:
     """Where the element of this index is or would be."""
     cdef Place place
-    place.held = held
-    place.chunk = max(count_below(borrow_array(held, FIRSTS), index + 1) - 1, 0)
-    place.at = count_below(PyList_GET_ITEM(borrow_list(held, INDEXES), place.chunk), index)
+    place.array_value = array_value
+    place.chunk = max(count_below(borrow_array(array_value, FIRSTS), index + 1) - 1, 0)
+    place.at = count_below(PyList_GET_ITEM(borrow_list(array_value, INDEXES), place.chunk), index)
     return place
 
 
 cdef inline bint step(Place *place, unsigned long long end) noexcept:
     """Take the next element, unless its index is above ``end``."""
-    cdef PyObject *indexes = borrow_list(place.held, INDEXES)
+    cdef PyObject *indexes = borrow_list(place.array_value, INDEXES)
     if place.at == Py_SIZE(PyList_GET_ITEM(indexes, place.chunk)):
         if place.chunk + 1 == PyList_GET_SIZE(indexes):
             return False
         place.chunk += 1
         place.at = 0
-    place.index = numbers(PyList_GET_ITEM(indexes, place.chunk))[place.at]
+    place.index = numbers_of(PyList_GET_ITEM(indexes, place.chunk))[place.at]
     if place.index > end:
         return False
-    place.value = PyList_GET_ITEM(PyList_GET_ITEM(borrow_list(place.held, CHUNKS), place.chunk), place.at)
+    place.value = PyList_GET_ITEM(PyList_GET_ITEM(borrow_list(place.array_value, CHUNKS), place.chunk), place.at)
     place.at += 1
     return True
 
 
-cdef long long length_of(PyObject *held) noexcept:
-    """Negative from 2**63 on."""
-    cdef PyObject *indexes = borrow_list(held, INDEXES)
+cdef long long length_of(PyObject *array_value) noexcept:
+    """Return the highest index plus one. The result is negative from 2**63 on."""
+    cdef PyObject *indexes = borrow_list(array_value, INDEXES)
     cdef PyObject *last = PyList_GET_ITEM(indexes, PyList_GET_SIZE(indexes) - 1)
-    return <long long>(numbers(last)[Py_SIZE(last) - 1] + 1)
+    return <long long>(numbers_of(last)[Py_SIZE(last) - 1] + 1)
 
 
-cdef long long cursor_of(PyObject *held) except? -1:
-    """-1 if it is too large for these handlers."""
-    return field_int(held, CURSOR) if field_int_object(held, CURSOR) < CURSOR_MOST else -1
+cdef long long cursor_of(PyObject *array_value) except? -1:
+    """Return the array's insert cursor, or -1 if it is too large for these handlers."""
+    return field_int(array_value, CURSOR) if field_int_object(array_value, CURSOR) < CURSOR_MOST else -1
 
 
 cdef inline bint is_array(Request *request) noexcept:
     return request.value != NULL and type_of(request.value) == ARRAY
 
 
-cdef inline bint index_at(Request *request, int at, long long *index) noexcept:
-    return integer(&request.word[at], index) and index[0] >= 0
+cdef inline bint parse_index(Request *request, int at, long long *index) noexcept:
+    return parse_integer(&request.word[at], index) and index[0] >= 0
 
 
 cdef bint are_indexes(Request *request, int stride) noexcept:
     cdef long long index
     cdef int at = 2
-    while at < request.count and index_at(request, at, &index):
+    while at < request.count and parse_index(request, at, &index):
         at += stride
     return at == request.count and is_array(request)
 
 
-cdef inline bint forward_range(Request *request, long long *start, long long *end) noexcept:
-    return is_array(request) and index_at(request, 2, start) and index_at(request, 3, end) and start[0] <= end[0]
+cdef inline bint parse_ascending_range(Request *request, long long *start, long long *end) noexcept:
+    return is_array(request) and parse_index(request, 2, start) and parse_index(request, 3, end) and start[0] <= end[0]
 
 
 # ---- reading
 
-cdef inline int hit(FastPath fast_path, Request *request) except -1:
+cdef inline int count_hit(FastPath fast_path, Request *request) except -1:
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return DONE
 
 
@@ -139,10 +139,10 @@ cdef int add_reply_value(FastPath fast_path, PyObject *value, size_t before) exc
     return add_reply_bulk(fast_path, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
 
 
-cdef int add_reply_places(
-    FastPath fast_path, PyObject *held, long long start, long long count, size_t before
+cdef int add_reply_range(
+    FastPath fast_path, PyObject *array_value, long long start, long long count, size_t before
 ) except -1:
-    cdef Place place = place_of(held, start)
+    cdef Place place = place_of(array_value, start)
     cdef long long offset
     for offset in range(count):
         if not (
@@ -169,9 +169,9 @@ cdef int add_reply_elements(FastPath fast_path, Place *found, long count, bint w
 
 cdef int arget(FastPath fast_path, Request *request) except -1:
     cdef long long index
-    if not is_array(request) or not index_at(request, 2, &index):
+    if not is_array(request) or not parse_index(request, 2, &index):
         return FALLBACK
-    return add_reply_places(fast_path, request.value, index, 1, fast_path.size) and hit(fast_path, request)
+    return add_reply_range(fast_path, request.value, index, 1, fast_path.size) and count_hit(fast_path, request)
 
 
 cdef int armget(FastPath fast_path, Request *request) except -1:
@@ -182,77 +182,77 @@ cdef int armget(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     add_reply_number(fast_path, c"*", request.count - 2)
     for at in range(2, request.count):
-        index_at(request, at, &index)
-        if not add_reply_places(fast_path, request.value, index, 1, before):
+        parse_index(request, at, &index)
+        if not add_reply_range(fast_path, request.value, index, 1, before):
             return FALLBACK
-    return hit(fast_path, request)
+    return count_hit(fast_path, request)
 
 
-cdef inline int add_reply_figure(FastPath fast_path, Request *request, long long figure) except -1:
-    return figure >= 0 and add_reply_integer(fast_path, figure) and hit(fast_path, request)
+cdef inline int add_reply_if_known(FastPath fast_path, Request *request, long long figure) except -1:
+    return figure >= 0 and add_reply_integer(fast_path, figure) and count_hit(fast_path, request)
 
 
 cdef int arlen(FastPath fast_path, Request *request) except -1:
-    return is_array(request) and add_reply_figure(fast_path, request, length_of(request.value))
+    return is_array(request) and add_reply_if_known(fast_path, request, length_of(request.value))
 
 
 cdef int arcount(FastPath fast_path, Request *request) except -1:
-    return is_array(request) and add_reply_figure(fast_path, request, field_int(request.value, COUNT))
+    return is_array(request) and add_reply_if_known(fast_path, request, field_int(request.value, COUNT))
 
 
 cdef int arnext(FastPath fast_path, Request *request) except -1:
-    return is_array(request) and add_reply_figure(fast_path, request, cursor_of(request.value))
+    return is_array(request) and add_reply_if_known(fast_path, request, cursor_of(request.value))
 
 
 cdef int argetrange(FastPath fast_path, Request *request) except -1:
     cdef size_t before = fast_path.size
     cdef long long start = 0, end = 0
-    if not forward_range(request, &start, &end) or end - start >= MANY:
+    if not parse_ascending_range(request, &start, &end) or end - start >= ELEMENTS_MOST:
         return FALLBACK
     add_reply_number(fast_path, c"*", end - start + 1)
-    return add_reply_places(fast_path, request.value, start, end - start + 1, before) and hit(fast_path, request)
+    return add_reply_range(fast_path, request.value, start, end - start + 1, before) and count_hit(fast_path, request)
 
 
 cdef int arlastitems(FastPath fast_path, Request *request) except -1:
     cdef size_t before = fast_path.size
     cdef long long count, cursor, length, at, index
     cdef bint backwards = request.count == 4 and is_word(&request.word[3], b"REV", 3)
-    if not is_array(request) or request.count != 3 + backwards or not index_at(request, 2, &count):
+    if not is_array(request) or request.count != 3 + backwards or not parse_index(request, 2, &count):
         return FALLBACK
     count = min(count, field_int(request.value, COUNT))
     cursor = cursor_of(request.value)
     length = length_of(request.value)
-    if not 0 < count <= MANY or cursor < 0 or length < 0:
+    if not 0 < count <= ELEMENTS_MOST or cursor < 0 or length < 0:
         return FALLBACK
     add_reply_number(fast_path, c"*", count)
     for at in range(count):
         index = cursor - 1 - at if backwards else cursor - count + at
-        if not add_reply_places(fast_path, request.value, index + length if index < 0 else index, 1, before):
+        if not add_reply_range(fast_path, request.value, index + length if index < 0 else index, 1, before):
             return FALLBACK
-    return hit(fast_path, request)
+    return count_hit(fast_path, request)
 
 
 cdef int arscan(FastPath fast_path, Request *request) except -1:
-    cdef Place[MANY] found
+    cdef Place[ELEMENTS_MOST] found
     cdef long long start = 0, end = 0, limit = LLONG_MAX
     cdef long count = 0
-    if not forward_range(request, &start, &end):
+    if not parse_ascending_range(request, &start, &end):
         return FALLBACK
     if request.count != 4:
-        if request.count != 6 or not is_word(&request.word[4], b"LIMIT", 5) or not index_at(request, 5, &limit):
+        if request.count != 6 or not is_word(&request.word[4], b"LIMIT", 5) or not parse_index(request, 5, &limit):
             return FALLBACK
     cdef Place place = place_of(request.value, start)
     while count < limit and step(&place, end):
-        if count == MANY:
+        if count == ELEMENTS_MOST:
             return FALLBACK
         found[count] = place
         count += 1
-    return limit > 0 and add_reply_elements(fast_path, found, count, True) and hit(fast_path, request)
+    return limit > 0 and add_reply_elements(fast_path, found, count, True) and count_hit(fast_path, request)
 
 
 cdef int argrep(FastPath fast_path, Request *request) except -1:
-    """One EXACT, MATCH or RE, forwards, perhaps WITHVALUES."""
-    cdef Place[MANY] found
+    """Handle ARGREP over an ascending range, with one EXACT, MATCH or RE, and optionally WITHVALUES."""
+    cdef Place[ELEMENTS_MOST] found
     cdef long long start = 0, end
     cdef long count = 0, visited = 0
     cdef long long work = 0, weight = 1
@@ -271,15 +271,15 @@ cdef int argrep(FastPath fast_path, Request *request) except -1:
     elif not exact and not is_word(&request.word[4], b"MATCH", 5):
         return FALLBACK
     end = max(length_of(request.value), 0) - 1
-    if not (is_sign(&request.word[2], c"-") or index_at(request, 2, &start)):
+    if not (is_sign(&request.word[2], c"-") or parse_index(request, 2, &start)):
         return FALLBACK
-    if not (is_sign(&request.word[3], c"+") or index_at(request, 3, &end)) or start > end:
+    if not (is_sign(&request.word[3], c"+") or parse_index(request, 3, &end)) or start > end:
         return FALLBACK
     cdef Place place = place_of(request.value, start)
     while step(&place, end):
         visited += 1
         work += 0 if exact else weight * (PyBytes_GET_SIZE(place.value) + 1)
-        if count == MANY or visited > VISITED_MOST or work > WORK_MOST:
+        if count == ELEMENTS_MOST or visited > VISITED_MOST or work > WORK_MOST:
             return FALLBACK
         if search is not None:
             fits = search(<bytes>place.value)
@@ -288,7 +288,7 @@ cdef int argrep(FastPath fast_path, Request *request) except -1:
         if fits:
             found[count] = place
             count += 1
-    return add_reply_elements(fast_path, found, count, with_values) and hit(fast_path, request)
+    return add_reply_elements(fast_path, found, count, with_values) and count_hit(fast_path, request)
 
 
 cdef inline bint is_sign(Word *given, char sign) noexcept:
@@ -304,14 +304,14 @@ cdef inline bint contains(PyObject *value, Word *sought) noexcept:
 
 
 cdef int arop(FastPath fast_path, Request *request) except -1:
-    """USED; SUM, MIN and MAX of integers."""
+    """Handle AROP USED, and AROP SUM, MIN and MAX of integers."""
     cdef long long start = 0, end = 0, number, result = 0
     cdef long count = 0
     cdef Word text
     cdef Word *operation = &request.word[4]
     cdef bint counts = is_word(operation, b"USED", 4), sums = is_word(operation, b"SUM", 3)
     cdef bint least = is_word(operation, b"MIN", 3), most = is_word(operation, b"MAX", 3)
-    if request.count != 5 or not (counts or sums or least or most) or not forward_range(request, &start, &end):
+    if request.count != 5 or not (counts or sums or least or most) or not parse_ascending_range(request, &start, &end):
         return FALLBACK
     cdef Place place = place_of(request.value, start)
     while step(&place, end):
@@ -321,48 +321,49 @@ cdef int arop(FastPath fast_path, Request *request) except -1:
         if counts:
             continue
         text = word(PyBytes_AS_STRING(place.value), PyBytes_GET_SIZE(place.value))
-        if text.size > 17 or not integer(&text, &number):
+        if text.size > 17 or not parse_integer(&text, &number):
             return FALLBACK
         result = result + number if sums or count == 1 else min(result, number) if least else max(result, number)
-        if not -PLAIN_MOST < result < PLAIN_MOST:
+        if not -EXACT_SUM_MOST < result < EXACT_SUM_MOST:
             return FALLBACK
     if counts:
-        return add_reply_figure(fast_path, request, count)
+        return add_reply_if_known(fast_path, request, count)
     cdef bytes shown = b"%d" % result
-    return (add_reply_bulk(fast_path, shown, len(shown)) if count else add_reply_nil(fast_path)) and hit(
+    return (add_reply_bulk(fast_path, shown, len(shown)) if count else add_reply_nil(fast_path)) and count_hit(
         fast_path, request
     )
 
 
 # ---- writing
 
-cdef int put(PyObject *held, unsigned long long index, Word *given) except -1:
-    """``ArrayValue.set``, which is called where a chunk is full or gets a new first index."""
-    cdef Place place = place_of(held, index)
-    cdef PyObject *indexes = PyList_GET_ITEM(borrow_list(held, INDEXES), place.chunk)
-    cdef list values = <list>PyList_GET_ITEM(borrow_list(held, CHUNKS), place.chunk)
+cdef int set_element(PyObject *array_value, unsigned long long index, Word *given) except -1:
+    """Set an element, and return whether it is new. Call ``ArrayValue.set`` if its chunk is full or gets a new first
+    index."""
+    cdef Place place = place_of(array_value, index)
+    cdef PyObject *indexes = PyList_GET_ITEM(borrow_list(array_value, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(borrow_list(array_value, CHUNKS), place.chunk)
     cdef bytes value = given.text[: given.size]
-    if place.at < Py_SIZE(indexes) and numbers(indexes)[place.at] == index:
-        field_add(held, SIZE, given.size - len(<bytes>values[place.at]))
+    if place.at < Py_SIZE(indexes) and numbers_of(indexes)[place.at] == index:
+        field_add(array_value, SIZE, given.size - len(<bytes>values[place.at]))
         values[place.at] = value
         return 0
     if not place.at or Py_SIZE(indexes) == CHUNK_MOST:
-        return (<object>held).set(index, value)
+        return (<object>array_value).set(index, value)
     (<object>indexes).insert(place.at, index)
     values.insert(place.at, value)
-    field_add(held, SIZE, given.size)
-    field_add(held, COUNT, 1)
+    field_add(array_value, SIZE, given.size)
+    field_add(array_value, COUNT, 1)
     return 1
 
 
 cdef int arset(FastPath fast_path, Request *request) except -1:
     cdef long long index
     cdef int at, added = 0
-    if not is_array(request) or not index_at(request, 2, &index):
+    if not is_array(request) or not parse_index(request, 2, &index):
         return FALLBACK
     for at in range(3, request.count):
-        added += put(request.value, <unsigned long long>index + at - 3, &request.word[at])
-    fast_path.changed(request, request.count - 3)
+        added += set_element(request.value, <unsigned long long>index + at - 3, &request.word[at])
+    fast_path.record_write(request, request.count - 3)
     return add_reply_integer(fast_path, added)
 
 
@@ -372,9 +373,9 @@ cdef int armset(FastPath fast_path, Request *request) except -1:
     if not are_indexes(request, 2):
         return FALLBACK
     for at in range(2, request.count, 2):
-        index_at(request, at, &index)
-        added += put(request.value, index, &request.word[at + 1])
-    fast_path.changed(request, request.count // 2 - 1)
+        parse_index(request, at, &index)
+        added += set_element(request.value, index, &request.word[at + 1])
+    fast_path.record_write(request, request.count // 2 - 1)
     return add_reply_integer(fast_path, added)
 
 
@@ -385,9 +386,9 @@ cdef int write_at_cursor(FastPath fast_path, Request *request, int first, long l
         return FALLBACK
     for at in range(first, request.count):
         cursor = cursor % size + 1
-        put(request.value, cursor - 1, &request.word[at])
+        set_element(request.value, cursor - 1, &request.word[at])
     field_set_int(request.value, CURSOR, cursor)
-    fast_path.changed(request, request.count - first)
+    fast_path.record_write(request, request.count - first)
     return add_reply_integer(fast_path, cursor - 1)
 
 
@@ -396,9 +397,9 @@ cdef int arinsert(FastPath fast_path, Request *request) except -1:
 
 
 cdef int arring(FastPath fast_path, Request *request) except -1:
-    """Unless the ring is resized."""
+    """Handle ARRING, unless it resizes the ring."""
     cdef long long size, length
-    if not is_array(request) or not index_at(request, 2, &size):
+    if not is_array(request) or not parse_index(request, 2, &size):
         return FALLBACK
     length = length_of(request.value)
     if not 0 < length <= size or 0 < cursor_of(request.value) < length < size:
@@ -408,66 +409,67 @@ cdef int arring(FastPath fast_path, Request *request) except -1:
 
 cdef int arseek(FastPath fast_path, Request *request) except -1:
     cdef long long index
-    if not is_array(request) or not index_at(request, 2, &index):
+    if not is_array(request) or not parse_index(request, 2, &index):
         return FALLBACK
     field_set_int(request.value, CURSOR, index)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, 1)
 
 
-cdef long long delete_range(PyObject *held, long long start, long long end) except -1:
-    """``ArrayValue.delete``, done here if the range lies inside a chunk whose last element stays."""
-    cdef Place place = place_of(held, start)
+cdef long long delete_range(PyObject *array_value, long long start, long long end) except -1:
+    """Delete a range of elements, and return their number. Call ``ArrayValue.delete`` if the range reaches a chunk's
+    end."""
+    cdef Place place = place_of(array_value, start)
     if not step(&place, end):
         return 0
-    cdef PyObject *indexes = PyList_GET_ITEM(borrow_list(held, INDEXES), place.chunk)
-    cdef list values = <list>PyList_GET_ITEM(borrow_list(held, CHUNKS), place.chunk)
+    cdef PyObject *indexes = PyList_GET_ITEM(borrow_list(array_value, INDEXES), place.chunk)
+    cdef list values = <list>PyList_GET_ITEM(borrow_list(array_value, CHUNKS), place.chunk)
     cdef Py_ssize_t at, size = 0, first = place.at - 1, after = count_below(indexes, end + 1)
     if after == len(values):
-        return (<object>held).delete(start, end)
+        return (<object>array_value).delete(start, end)
     for at in range(first, after):
         size += len(<bytes>values[at])
     del (<object>indexes)[first:after], values[first:after]
-    numbers(borrow_array(held, FIRSTS))[place.chunk] = numbers(indexes)[0]
-    field_add(held, SIZE, -size)
-    field_add(held, COUNT, first - after)
+    numbers_of(borrow_array(array_value, FIRSTS))[place.chunk] = numbers_of(indexes)[0]
+    field_add(array_value, SIZE, -size)
+    field_add(array_value, COUNT, first - after)
     return after - first
 
 
 cdef int ardel(FastPath fast_path, Request *request) except -1:
-    """Unless the array could become empty."""
-    cdef PyObject *held = request.value
+    """Handle ARDEL, unless the array could become empty."""
+    cdef PyObject *array_value = request.value
     cdef long long index = 0
     cdef int at, deleted = 0
-    if not are_indexes(request, 1) or field_int(held, COUNT) <= request.count - 2:
+    if not are_indexes(request, 1) or field_int(array_value, COUNT) <= request.count - 2:
         return FALLBACK
     for at in range(2, request.count):
-        index_at(request, at, &index)
-        deleted += delete_range(held, index, index)
+        parse_index(request, at, &index)
+        deleted += delete_range(array_value, index, index)
     if deleted:
-        fast_path.changed(request, deleted)
+        fast_path.record_write(request, deleted)
     else:
-        used(fast_path, request)
+        record_access(fast_path, request)
     return add_reply_integer(fast_path, deleted)
 
 
 cdef int ardelrange(FastPath fast_path, Request *request) except -1:
-    """One range, unless the array could become empty."""
+    """Handle ARDELRANGE with one range, unless the array could become empty."""
     cdef long long start = 0, end = 0, deleted = 0
-    if request.count != 4 or not forward_range(request, &start, &end):
+    if request.count != 4 or not parse_ascending_range(request, &start, &end):
         return FALLBACK
     if end - start >= field_int(request.value, COUNT) - 1:
         return FALLBACK
     deleted = delete_range(request.value, start, end)
     if deleted:
-        fast_path.changed(request, deleted)
+        fast_path.record_write(request, deleted)
     else:
-        used(fast_path, request)
+        record_access(fast_path, request)
     return add_reply_integer(fast_path, deleted)
 
 
 cdef int arinfo(FastPath fast_path, Request *request) except -1:
-    """Without FULL, for a directory of one level."""
+    """Handle ARINFO without FULL, for an array whose directory has one level."""
     cdef long long size = fast_path.engine.config.array_slice_size, length, cursor, slices = 0, directory = 1
     cdef bytes name
     if not is_array(request) or request.count != 2:
@@ -487,7 +489,7 @@ cdef int arinfo(FastPath fast_path, Request *request) except -1:
     for name, figure in zip(INFO_FIELDS, figures):
         add_reply_bulk(fast_path, name, len(name))
         add_reply_integer(fast_path, figure)
-    return hit(fast_path, request)
+    return count_hit(fast_path, request)
 
 
 def install(FastPath fast_path):

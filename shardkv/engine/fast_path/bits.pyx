@@ -1,34 +1,34 @@
-"""Fast-path handlers for bitmaps and bitfields. The first change of a string is left to Python (see ``parts``)."""
+"""Handlers for bitmaps and bitfields. The first change of a string is left to Python (see ``string_ranges.pyx``)."""
 
 from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE
 from cpython.object cimport PyObject
 from libc.string cimport memcpy, memset
 
 from ...values.kernels cimport popcount
-from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyLong_CheckExact
+from .borrowed cimport PyByteArray_AS_STRING, PyLong_CheckExact, Py_XDECREF
 from .core cimport FastPath
-from .keyspace cimport miss, used
+from .keyspace cimport count_miss, record_access
 from .output cimport DONE, FALLBACK, add_reply, add_reply_integer
-from .requests cimport Request, Word, clear_requests, integer, is_word, word
-from .parts cimport MOST, reach
+from .requests cimport Request, Word, clear_requests, is_word, parse_integer, word
+from .string_ranges cimport STRING_MOST, view_string
 
 cdef enum:
-    COMBINED = 16 * 1024  #: bytes of the longest strings that BITOP combines here
-    SOURCES = 8
+    BITOP_BYTES_MOST = 16 * 1024  #: The most bytes of each string that BITOP combines here.
+    BITOP_SOURCES_MOST = 8
 
 
 cdef int getbit(FastPath fast_path, Request *request) except -1:
     cdef long long offset
     cdef char *text
     cdef Py_ssize_t size
-    if not integer(&request.word[2], &offset) or offset < 0 or offset >> 3 >= MOST:
+    if not parse_integer(&request.word[2], &offset) or offset < 0 or offset >> 3 >= STRING_MOST:
         return FALLBACK
     if request.value == NULL:
-        return add_reply_integer(fast_path, 0) if miss(fast_path) else FALLBACK
-    if not reach(request, &text, &size):
+        return add_reply_integer(fast_path, 0) if count_miss(fast_path) else FALLBACK
+    if not view_string(request, &text, &size):
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return add_reply_integer(fast_path, offset >> 3 < size and text[offset >> 3] >> (7 - (offset & 7)) & 1)
 
 
@@ -36,7 +36,7 @@ cdef int setbit(FastPath fast_path, Request *request) except -1:
     cdef long long offset
     cdef char *text
     cdef char mark, wanted
-    if not integer(&request.word[2], &offset) or offset < 0 or request.word[3].size != 1:
+    if not parse_integer(&request.word[2], &offset) or offset < 0 or request.word[3].size != 1:
         return FALLBACK
     wanted = request.word[3].text[0] - c"0"
     if request.value == NULL or not 0 <= wanted <= 1 or not PyByteArray_CheckExact(<object>request.value):
@@ -46,26 +46,26 @@ cdef int setbit(FastPath fast_path, Request *request) except -1:
     text = PyByteArray_AS_STRING(request.value) + (offset >> 3)
     mark = <char>(1 << (7 - (offset & 7)))
     if wanted == ((text[0] & mark) != 0):
-        used(fast_path, request)
+        record_access(fast_path, request)
         return add_reply_integer(fast_path, wanted)
     text[0] ^= mark
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, 1 - wanted)
 
 
 cdef int bitcount(FastPath fast_path, Request *request) except -1:
-    """Of a whole string."""
+    """Handle BITCOUNT without a range."""
     cdef char *text
     cdef Py_ssize_t size
-    if request.count != 2 or request.value == NULL or not reach(request, &text, &size) or size > MOST:
+    if request.count != 2 or request.value == NULL or not view_string(request, &text, &size) or size > STRING_MOST:
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return add_reply_integer(fast_path, popcount(text, size))
 
 
 cdef int bitpos(FastPath fast_path, Request *request) except -1:
-    """BITPOS without a range."""
+    """Handle BITPOS without a range."""
     cdef char *text
     cdef char other
     cdef Py_ssize_t size, at = 0
@@ -74,11 +74,11 @@ cdef int bitpos(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     bit = request.word[2].text[0] - c"0"
     if request.value == NULL:
-        return add_reply_integer(fast_path, -bit) if miss(fast_path) else FALLBACK
-    if not reach(request, &text, &size) or size > MOST:
+        return add_reply_integer(fast_path, -bit) if count_miss(fast_path) else FALLBACK
+    if not view_string(request, &text, &size) or size > STRING_MOST:
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     other = 0 if bit else -1
     while at < size and text[at] == other:
         at += 1
@@ -109,13 +109,13 @@ cdef void write_field(char *text, long long offset, int width, unsigned long lon
         number >>= 1
 
 
-cdef inline long long meant(unsigned long long field, int width, bint negative) noexcept:
+cdef inline long long decode_field(unsigned long long field, int width, bint negative) noexcept:
     """The value of a field's bits."""
     return field | ~0ULL << (width - 1) if negative and field >> (width - 1) else field
 
 
 cdef int bitfield(FastPath fast_path, Request *request) except -1:
-    """One operation inside a string that was changed before, wrapping around."""
+    """Handle BITFIELD with one operation and no OVERFLOW, within a string that is already a ``bytearray``."""
     cdef Word width_word, offset_word
     cdef long long width, offset, number = 0
     cdef unsigned long long before, after, mask
@@ -124,7 +124,7 @@ cdef int bitfield(FastPath fast_path, Request *request) except -1:
     if request.count == 5:
         if not is_word(&request.word[2], b"GET", 3):
             return FALLBACK
-    elif request.count != 6 or not integer(&request.word[5], &number):
+    elif request.count != 6 or not parse_integer(&request.word[5], &number):
         return FALLBACK
     elif not (is_word(&request.word[2], b"SET", 3) or is_word(&request.word[2], b"INCRBY", 6)):
         return FALLBACK
@@ -135,9 +135,9 @@ cdef int bitfield(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     negative = width_word.text[0] == c"i"
     width_word = word(width_word.text + 1, width_word.size - 1)
-    if not integer(&width_word, &width) or not 1 <= width <= 63 + negative:
+    if not parse_integer(&width_word, &width) or not 1 <= width <= 63 + negative:
         return FALLBACK
-    if not integer(&offset_word, &offset) or offset < 0 or offset >> 3 >= MOST:
+    if not parse_integer(&offset_word, &offset) or offset < 0 or offset >> 3 >= STRING_MOST:
         return FALLBACK
     if offset + width > PyByteArray_GET_SIZE(<object>request.value) * 8:
         return FALLBACK
@@ -147,27 +147,27 @@ cdef int bitfield(FastPath fast_path, Request *request) except -1:
     add_reply(fast_path, b"*1\r\n", 4)
     if request.count == 5:
         fast_path.hits += 1
-        used(fast_path, request)
-        return add_reply_integer(fast_path, meant(before, width, negative))
+        record_access(fast_path, request)
+        return add_reply_integer(fast_path, decode_field(before, width, negative))
     if request.word[2].size == 3:
         after = number & mask
-        add_reply_integer(fast_path, meant(before, width, negative))
+        add_reply_integer(fast_path, decode_field(before, width, negative))
     else:
         after = before + number & mask
-        add_reply_integer(fast_path, meant(after, width, negative))
+        add_reply_integer(fast_path, decode_field(after, width, negative))
     if after == before:
-        used(fast_path, request)
+        record_access(fast_path, request)
         return DONE
     write_field(text, offset, width, after)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return DONE
 
 
 # ---- several strings
 
 cdef int bitop(FastPath fast_path, Request *request) except -1:
-    """AND, OR and XOR of a few strings and NOT of one, if the destination is a string or missing."""
-    cdef Request[SOURCES + 1] keys
+    """Handle BITOP AND, OR and XOR of a few strings and NOT of one, if the destination is a string or missing."""
+    cdef Request[BITOP_SOURCES_MOST + 1] keys
     cdef int i, count = request.count - 2
     cdef char operation
     if is_word(&request.word[1], b"AND", 3):
@@ -180,7 +180,7 @@ cdef int bitop(FastPath fast_path, Request *request) except -1:
         operation = c"~"
     else:
         return FALLBACK
-    if count > SOURCES + 1 or fast_path.reports_changes:
+    if count > BITOP_SOURCES_MOST + 1 or fast_path.reports_changes:
         return FALLBACK
     clear_requests(keys, count)
     try:
@@ -197,25 +197,27 @@ cdef int bitop(FastPath fast_path, Request *request) except -1:
 
 cdef int combine(FastPath fast_path, Request *request, char operation, Request *keys, int count) except -1:
     """Combine the source strings and store the result at the first key."""
-    cdef Word[SOURCES + 1] texts
+    cdef Word[BITOP_SOURCES_MOST + 1] texts
     cdef Py_ssize_t longest = 0
     cdef char *text
     cdef char *made
     cdef Py_ssize_t at
     cdef int i
-    if keys[0].timed or not (keys[0].value == NULL or reach(&keys[0], &text, &longest) or PyLong_CheckExact(keys[0].value)):
+    if keys[0].has_expiry or not (
+        keys[0].value == NULL or view_string(&keys[0], &text, &longest) or PyLong_CheckExact(keys[0].value)
+    ):
         return FALLBACK
-    if longest > COMBINED:
+    if longest > BITOP_BYTES_MOST:
         return FALLBACK
     longest = 0
     for i in range(1, count):
         texts[i] = word(b"", 0)
         if keys[i].value != NULL:
-            if not reach(&keys[i], &text, &texts[i].size):
+            if not view_string(&keys[i], &text, &texts[i].size):
                 return FALLBACK
             texts[i].text = text
         longest = max(longest, texts[i].size)
-    if not 0 < longest <= COMBINED:
+    if not 0 < longest <= BITOP_BYTES_MOST:
         return FALLBACK
     result = PyByteArray_FromStringAndSize(NULL, longest)
     made = PyByteArray_AS_STRING(<PyObject *>result)
@@ -231,9 +233,9 @@ cdef int combine(FastPath fast_path, Request *request, char operation, Request *
             fast_path.misses += 1
         else:
             fast_path.hits += 1
-            used(fast_path, &keys[i])
+            record_access(fast_path, &keys[i])
     fast_path.put(&keys[0], result)
-    used(fast_path, &keys[0])
+    record_access(fast_path, &keys[0])
     fast_path.add_dirty(1)
     fast_path.propagate(request.start, request.end - request.start)
     return add_reply_integer(fast_path, longest)

@@ -7,7 +7,7 @@ from functools import partial
 from heapq import heappush
 
 cimport cython
-from cpython.object cimport Py_TYPE, PyObject, PyTypeObject
+from cpython.object cimport PyObject, PyTypeObject, Py_TYPE
 from libc.math cimport ceil
 from libc.string cimport memmove
 
@@ -39,18 +39,19 @@ from .replication cimport encode_words
 from .requests cimport Request, Word, new_request, word
 from .sessions cimport set_blocked
 from .streams.entries cimport Id, PyType_GenericAlloc, make_id, parse_id, read_id, write_id
-from .streams.reading cimport Reading, parse_reading
+from .streams.reading cimport ReadOptions, parse_read_options
 
 cdef enum:
     KEYS_MAX = 16
     WORDS_MAX = KEYS_MAX + 2
-    SOON = 200  #: milliseconds; the reactor learns of a later deadline in time by itself
+    #: A deadline within this many milliseconds is announced to the reactor, which finds later ones in time by itself.
+    SOON = 200
 
 cdef tuple SIDES = (b"LEFT", b"RIGHT")
 
 
 cdef bint is_timeout(Word *given) noexcept:
-    """Whether these are digits, with a fraction or not, and too few to be out of range."""
+    """Whether a word is a decimal number without a sign, and too short to be out of range as a timeout."""
     cdef int i, points = 0
     for i in range(min(given.size, 13)):
         if given.text[i] == c"." and i:
@@ -61,7 +62,7 @@ cdef bint is_timeout(Word *given) noexcept:
 
 
 cdef int find_first(FastPath fast_path, Request *request, int count) except -1:
-    """The position of the first of ``count`` keys that exists; 0 if there is none, or the Python command has to
+    """The position of the first of ``add_to_count`` keys that exists; 0 if there is none, or the Python command has to
     look."""
     cdef Request other = new_request()
     cdef int at, found = 0
@@ -87,15 +88,16 @@ cdef int run_as(FastPath fast_path, Word *words, int count) except -1:
     if fast_path.sinks:
         encoded = encode_words([words[i].text[: words[i].size] for i in range(count)])
     key = words[1].text[: words[1].size]
-    inner.known, inner.word, inner.count, inner.turn = fast_path.names.find(&words[0]), words, count, 0
+    inner.cmd, inner.word, inner.count, inner.turn = fast_path.names.find(&words[0]), words, count, 0
     inner.key, inner.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
     inner.start = encoded
     inner.end = inner.start + len(encoded)
-    return FALLBACK if inner.known == NULL else fast_path.take(&inner)
+    return FALLBACK if inner.cmd == NULL else fast_path.try_handler(&inner)
 
 
 cdef int pop(FastPath fast_path, Request *request, Word name, bint scored) except -1:
-    """The reply has the key, then the element; or with ``scored`` the two items of the other command's array."""
+    """Run the pop command ``name`` on the first key that exists. Reply with the key and the element, and if ``scored``
+    with the score too."""
     cdef int at = find_first(fast_path, request, request.count - 2)
     cdef size_t before = fast_path.size, inner
     cdef Word[2] words
@@ -151,16 +153,17 @@ include "blocking_parts/waits.pxi"
 
 @cython.final
 cdef class Blocker:
-    """The function of a blocking command: ``now_or_later`` for keys that do not exist."""
+    """Replaces the Python function of a blocking pop or move. If no key exists, it blocks the client as
+    ``now_or_later`` does."""
 
     cdef Waits waits
     cdef FastPath fast_path
-    cdef object plain, attempt
+    cdef object in_python, attempt
     cdef bint moves
 
-    def __init__(self, Waits waits, plain, kind, bint moves):
+    def __init__(self, Waits waits, in_python, kind, bint moves):
         self.waits, self.fast_path = waits, waits.fast_path
-        self.plain, self.attempt, self.moves = plain, partial(run_again, kind), moves
+        self.in_python, self.attempt, self.moves = in_python, partial(run_again, kind), moves
 
     def run(self, ctx, list words):
         cdef FastPath fast_path = self.fast_path
@@ -174,7 +177,7 @@ cdef class Blocker:
             or not has_sides(words, self.moves)
         ):
             fast_path.called_python = True
-            return self.plain(ctx, words)
+            return self.in_python(ctx, words)
         blocked = new_wait(ctx, tuple(keys), self.attempt)
         field_set_bool(<PyObject *>blocked, NEEDS_KEY, True)
         self.waits.begin(ctx, blocked, True, <long long>ceil(<double>float(timeout) * 1000))
@@ -198,34 +201,36 @@ cdef bint has_sides(list words, bint moves) except -1:
 
 @cython.final
 cdef class StreamBlocker:
-    """The function of XREAD or XREADGROUP. If the handler finds nothing to read in one stream, the client blocks."""
+    """Replaces the Python function of XREAD or XREADGROUP. If the handler finds nothing to read in one stream, the
+    client blocks."""
 
     cdef Waits waits
-    cdef CommandEntry known
-    cdef object plain
+    cdef CommandEntry cmd
+    cdef object in_python
 
-    def __init__(self, Waits waits, CommandEntry known):
-        self.waits, self.known, self.plain = waits, known, known.run
+    def __init__(self, Waits waits, CommandEntry cmd):
+        self.waits, self.cmd, self.in_python = waits, cmd, cmd.run
 
     def run(self, ctx, list words):
         cdef FastPath fast_path = self.waits.fast_path
         cdef Word[WORDS_MAX] texts
         cdef Request request = new_request()
-        cdef Reading reading
+        cdef ReadOptions reading
         cdef size_t before = fast_path.size
-        if read_words(&request, self.known, words, texts) and not fast_path.applying_stream:
-            request.start = request.end = texts[0].text  # as a nested request, it gets a null instead of a wait
-            if parse_reading(&request, &reading) and reading.timeout >= 0 and fast_path.take(&request):
+        if read_words(&request, self.cmd, words, texts) and not fast_path.applying_stream:
+            # Without bytes the request counts as nested, so the handler replies with a null and does not wait.
+            request.start = request.end = texts[0].text
+            if parse_read_options(&request, &reading) and reading.timeout >= 0 and fast_path.try_handler(&request):
                 reply, fast_path.size = fast_path.out[before : fast_path.size], before
-                fast_path.book_calls()  # its hits
+                fast_path.flush_calls()  # This adds the handler's keyspace hits to the statistics.
                 if len(reply) > 5:
                     return Encoded(reply)
                 self.block(ctx, words[len(words) - 2], &reading)
                 return NO_REPLY
         fast_path.called_python = True
-        return self.plain(ctx, words)
+        return self.in_python(ctx, words)
 
-    cdef int block(self, ctx, bytes key, Reading *reading) except -1:
+    cdef int block(self, ctx, bytes key, ReadOptions *reading) except -1:
         cdef Id id
         blocked = new_wait(ctx, (key,), read_again)
         if reading.group == NULL:
@@ -239,14 +244,14 @@ cdef class StreamBlocker:
 
 
 cdef int register(Waits waits, str name, Handler handler, kind, bint moves) except -1:
-    cdef CommandEntry known = waits.fast_path.entry_of_command(waits.fast_path.engine.commands.names.table[name])
-    known.handler, known.delegates, known.run = handler, True, Blocker(waits, known.run, kind, moves).run
+    cdef CommandEntry cmd = waits.fast_path.entry_of_command(waits.fast_path.engine.commands.names.table[name])
+    cmd.handler, cmd.delegates, cmd.run = handler, True, Blocker(waits, cmd.run, kind, moves).run
     return 0
 
 
 def install(FastPath fast_path):
-    """Register the handlers, unless the names that they run could be those of other commands."""
-    cdef CommandEntry known
+    """Register the handlers. They run other commands by name, so there are none under ``rename-command``."""
+    cdef CommandEntry cmd
     if fast_path.engine.config.rename_command:
         return
     cdef Waits waits = Waits(fast_path)
@@ -256,6 +261,6 @@ def install(FastPath fast_path):
     register(waits, "blmove", blmove, ListValue, True)
     register(waits, "brpoplpush", brpoplpush, ListValue, True)
     for name in ("xread", "xreadgroup"):
-        known = fast_path.entry_of_command(fast_path.engine.commands.names.table[name])
-        known.delegates, known.run = True, StreamBlocker(waits, known).run
+        cmd = fast_path.entry_of_command(fast_path.engine.commands.names.table[name])
+        cmd.delegates, cmd.run = True, StreamBlocker(waits, cmd).run
     fast_path.waiting.on_fast_path = waits

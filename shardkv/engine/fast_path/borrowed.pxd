@@ -1,4 +1,4 @@
-"""The CPython API declared with raw pointers, so that the hot handler counts only the references that it keeps."""
+"""The CPython API declared with raw pointers, so that the fast path counts only the references that it keeps."""
 
 from cpython.object cimport PyObject, PyTypeObject
 
@@ -33,6 +33,6 @@ cdef extern from "cpython.h":
     int PyDict_DelItem(PyObject *, PyObject *) except -1
     bint PyDict_Next(PyObject *, Py_ssize_t *, PyObject **, PyObject **) noexcept
 
-    # ---- ours (cpython.h)
+    # ---- the helpers that cpython.h adds
     object allocate_bytes(PyTypeObject *, Py_ssize_t)
     void list_set(PyObject *, Py_ssize_t, PyObject *) noexcept

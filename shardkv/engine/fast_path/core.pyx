@@ -26,9 +26,12 @@ from .borrowed cimport (
 )
 from .doubles cimport add_reply_double
 from .keyspace cimport DIRTY, VALUES, Keyspace, is_locked, is_reported, table_at
-from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .replication cimport FastPathReplication
-from .requests cimport KEPT_MOST, Names, Request, Turn, Word, clear_requests, cut, integer, is_word, new_request, new_turn, word
+from .requests cimport (
+    KEPT_MOST, Names, Request, Turn, Word, clear_requests, is_word, new_request, new_turn, parse_integer, parse_request,
+    word, write_digits,
+)
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport Key, Lookup, prefetch_keys
 
@@ -86,25 +89,27 @@ cdef extern from *:
     double seconds_now() noexcept
 
 cdef enum:
-    WINDOW = 32  #: requests whose keys are fetched together
-    WORDS = 1 << 16  #: words of a window; the pages that no request has reached take no memory
-    UNTIMED_WORDS = 4096  #: a request with more words is timed for the slow log
-    BLOCK = 512 * 1024  #: bytes of each piece in which a very large reply moves to its session
+    WINDOW = 32  #: The most requests that are parsed at once, and whose keys are prefetched together.
+    WORDS = 1 << 16  #: The most words in a window. Pages that no request has reached take no memory.
+    UNTIMED_WORDS = 4096  #: A request with more words is timed for the slow log.
+    BLOCK = 512 * 1024  #: A very large reply moves to its session in pieces of this many bytes.
     BLOCKS_FROM = 4 * 1024 * 1024
-    LONG_KEPT_MOST = 512 * 1024  #: bytes of an incomplete request with many arguments that waits for the next read
-    NEVER = 1 << 30  #: more words than any request has
+    #: The most bytes of an incomplete request with many arguments that waits for the next read.
+    LONG_KEPT_MOST = 512 * 1024
+    NEVER = 1 << 30  #: More words than any request has.
     LARGE_STRING = 64 * 1024
-    PIECES_MOST = 96  #: pieces in ``session.out`` from which Python runs the rest of a pipeline of large replies
-    OUTPUT_MOST = 256 * 1024  #: bytes of one client's replies per round; Python runs the rest in batches
+    PIECES_MOST = 96  #: With more pieces than this in ``session.out``, Python runs the rest of the pipeline.
+    #: After this many bytes of replies to one client in a round, Python runs the rest in batches.
+    OUTPUT_MOST = 256 * 1024
 
 include "core_parts/fields.pxi"
 
 cdef object ZERO = 0, ONE = 1, ERROR = ReplyError, ENCODED = Encoded, ENDPOINT = Mode.ENDPOINT, REPLICA = Mode.REPLICA
-cdef long STEPS = FINE  #: of the histogram of short durations
+cdef long STEPS = FINE  #: The number of buckets in the histogram of short durations.
 cdef double STEPS_PER_MICROSECOND = FINE_SCALE
 cdef long long LONGEST_NANOSECONDS = LONGEST
 cdef int SIGNIFICANT_BITS = DIGITS
-cdef double EXACT = EXACT_SECONDS, ALONE = ALONE_SECONDS
+cdef double HANDLER_SECONDS_MOST = EXACT_SECONDS, TIMED_ALONE_FROM = ALONE_SECONDS
 
 #: A handler whose exception the caller checks for, which is cheaper than ``try``.
 ctypedef int (*UncheckedHandler)(FastPath fast_path, Request *request) noexcept
@@ -130,32 +135,33 @@ cdef bint may_keep(FastPath fast_path, const char *start, Py_ssize_t size) excep
     return not (config.maxmemory_clients or 0 <= config.commandlog_request_larger_than < 2 * LONG_KEPT_MOST)
 
 
-cdef inline int run_handler(FastPath fast_path, CommandEntry known, Request *request) except -1:
+cdef inline int run_handler(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
     """Call a command's handler. Under the LRM policies, and while a child saves, a read must not stamp its keys."""
     cdef PyObject *usage = fast_path.usage
     cdef size_t before = fast_path.size
     cdef bint hidden = (
-        usage != NULL and not known.writes and not known.keyless and (STAMPS_PAUSED[0] or type(<object>usage) is MODIFICATION)
+        usage != NULL and not cmd.writes and not cmd.keyless and (
+            STAMPS_PAUSED[0] or type(<object>usage) is MODIFICATION
+        )
     )
-    fast_path.writing = known.writes
+    fast_path.writing = cmd.writes
     if hidden:
         fast_path.usage = NULL
-    cdef int outcome = (<UncheckedHandler><void *>known.handler)(fast_path, request)
+    cdef int outcome = (<UncheckedHandler><void *>cmd.handler)(fast_path, request)
     if hidden:
         fast_path.usage = usage
-    if outcome < 0 and PyErr_ExceptionMatches(DamagedValue):  # the Python command reports it
+    if outcome < 0 and PyErr_ExceptionMatches(DamagedValue):  # The Python command reports the damage.
         PyErr_Clear()
         fast_path.size = before
         return FALLBACK
-    if outcome > 0 and known.tracked and field_get(fast_path.session, SESSION.tracking) != Py_None:
-        remember_read(fast_path, known, request)
+    if outcome > 0 and cmd.tracked and field_get(fast_path.session, SESSION.tracking) != Py_None:
+        remember_read(fast_path, cmd, request)
     return outcome
 
 
-cdef inline bint creates_for_outdated_replica(FastPath fast_path, CommandEntry known, Request *request) except -1:
-    """Whether the Python command has to refuse a module's new key. While one exists, no such replica can
-    synchronise."""
-    if request.value != NULL or not known.writes or not fast_path.sinks or not known.command.module:
+cdef inline bint creates_for_outdated_replica(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
+    """Whether the request would create a module's key that a replica cannot load. The Python command refuses that."""
+    if request.value != NULL or not cmd.writes or not fast_path.sinks or not cmd.command.module:
         return False
     return outdated_replica(fast_path.context) is not None
 
@@ -164,11 +170,11 @@ cdef object MODIFICATION = Modification
 cdef const char *STAMPS_PAUSED = PyByteArray_AS_STRING(<PyObject *>READ_STAMPS_PAUSED)
 
 
-include "core_parts/known.pxi"
+include "core_parts/command_entry.pxi"
 include "core_parts/counting.pxi"
 include "core_parts/handover.pxi"
 include "core_parts/encoding.pxi"
-include "core_parts/plain_commands.pxi"
+include "core_parts/python_commands.pxi"
 include "core_parts/permissions.pxi"
 include "core_parts/pipelines.pxi"
 include "core_parts/messages.pxi"
@@ -177,19 +183,19 @@ include "core_parts/following.pxi"
 include "core_parts/batch_time.pxi"
 
 
-cdef bint is_imported(FastPath fast_path, CommandEntry known, Request *request) except -1:
+cdef bint is_imported(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
     """Whether a command that implies ASKING may use a slot because that is being imported."""
     sharding = fast_path.engine.sharding
-    return known.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
+    return cmd.command.asks and request.slot in sharding.imported and not sharding.migrating_keys
 
 
-cdef inline bint is_elsewhere(FastPath fast_path, CommandEntry known, Request *request) noexcept:
+cdef inline bint is_elsewhere(FastPath fast_path, CommandEntry cmd, Request *request) noexcept:
     """Whether this is a request for one key that is not served here."""
     return (
-        known.single
+        cmd.single
         and request.key != NULL
         and not fast_path.served[request.slot]
-        and known.fewest <= request.count <= known.most
+        and cmd.fewest <= request.count <= cmd.most
     )
 
 
@@ -197,14 +203,14 @@ cdef inline bint has_locks(FastPath fast_path) except -1:
     return len(fast_path.locked) or len(<dict>fast_path.engine.sharding.locks.holds)
 
 
-cdef inline bint is_gated(FastPath fast_path, CommandEntry known, Request *request) except -1:
+cdef inline bint is_gated(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
     """Whether a state of the node or the client may have to refuse a request. Most scripts may start on a full node."""
-    if not known.traits & fast_path.gated:
+    if not cmd.traits & fast_path.gated:
         return False
-    if not known.scripted or fast_path.gated != TAKES_MEMORY or request.count < known.fewest:
+    if not cmd.scripted or fast_path.gated != TAKES_MEMORY or request.count < cmd.fewest:
         return True
     return fast_path.engine.scripts.store.takes_memory(
-        <object>fast_path.session, known.command, words_of(fast_path, request)
+        <object>fast_path.session, cmd.command, words_of(fast_path, request)
     )
 
 
@@ -249,20 +255,22 @@ cdef class FastPath(Keyspace):
 
     def learn_commands(self):
         """Serve the commands that the engine has now."""
-        cdef CommandEntry known
-        for command, known in self.entries.items():
-            # Requests that are already cut may refer to an unloaded command: NEVER has them looked up again.
-            known.fewest = min(command.fewest, NEVER) if self.engine.commands.names.table.get(known.name) is command else NEVER
+        cdef CommandEntry cmd
+        for command, cmd in self.entries.items():
+            # Requests that are already parsed may refer to an unloaded command. NEVER has them looked up again.
+            cmd.fewest = (
+                min(command.fewest, NEVER) if self.engine.commands.names.table.get(cmd.name) is command else NEVER
+            )
         self.names = Names()
         for spelling, command in self.engine.commands.names.commands.items():
             if spelling.islower():
-                self.names.add(spelling, self.entry_of_command(command))  # entries keeps it
+                self.names.add(spelling, self.entry_of_command(command))  # ``self.entries`` keeps the entry alive.
 
     cdef CommandEntry entry_of_command(self, command):
-        known = self.entries.get(command)
-        if known is None:
-            known = self.entries[command] = CommandEntry(command, self.stats.by_command[command.name])
-        return known
+        cmd = self.entries.get(command)
+        if cmd is None:
+            cmd = self.entries[command] = CommandEntry(command, self.stats.by_command[command.name])
+        return cmd
 
     cdef int add_handler(self, str name, Handler handler) except -1:
         """Register a command's handler."""
@@ -270,13 +278,13 @@ cdef class FastPath(Keyspace):
         return 0
 
     cdef int add_entry_handler(self, str name, Handler handler) except -1:
-        """Like ``add_handler``, for a handler that reads ``request.entry``: no object is made of an embedded value."""
+        """Register a handler that reads ``request.entry`` itself, so that no object is made of an embedded value."""
         self.entry_of_command(self.engine.commands.names.table[name]).reads_entries = True
         return self.add_handler(name, handler)
 
     def handlers(self):
         """The names of the commands that have a handler."""
-        return {command.name for command, known in self.entries.items() if (<CommandEntry>known).handler != NULL}
+        return {command.name for command, cmd in self.entries.items() if (<CommandEntry>cmd).handler != NULL}
 
     def configure(self):
         """Copy the engine's current state and options."""
@@ -290,10 +298,10 @@ cdef class FastPath(Keyspace):
         self.slow = engine.statistics.instruments.slow
         self.large_reply = engine.statistics.instruments.large_reply
         self.slot_counts = engine.statistics.slot_counts
-        self.timed = self.slow < EXACT or self.slot_counts is not None
+        self.times_each_call = self.slow < HANDLER_SECONDS_MOST or self.slot_counts is not None
         self.reports_changes = Interest.MESSAGES in engine.observers.interests
-        self.inspected = Interest.DETAILS in engine.observers.interests
-        self.followed = engine.keys.services.feed.prefixes
+        self.reports_details = Interest.DETAILS in engine.observers.interests
+        self.followed_prefixes = engine.keys.services.feed.prefixes
         self.long_output = engine.statistics.instruments.long_output
         self.tracks = engine.statistics.instruments.tracks
         config = engine.config
@@ -313,12 +321,12 @@ cdef class FastPath(Keyspace):
     # ---- a round
 
     cdef int begin_batch(self, long long now) except -1:
-        """``BatchTime.begin``."""
+        """The compiled version of ``BatchTime.begin``."""
         return begin_batch(self, now, False)
 
     cdef int run(self, Turn *turns, int count) except -1:
-        """Run the clients' input in order. The replies of each turn that is neither ``spilled`` nor ``over`` are in
-        ``out[first:last]``."""
+        """Run the clients' input in order. The replies of each turn that is neither ``spilled`` nor ``handed_over`` are
+        in ``out[first:last]``."""
         cdef Request[WINDOW] requests
         cdef PyObject *keys[WINDOW]
         cdef Lookup[WINDOW] lookups
@@ -336,33 +344,35 @@ cdef class FastPath(Keyspace):
             turns[i].begin = turns[i].at
             turns[i].first = turns[i].last = 0
             turns[i].answered = 0
-            turns[i].over = turns[i].spilled = turns[i].wrote = turns[i].awaits_round = turns[i].cut_short = False
+            turns[i].handed_over = turns[i].spilled = turns[i].wrote = turns[i].awaits_round = turns[i].cut_short = (
+                False
+            )
             turns[i].rest = NULL
         while t < count:
             n = objects = seen = words = 0
             before = NULL
             while n < WINDOW and t < count:
                 turn = &turns[t]
-                if turn.at == turn.end or turn.over:
+                if turn.at == turn.end or turn.handed_over:
                     t += 1
                     continue
                 request = &requests[n]
                 clear_requests(request, 1)
                 request.turn = t
                 request.word = self.words + words
-                if not self.cut(turn, request, WORDS - words):
+                if not self.parse_command(turn, request, WORDS - words):
                     if n and WORDS - words < WORDS // 2:
-                        break  # there may be room for it in the next window
-                    request.known = NULL
+                        break  # The next window may have room for this request.
+                    request.cmd = NULL
                     request.start = turn.at
                     turn.at = turn.end
-                    before = NULL  # the next request has no slot and table to copy from this one
+                    before = NULL  # The next request has no slot and table to copy from this one.
                     n += 1
                     t += 1
                     continue
                 words += request.count
                 n += 1
-                if request.known != NULL and (<CommandEntry>request.known).keyed and request.count > 1:
+                if request.cmd != NULL and (<CommandEntry>request.cmd).keyed and request.count > 1:
                     if (
                         before != NULL
                         and PyBytes_GET_SIZE(before) == request.word[1].size
@@ -386,14 +396,14 @@ cdef class FastPath(Keyspace):
                     before = NULL
             if seen > 1:
                 prefetch_keys(lookups, seen)
-            if n > 1 and self.ahead != NULL:
-                self.ahead(self, requests, n)
+            if n > 1 and self.prefetch != NULL:
+                self.prefetch(self, requests, n)
             try:
                 for i in range(n):
                     request = &requests[i]
                     index = request.turn
                     turn = &turns[index]
-                    if turn.over:
+                    if turn.handed_over:
                         continue
                     if index != current:
                         if current >= 0:
@@ -404,27 +414,31 @@ cdef class FastPath(Keyspace):
                     mark = self.size
                     try:
                         entered = self.enter(turn)
-                        if not entered and logs_in(self, turn.session, request):
-                            invoke(self, turn, <CommandEntry>request.known, words_of(self, request))
-                        elif not entered and request.known != NULL and is_blocked(self, turn.session):
+                        if not entered and is_first_login(self, turn.session, request):
+                            invoke(self, turn, <CommandEntry>request.cmd, words_of(self, request))
+                        elif not entered and request.cmd != NULL and is_blocked(self, turn.session):
                             hold_back(self, turn, request)
-                        elif not (entered or self.queueing(turn.session)) or has_much_output(self, turn):
+                        elif not (entered or self.is_queueing(turn.session)) or has_much_output(self, turn):
                             fall_back(self, turn, request.start)
-                        elif request.known != NULL:
+                        elif request.cmd != NULL:
                             if entered:
                                 self.execute(turn, request)
                             else:
                                 self.queue_up(self, turn, request)
-                        elif turn.keeps and turn.cut_short and may_keep(self, request.start, turn.end - request.start):
-                            turn.rest = request.start  # it waits for the rest of the request
+                        elif (
+                            turn.keeps_partial
+                            and turn.cut_short
+                            and may_keep(self, request.start, turn.end - request.start)
+                        ):
+                            turn.rest = request.start  # The client has yet to send the rest of this request.
                         else:
                             self.partial = turn.cut_short
                             fall_back(self, turn, request.start)
                     except Exception as error:
                         self.stale = True
-                        self.size = mark  # discard a partial reply
+                        self.size = mark  # Discard a partial reply.
                         spill(self, turn)
-                        turn.over = True
+                        turn.handed_over = True
                         if turn.owner == Py_None:
                             raise
                         self.host.raised(<object>turn.owner, error)
@@ -436,7 +450,7 @@ cdef class FastPath(Keyspace):
         self.turns = NULL
         if self.has_copies:
             self.drop_copies()
-        close_run(self)
+        flush_streak(self)
         if self.propagation_size:
             self.flush_propagation()
         if self.propagated:
@@ -449,19 +463,19 @@ cdef class FastPath(Keyspace):
             self.forwarding.send()
         return 0
 
-    cdef bint cut(self, Turn *turn, Request *request, int room) noexcept:
+    cdef bint parse_command(self, Turn *turn, Request *request, int room) noexcept:
         """Parse the next request and find its command; False if it is incomplete or not canonical. Inline writes are
         refused too, because they must be propagated as arrays."""
-        cdef CommandEntry known
+        cdef CommandEntry cmd
         cdef bint line = turn.at[0] != c"*"
-        if not cut(turn, request, room):
+        if not parse_request(turn, request, room):
             return False
-        request.known = self.names.find(&request.word[0])
-        if request.known == NULL:
-            request.known = <PyObject *>UNKNOWN
+        request.cmd = self.names.find(&request.word[0])
+        if request.cmd == NULL:
+            request.cmd = <PyObject *>UNKNOWN
         if line:
-            known = <CommandEntry>request.known
-            if known.handler == NULL or known.writes:
+            cmd = <CommandEntry>request.cmd
+            if cmd.handler == NULL or cmd.writes:
                 turn.at = request.start
                 return False
         return True
@@ -470,11 +484,12 @@ cdef class FastPath(Keyspace):
         """Whether the fast path can run any of this session's requests now."""
         if field_bool(<PyObject *>session, SESSION.on_fast_path):
             return self.skips_checks or self.refuses_writes or self.readable_slots is not None
-        return self.queueing(<PyObject *>session) or is_new(self, <PyObject *>session)
+        return self.is_queueing(<PyObject *>session) or is_new_client(self, <PyObject *>session)
 
     cdef int route_for(self, PyObject *session) except -1:
-        """Turn routing off for a primary's stream and for a client of the endpoint or replica port that ``stands_alone``,
-        and on for any other. Locks and remote watches are left to Python, which routed requests go to."""
+        """Turn routing off for a primary's stream, and for a client of the endpoint or replica port that
+        ``stands_alone``. Turn it on for any other client, and while there are locks or remote watches, because Python
+        must handle those."""
         cdef PyObject *mode
         if self.whole and self.applying_stream:
             self.routing = self.clustered = has_locks(self)
@@ -524,7 +539,7 @@ cdef class FastPath(Keyspace):
             self.gated |= TAKES_MEMORY
         return True
 
-    cdef bint queueing(self, PyObject *session) noexcept:
+    cdef bint is_queueing(self, PyObject *session) noexcept:
         """Whether a client is in MULTI, and no gate could reject what it queues."""
         return (
             self.skips_checks
@@ -536,76 +551,80 @@ cdef class FastPath(Keyspace):
         )
 
     cdef int execute(self, Turn *turn, Request *request) except -1:
-        """One request: by its handler, or by the Python command."""
+        """Run one request with its handler, or else with the Python command."""
         cdef size_t before = self.size
-        cdef CommandEntry known = <CommandEntry>request.known
+        cdef CommandEntry cmd = <CommandEntry>request.cmd
         if self.applying_stream:
-            return self.follow(turn, request)
-        if is_gated(self, known, request) or (
-            known.fewest <= request.count <= known.most and not is_permitted(self, turn.session, known, request)
+            return self.apply_request(turn, request)
+        if is_gated(self, cmd, request) or (
+            cmd.fewest <= request.count <= cmd.most and not is_permitted(self, turn.session, cmd, request)
         ):
-            return perform(self, turn, words_of(self, request))
-        if take_timed(self, turn, request) if self.timed or request.count > UNTIMED_WORDS else self.take(request):
+            return run_gated(self, turn, words_of(self, request))
+        if (
+            try_timed_handler(self, turn, request)
+            if self.times_each_call or request.count > UNTIMED_WORDS
+            else self.try_handler(request)
+        ):
             self.record_call(turn, request, before)
             return end_long_call(self, turn) if self.stale or self.size > BLOCKS_FROM else 0
-        if is_elsewhere(self, known, request) and self.forward(self, turn, request):
+        if is_elsewhere(self, cmd, request) and self.forward(self, turn, request):
             return 0
         if self.gated & NOT_A_READ or self.slot_counts is not None or (self.routing and has_locks(self)):
-            return perform(self, turn, words_of(self, request))
-        return call_plain(self, turn, request)
+            return run_gated(self, turn, words_of(self, request))
+        return run_unhandled(self, turn, request)
 
-    cdef int follow(self, Turn *turn, Request *request) except -1:
-        return follow(self, turn, request)
+    cdef int apply_request(self, Turn *turn, Request *request) except -1:
+        return apply_request(self, turn, request)
 
-    cdef int take(self, Request *request) except -1:
+    cdef int try_handler(self, Request *request) except -1:
         """Try a request's handler, without counting the call."""
-        cdef CommandEntry known = <CommandEntry>request.known
-        if known.handler == NULL or not known.fewest <= request.count <= known.most:
+        cdef CommandEntry cmd = <CommandEntry>request.cmd
+        if cmd.handler == NULL or not cmd.fewest <= request.count <= cmd.most:
             return FALLBACK
-        if request.key == NULL or known.delegates:
-            if not run_handler(self, known, request):
+        if request.key == NULL or cmd.delegates:
+            if not run_handler(self, cmd, request):
                 return FALLBACK
             self.check_memory()
             return DONE
-        if not (self.served[request.slot] or is_imported(self, known, request)):
+        if not (self.served[request.slot] or is_imported(self, cmd, request)):
             return FALLBACK
-        cdef bint reported = known.writes and is_reported(self, request)
-        if (reported and (known.event is None or self.inspected)) or is_locked(self, request):
+        cdef bint reported = cmd.writes and is_reported(self, request)
+        if (reported and (cmd.event is None or self.reports_details)) or is_locked(self, request):
             return FALLBACK
-        if not (self.locate(request) if known.reads_entries else self.find(request)):
+        if not (self.locate(request) if cmd.reads_entries else self.find(request)):
             return FALLBACK
-        if creates_for_outdated_replica(self, known, request):
+        if creates_for_outdated_replica(self, cmd, request):
             return FALLBACK
-        if not (run_reported(self, known, request) if reported else run_handler(self, known, request)):
+        if not (run_reported(self, cmd, request) if reported else run_handler(self, cmd, request)):
             return FALLBACK
-        if known.writes and self.followed:
+        if cmd.writes and self.followed_prefixes:
             self.feed_key(request)
-        if known.writes:
-            self.settle(request)
+        if cmd.writes:
+            self.weigh_change(request)
         return DONE
 
     cdef int record_call(self, Turn *turn, Request *request, size_t before) except -1:
         """Count a request that its handler has answered."""
-        cdef CommandEntry known = <CommandEntry>request.known
+        cdef CommandEntry cmd = <CommandEntry>request.cmd
         self.stamped = False
         turn.answered += 1
         if self.propagated:
             turn.wrote = True
-            turn.awaits_round |= known.writes
-        if known is self.last:
+            turn.awaits_round |= cmd.writes
+        if cmd is self.last:
             self.calls += 1
         else:
-            end_run(self)
-            self.last = known
+            end_streak(self)
+            self.last = cmd
             self.calls = 1
         if self.size - before >= self.large_reply:
             self.observer.answered(<object>turn.session, words_of(self, request), None, self.size - before)
-        return deliver(self, turn) if has_consequences(self) else 0
+        return serve_observers(self, turn) if has_observers_to_serve(self) else 0
 
     # ---- functions of ``core_parts`` that other modules call
 
-    cdef bint permits(self, PyObject *session, CommandEntry known, Request *request) except -1:
-        return is_permitted(self, session, known, request)
+    cdef bint permits(self, PyObject *session, CommandEntry cmd, Request *request) except -1:
+        return is_permitted(self, session, cmd, request)
 
     cdef long publish(self, bytes channel, Word payload) except -1:
         return publish(self, channel, payload)
@@ -619,19 +638,19 @@ cdef class FastPath(Keyspace):
     cdef int end_messages(self) except -1:
         return end_messages(self)
 
-    cdef inline double time(self) except -1:
+    cdef inline double read_clock(self) except -1:
         return read_clock(self)
 
-    cdef int count_calls(self, CommandEntry known, long calls, double microseconds) except -1:
-        return count_calls(self, known, calls, microseconds)
+    cdef int count_calls(self, CommandEntry cmd, long calls, double microseconds) except -1:
+        return count_calls(self, cmd, calls, microseconds)
 
-    cdef int close_run(self) except -1:
-        return close_run(self)
+    cdef int flush_streak(self) except -1:
+        return flush_streak(self)
 
-    cdef int book_calls(self) except -1:
-        return book_calls(self)
+    cdef int flush_calls(self) except -1:
+        return flush_calls(self)
 
-    cdef int sync(self, Turn *turn) except -1:
+    cdef int sync_session(self, Turn *turn) except -1:
         return sync_session(self, turn)
 
     def give_way(self):
@@ -643,14 +662,14 @@ cdef class FastPath(Keyspace):
     cdef list words_of(self, Request *request):
         return words_of(self, request)
 
-    cdef int perform(self, Turn *turn, list words) except -1:
-        return perform(self, turn, words)
+    cdef int run_gated(self, Turn *turn, list words) except -1:
+        return run_gated(self, turn, words)
 
-    cdef bint served_here(self, Request *request, CommandEntry known, list words) except -1:
-        return served_here(self, request, known, words)
+    cdef bint is_served_here(self, Request *request, CommandEntry cmd, list words) except -1:
+        return is_served_here(self, request, cmd, words)
 
-    cdef int invoke(self, Turn *turn, CommandEntry known, list words) except -1:
-        return invoke(self, turn, known, words)
+    cdef int invoke(self, Turn *turn, CommandEntry cmd, list words) except -1:
+        return invoke(self, turn, cmd, words)
 
     cdef int fall_back(self, Turn *turn, const char *start) except -1:
         return fall_back(self, turn, start)
@@ -668,7 +687,7 @@ cdef class FastPath(Keyspace):
         cdef Turn turn = new_turn()
         turn.session = <PyObject *>session
         turn.owner = <PyObject *>owner
-        turn.keeps = owner is not None
+        turn.keeps_partial = owner is not None
         turn.at = PyBytes_AS_STRING(<PyObject *>data)
         turn.end = turn.at + PyBytes_GET_SIZE(<PyObject *>data)
         self.rest = b""
@@ -689,7 +708,7 @@ cdef class FastPath(Keyspace):
         cdef Turn turn = new_turn()
         turn.session = <PyObject *>session
         turn.owner = Py_None
-        turn.keeps = False
+        turn.keeps_partial = False
         turn.at = text + begin
         turn.end = text + PyBytes_GET_SIZE(<PyObject *>data)
         self.refused = NULL
@@ -705,14 +724,14 @@ cdef class FastPath(Keyspace):
             self.stale = True
             if self.replaying:
                 self.hits = self.misses = 0
-            self.disagree = self.failure = self.ended = None
+            self.disagree = self.failure = self.exec_queue = None
         if self.refused != NULL:
             return self.left - text, self.refused - text
         return self.left - text, 0 if self.partial or self.left == turn.end else -1
 
     def replay(self, session, bytes data not None, Py_ssize_t begin, disagree):
-        """``apply_stream`` for an AOF, which goes on after each offset's annotation that follows commands. The third
-        result is where the last of these begins, or -1."""
+        """Apply the commands of an AOF, and skip the annotations of offsets and checksums that follow them. Return the
+        two results of ``apply_stream``, and the position of the last offset annotation or -1."""
         cdef const char *text = data
         cdef Py_ssize_t done, size, marked = -1
         self.replaying = True
@@ -728,9 +747,10 @@ cdef class FastPath(Keyspace):
             self.replaying = False
 
     cpdef tuple follow_primary(self, session, bytes data, Py_ssize_t begin, disagree):
-        """``apply_stream`` on a replica: no key counts as expired meanwhile, and the applied bytes are passed on. The
-        third result is the replication offset before the last GETACK among them, or None."""
-        self.propagation.asked = NULL
+        """Apply a primary's stream on a replica, and pass the applied bytes on. No key counts as expired meanwhile.
+        Return the two results of ``apply_stream``, and the replication offset before the last applied GETACK or
+        None."""
+        self.propagation.last_getack = NULL
         begin_batch(self, batch_now(self), True)
         try:
             reached = self.apply_stream(session, data, begin, disagree)
@@ -739,8 +759,8 @@ cdef class FastPath(Keyspace):
         del field_list(<PyObject *>session, SESSION.out)[:]
         cdef Py_ssize_t done = reached[0]
         asked_at = None
-        if self.propagation.asked != NULL:
-            asked_at = self.propagation.offset() + (self.propagation.asked - <char *>data - begin)
+        if self.propagation.last_getack != NULL:
+            asked_at = self.propagation.offset() + (self.propagation.last_getack - <char *>data - begin)
         if done > begin:
             self.propagation.pass_on(data if done - begin == len(data) else data[begin:done])
         return done, reached[1], asked_at

@@ -1,4 +1,4 @@
-"""Fast-path handlers for counters: the INCR family and INCREX."""
+"""Handlers for counters: the INCR family and INCREX."""
 
 from cpython.object cimport PyObject
 from libc.limits cimport LLONG_MAX, LLONG_MIN
@@ -7,24 +7,24 @@ from ...resp.long_doubles import bounded_sum, sum_of
 from ...keyspace.table.compact cimport AS_INTEGER, AS_TEXT, Entry, integer_of, value_of, value_size_of
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_AsLongLong, PyLong_CheckExact
 from .core cimport FastPath
-from .keyspace cimport used
-from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
-from .requests cimport Request, Word, integer, is_word, word
+from .keyspace cimport record_access
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number
+from .requests cimport Request, Word, is_word, parse_integer, word, write_digits
 
 #: Numbers below this can be added without overflow.
 cdef long long SAFE = LLONG_MAX // 4
 
 
 cdef inline bint read_counter(Entry *entry, long long *number) noexcept:
-    """Whether a value is an integer; a missing key counts as 0."""
+    """Read a value into ``number``, and return whether it is an integer. A missing key counts as 0."""
     if entry == NULL or entry.kind == AS_INTEGER:
         number[0] = 0 if entry == NULL else integer_of(entry)
         return True
     cdef Word text = word(value_of(entry), value_size_of(entry))
-    return entry.kind == AS_TEXT and integer(&text, number)
+    return entry.kind == AS_TEXT and parse_integer(&text, number)
 
 
-cdef int count_by(FastPath fast_path, Request *request, long long by) except -1:
+cdef int increment_by(FastPath fast_path, Request *request, long long by) except -1:
     cdef long long number = 0
     if not read_counter(request.entry, &number):
         return FALLBACK
@@ -32,31 +32,31 @@ cdef int count_by(FastPath fast_path, Request *request, long long by) except -1:
         return FALLBACK
     number += by
     fast_path.embed(request, AS_INTEGER, &number, sizeof(number), 0)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, number)
 
 
 cdef int incr(FastPath fast_path, Request *request) except -1:
-    return count_by(fast_path, request, 1)
+    return increment_by(fast_path, request, 1)
 
 
 cdef int decr(FastPath fast_path, Request *request) except -1:
-    return count_by(fast_path, request, -1)
+    return increment_by(fast_path, request, -1)
 
 
 cdef int incrby(FastPath fast_path, Request *request) except -1:
     cdef long long by
-    return count_by(fast_path, request, by) if integer(&request.word[2], &by) else FALLBACK
+    return increment_by(fast_path, request, by) if parse_integer(&request.word[2], &by) else FALLBACK
 
 
 cdef int decrby(FastPath fast_path, Request *request) except -1:
     cdef long long by
-    return count_by(fast_path, request, -by) if integer(&request.word[2], &by) else FALLBACK
+    return increment_by(fast_path, request, -by) if parse_integer(&request.word[2], &by) else FALLBACK
 
 
 # ---- INCREX
 
-cdef enum:  #: its options, as bits
+cdef enum:  #: The options of INCREX, as bits.
     INCREMENT = 1
     LBOUND = 2
     UBOUND = 4
@@ -64,7 +64,7 @@ cdef enum:  #: its options, as bits
     SATURATE = 16
     ENX = 32
 
-cdef struct Bounded:
+cdef struct IncrexOptions:
     int given
     bint floats
     long long milliseconds
@@ -73,13 +73,14 @@ cdef struct Bounded:
     Word *high
 
 
-cdef inline bint safe_integer(Word *given, long long *number) noexcept:
-    """Reads a number, if one is given."""
-    return given == NULL or (integer(given, number) and -SAFE < number[0] < SAFE)
+cdef inline bint parse_safe_integer(Word *given, long long *number) noexcept:
+    """Parse a number unless ``given`` is NULL. Return False if it is no integer, or is large enough to overflow a
+    sum."""
+    return given == NULL or (parse_integer(given, number) and -SAFE < number[0] < SAFE)
 
 
-cdef bint parse_bounded(Request *request, Bounded *asked) noexcept:
-    """The options, with EX or PX as the only expiries."""
+cdef bint parse_increx(Request *request, IncrexOptions *options) noexcept:
+    """Parse the options of INCREX. Return False if they are invalid, or have an expiry other than EX or PX."""
     cdef int at = 2, option
     cdef long long number = 0
     cdef Word *token
@@ -92,49 +93,53 @@ cdef bint parse_bounded(Request *request, Bounded *asked) noexcept:
             value = &request.word[at]
             at += 1
             if is_word(token, b"BYINT", 5) or is_word(token, b"BYFLOAT", 7):
-                option, asked.by, asked.floats = INCREMENT, value, token.size == 7
+                option, options.by, options.floats = INCREMENT, value, token.size == 7
             elif is_word(token, b"LBOUND", 6):
-                option, asked.low = LBOUND, value
+                option, options.low = LBOUND, value
             elif is_word(token, b"UBOUND", 6):
-                option, asked.high = UBOUND, value
-            elif not safe_integer(value, &number) or number <= 0:
+                option, options.high = UBOUND, value
+            elif not parse_safe_integer(value, &number) or number <= 0:
                 return False
             elif is_word(token, b"PX", 2):
-                option, asked.milliseconds = EXPIRY, number
+                option, options.milliseconds = EXPIRY, number
             elif is_word(token, b"EX", 2) and number < SAFE // 1000:
-                option, asked.milliseconds = EXPIRY, 1000 * number
-        if not option or asked.given & option:
+                option, options.milliseconds = EXPIRY, 1000 * number
+        if not option or options.given & option:
             return False
-        asked.given |= option
-    return asked.given & (ENX | EXPIRY) != ENX
+        options.given |= option
+    return options.given & (ENX | EXPIRY) != ENX
 
 
 cdef int increx(FastPath fast_path, Request *request) except -1:
-    cdef Bounded asked = Bounded(0, False, 0, NULL, NULL, NULL)
-    if not fast_path.now or not parse_bounded(request, &asked):
+    cdef IncrexOptions options = IncrexOptions(0, False, 0, NULL, NULL, NULL)
+    if not fast_path.now or not parse_increx(request, &options):
         return FALLBACK
-    if request.timed and asked.given & ENX:
-        asked.milliseconds = 0
-    return add_float(fast_path, request, &asked) if asked.floats else add_integer(fast_path, request, &asked)
+    if request.has_expiry and options.given & ENX:
+        options.milliseconds = 0
+    return add_float(fast_path, request, &options) if options.floats else add_integer(fast_path, request, &options)
 
 
-cdef int add_integer(FastPath fast_path, Request *request, Bounded *asked) except -1:
+cdef int add_integer(FastPath fast_path, Request *request, IncrexOptions *options) except -1:
     cdef long long old = 0, by = 1, low = LLONG_MIN, high = LLONG_MAX, total
     cdef char[24] text
     cdef char *end
-    if not (safe_integer(asked.by, &by) and safe_integer(asked.low, &low) and safe_integer(asked.high, &high)):
+    if not (
+        parse_safe_integer(options.by, &by)
+        and parse_safe_integer(options.low, &low)
+        and parse_safe_integer(options.high, &high)
+    ):
         return FALLBACK
     if low > high or not read_counter(request.entry, &old) or not -SAFE < old < SAFE:
         return FALLBACK
     total = max(low, min(old + by, high))
-    if total == old + by or asked.given & SATURATE:
+    if total == old + by or options.given & SATURATE:
         text[0] = c"-"
-        end = digits(text + 1, -total) if total < 0 else digits(text, total)
-        store(fast_path, request, total, word(text, end - text), asked.milliseconds)
+        end = write_digits(text + 1, -total) if total < 0 else write_digits(text, total)
+        store(fast_path, request, total, word(text, end - text), options.milliseconds)
     else:
         total = old
         if request.value != NULL:
-            used(fast_path, request)
+            record_access(fast_path, request)
     add_reply_number(fast_path, c"*", 2)
     add_reply_integer(fast_path, total)
     return add_reply_integer(fast_path, total - old)
@@ -144,19 +149,19 @@ cdef inline bytes text_or_none(Word *given):
     return None if given == NULL else given.text[: given.size]
 
 
-cdef int add_float(FastPath fast_path, Request *request, Bounded *asked) except -1:
+cdef int add_float(FastPath fast_path, Request *request, IncrexOptions *options) except -1:
     cdef bytes total, applied, shown
     if request.value == NULL or not PyBytes_CheckExact(request.value):
         return FALLBACK
-    low, high = text_or_none(asked.low), text_or_none(asked.high)
-    result = bounded_sum(<bytes>request.value, text_or_none(asked.by), low, high, asked.given & SATURATE)
+    low, high = text_or_none(options.low), text_or_none(options.high)
+    result = bounded_sum(<bytes>request.value, text_or_none(options.by), low, high, options.given & SATURATE)
     if result is None:
         return FALLBACK
     total, applied, accepted = result
     if accepted:
-        store(fast_path, request, total, word(total, len(total)), asked.milliseconds)
+        store(fast_path, request, total, word(total, len(total)), options.milliseconds)
     else:
-        used(fast_path, request)
+        record_access(fast_path, request)
     add_reply_number(fast_path, c"*", 2)
     for shown in (total, applied):
         if fast_path.resp3:
@@ -180,8 +185,8 @@ cdef int store(FastPath fast_path, Request *request, object total, Word text, lo
     if milliseconds:
         fast_path.expire_at(request, fast_path.now + milliseconds)
         rewritten[3] = word(b"PXAT", 4)
-        rewritten[4] = word(moment, digits(moment, fast_path.now + milliseconds) - moment)
-    used(fast_path, request)
+        rewritten[4] = word(moment, write_digits(moment, fast_path.now + milliseconds) - moment)
+    record_access(fast_path, request)
     fast_path.add_dirty(1)
     return fast_path.propagate_words(rewritten, 5 if milliseconds else 4)
 

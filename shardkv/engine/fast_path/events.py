@@ -44,7 +44,7 @@ _COMMANDS: Final = {
     "zremrangebyscore": "zremrangebyscore",
 }
 
-#: By command name. False: the change is not reported to anyone.
+#: The event of each command. False means that the command's change is not reported to anyone.
 EVENTS: Final[dict[str, str | Literal[False]]] = {
     **dict.fromkeys(("xack", "xautoclaim", "xclaim"), False),
     **{name: event for event, names in _COMMANDS.items() for name in names.split()},

@@ -27,7 +27,7 @@ from .sessions cimport set_blocked
 
 cdef enum:
     SLOTS = 16384
-    WORDS = 256  #: of a request after the first of a run
+    WORDS = 256  #: The most words of a request that joins a run.
     SPARE_MOST = 1024
 
 cdef Py_ssize_t REQUESTS_MOST = RUN_MAX, BYTES_MOST = RUN_BYTES
@@ -49,18 +49,18 @@ cdef IntField BLOCKED_SINCE = int_field(Blocked, b"since", b"int")
 
 @cython.final
 cdef class Run:
-    """The requests of one client that it is blocked for."""
+    """The consecutive requests of one client, which is blocked until all of them are answered."""
 
     cdef object session, blocked
     cdef list parts
     cdef uint64_t number
-    cdef Py_ssize_t size  #: bytes of the forwarded requests and of the other replies
-    cdef int open  #: requests in flight
-    cdef CommandEntry known  #: the command that the client is blocked on, preferably a write
+    cdef Py_ssize_t size  #: The bytes of the forwarded requests, and of the replies to the local ones.
+    cdef int open  #: The number of requests in flight.
+    cdef CommandEntry cmd  #: The command that the client is blocked on, preferably a write.
     cdef list words
-    cdef bint writes  #: it has forwarded a request that may have effects
-    cdef bint refused  #: a request was not executed
-    cdef bint in_doubt  #: a write may or may not have been executed
+    cdef bint writes  #: The run has forwarded a request that may have effects.
+    cdef bint refused  #: A request was not executed.
+    cdef bint in_doubt  #: A write may or may not have been executed.
 
 
 @cython.final
@@ -68,8 +68,8 @@ cdef class Run:
 cdef class Part:
     """One request of a run."""
 
-    cdef Run run  #: while it is in flight
-    cdef bytes request, reply  #: the first is None if it was answered here
+    cdef Run run  #: The run, while this request is in flight.
+    cdef bytes request, reply  #: ``request`` is None if this node has answered it.
     cdef bint repeatable
 
 
@@ -82,9 +82,9 @@ cdef class Bundle:
     cdef bint resp3, repeatable
     cdef int database
     cdef list parts, requests
-    cdef Bundle other  #: for the same node
+    cdef Bundle other  #: The next bundle for the same node, or None.
 
-    def returned(self, list replies, bint sent):
+    def take_replies(self, list replies, bint sent):
         """Take the replies that have arrived. ``sent``: the other requests may have reached the node.
 
         Returns the sessions whose only output is that of their completed run.
@@ -105,9 +105,13 @@ cdef class Bundle:
             place += 1
             run.refused |= part.reply is None
             run.open -= 1
-            if not run.open and run.blocked is not None and field_get(<PyObject *>run.session, BLOCKED) == <PyObject *>run.blocked:
+            if (
+                not run.open
+                and run.blocked is not None
+                and field_get(<PyObject *>run.session, BLOCKED) == <PyObject *>run.blocked
+            ):
                 self.forwarding.complete(run, answered)
-        self.forwarding.fast_path.book_calls()
+        self.forwarding.fast_path.flush_calls()
         return answered
 
 
@@ -117,13 +121,13 @@ cdef class Forwarding:
 
     cdef FastPath fast_path
     cdef object sharding, shard_events, view, owners
-    cdef bint ordering  #: that of ``Sharding``
-    cdef dict bundles  #: by node ID; not sent yet
-    cdef dict repeatable  #: by command; see ``Proxying.repeatable``
-    cdef dict blocked  #: that of ``BlockedClients``
-    cdef list spare  #: ``Blocked`` records to use again
+    cdef bint ordering  #: A copy of ``Sharding.ordering``.
+    cdef dict bundles  #: The bundles that have not been sent yet, by node ID.
+    cdef dict repeatable  #: The results of ``Proxying.repeatable``, by command.
+    cdef dict blocked  #: The table of blocked sessions in ``BlockedClients``.
+    cdef list spare  #: ``Blocked`` records to use again.
     cdef uint64_t runs
-    #: by slot: the latest run that has forwarded a request for it, and the latest that has forwarded a write
+    #: By slot: the latest run that has forwarded a request for it, and the latest that has forwarded a write.
     cdef uint64_t[SLOTS] used_by, written_by
 
     def __init__(self, FastPath fast_path):
@@ -131,11 +135,11 @@ cdef class Forwarding:
         self.bundles, self.repeatable, self.spare = {}, {}, []
         self.blocked, self.shard_events = fast_path.waiting._blocked, fast_path.engine.proxy.transactions.shard_events
 
-    cdef bint take(self, Turn *turn, Request *request) except -1:
+    cdef bint begin_run(self, Turn *turn, Request *request) except -1:
         """Begin a run with this request, and end the client's turn. False if nothing was done."""
         cdef FastPath fast_path = self.fast_path
         cdef PyObject *session = turn.session
-        if not self.bundles and not self.look():
+        if not self.bundles and not self.read_cluster_state():
             return False
         if field_get(session, MODE) == <PyObject *>REDIRECTED:
             return False
@@ -149,17 +153,19 @@ cdef class Forwarding:
         cdef Turn rest = turn[0]
         rest.at, rest.cut_short = request.end, False
         cdef bint ordered = self.ordering or field_get(session, MODE) == <PyObject *>ENDPOINT
-        while rest.at < rest.end and not ordered and self.take_next(run, turn, &rest):
+        while rest.at < rest.end and not ordered and self.extend_run(run, turn, &rest):
             pass
         self.block(run, turn)
-        if turn.spilled or (rest.at < rest.end and not (turn.keeps and rest.cut_short and rest.end - rest.at <= KEPT_MOST)):
+        if turn.spilled or (
+            rest.at < rest.end and not (turn.keeps_partial and rest.cut_short and rest.end - rest.at <= KEPT_MOST)
+        ):
             fast_path.fall_back(turn, rest.at)
         else:
-            turn.over = True
+            turn.handed_over = True
             turn.rest = rest.at if rest.at < rest.end else NULL
         return True
 
-    cdef bint look(self) except -1:
+    cdef bint read_cluster_state(self) except -1:
         """Read the cluster's state, which then holds until the bundles are sent. False if nothing may be forwarded."""
         if not self.sharding.proxying or self.sharding.forwarder is None or self.sharding.migrating_keys:
             return False
@@ -167,25 +173,29 @@ cdef class Forwarding:
         self.owners, self.ordering = self.view.owners, self.sharding.ordering
         return self.view.state == "ok"
 
-    cdef bint take_next(self, Run run, Turn *turn, Turn *rest) except -1:
+    cdef bint extend_run(self, Run run, Turn *turn, Turn *rest) except -1:
         """Add the request at ``rest.at`` to the run, or leave it there."""
         cdef FastPath fast_path = self.fast_path
         cdef Word[WORDS] words
         cdef Request request = new_request()
         cdef const char *start = rest.at
         request.word, request.turn = words, fast_path.current
-        if len(run.parts) >= REQUESTS_MOST or run.size >= BYTES_MOST or not fast_path.cut(rest, &request, WORDS):
-            return False
-        cdef CommandEntry known = <CommandEntry>request.known
         if (
-            known.single
-            and known.fewest <= request.count <= known.most
+            len(run.parts) >= REQUESTS_MOST
+            or run.size >= BYTES_MOST
+            or not fast_path.parse_command(rest, &request, WORDS)
+        ):
+            return False
+        cdef CommandEntry cmd = <CommandEntry>request.cmd
+        if (
+            cmd.single
+            and cmd.fewest <= request.count <= cmd.most
             and fast_path.enter(turn)
             and not fast_path.gated
         ):
             key = words[1].text[: words[1].size]
             request.key, request.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
-            if fast_path.permits(turn.session, known, &request):
+            if fast_path.permits(turn.session, cmd, &request):
                 if self.answer(run, turn, &request) if fast_path.served[request.slot] else self.forward(run, &request):
                     return True
         rest.at, rest.cut_short = start, False
@@ -195,7 +205,7 @@ cdef class Forwarding:
         """Run a request for a key of this node by its handler."""
         cdef FastPath fast_path = self.fast_path
         cdef size_t before = fast_path.size
-        if fast_path.timed or not (<CommandEntry>request.known).nests or not fast_path.take(request):
+        if fast_path.times_each_call or not (<CommandEntry>request.cmd).nests or not fast_path.try_handler(request):
             return False
         cdef Part part = Part.__new__(Part)
         part.reply = fast_path.out[before : fast_path.size]
@@ -210,17 +220,17 @@ cdef class Forwarding:
 
         Only reads may share a slot: of two requests the first could be refused and the second executed.
         """
-        cdef CommandEntry known = <CommandEntry>request.known
+        cdef CommandEntry cmd = <CommandEntry>request.cmd
         cdef int slot = request.slot
-        repeatable = self.repeatable.get(known, self)
+        repeatable = self.repeatable.get(cmd, self)
         if repeatable is self:
-            repeatable = self.repeatable[known] = self.fast_path.engine.proxy.repeatable(known.command)
+            repeatable = self.repeatable[cmd] = self.fast_path.engine.proxy.repeatable(cmd.command)
         if repeatable is None or request.start[0] != c"*":
             return False
         if (self.written_by[slot] if repeatable else self.used_by[slot]) == run.number:
             return False
         owner = self.owners[slot]
-        cdef Bundle bundle = self.bundle_for(owner, run.session)
+        cdef Bundle bundle = self.get_bundle(owner, run.session)
         if bundle is None:
             return False
         cdef Part part = Part.__new__(Part)
@@ -235,15 +245,16 @@ cdef class Forwarding:
             self.written_by[slot] = run.number
             bundle.repeatable, run.writes = False, True
             run.session.written_to[owner] = slot
-        if run.known is None or (known.writes and not run.known.writes):
-            known, run.known, run.words = run.known, known, self.fast_path.words_of(request)
-        if known is not None:  # the one that the client is blocked on is counted when the run is complete
-            self.fast_path.count_calls(known, 1, 0)
+        if run.cmd is None or (cmd.writes and not run.cmd.writes):
+            cmd, run.cmd, run.words = run.cmd, cmd, self.fast_path.words_of(request)
+        if cmd is not None:  # The command that the client is blocked on is counted when the run is complete.
+            self.fast_path.count_calls(cmd, 1, 0)
             field_add(<PyObject *>run.session, COMMANDS, 1)
         return True
 
-    cdef Bundle bundle_for(self, owner, session):
-        """None if there is no other node that takes requests now."""
+    cdef Bundle get_bundle(self, owner, session):
+        """Find or create the bundle for a slot's owner. Return None if the owner is this node, or takes no requests
+        now."""
         cdef bint resp3 = self.fast_path.resp3
         cdef int database = field_int(field_get(<PyObject *>session, DB), INDEX)
         cdef Bundle first = self.bundles.get(owner)
@@ -264,25 +275,27 @@ cdef class Forwarding:
         return bundle
 
     cdef int block(self, Run run, Turn *turn) except -1:
-        """``Proxying._block``, with ``BlockedClients.add``."""
+        """Block the client of a run, as ``Proxying._block`` and ``BlockedClients.add`` do."""
         cdef FastPath fast_path = self.fast_path
         cdef PyObject *session = turn.session
-        run.blocked = self.spare.pop() if self.spare else Blocked((), None, no_attempt, None, None, None, [], 0, elsewhere=True)
+        run.blocked = (
+            self.spare.pop() if self.spare else Blocked((), None, no_attempt, None, None, None, [], 0, elsewhere=True)
+        )
         field_set(<PyObject *>run.blocked, BLOCKED_DB, <object>field_get(session, DB))
-        field_set(<PyObject *>run.blocked, BLOCKED_COMMAND, run.known.command)
+        field_set(<PyObject *>run.blocked, BLOCKED_COMMAND, run.cmd.command)
         field_set_list(<PyObject *>run.blocked, BLOCKED_WORDS, run.words)
         field_set_int(<PyObject *>run.blocked, BLOCKED_SINCE, fast_path.engine_now)
-        fast_path.sync(turn)
+        fast_path.sync_session(turn)
         field_add(session, COMMANDS, 1)
         field_set_bool(session, FORWARDED, True)
-        field_set_str(session, LAST_COMMAND, run.known.name)
+        field_set_str(session, LAST_COMMAND, run.cmd.name)
         set_blocked(session, run.blocked)
         self.blocked[run.session] = run.blocked
         fast_path.stale, fast_path.stamped = True, False
         return 0
 
     cdef int unblock(self, Run run) except -1:
-        """``BlockedClients.remove``."""
+        """Unblock the client of a run, as ``BlockedClients.remove`` does."""
         del self.blocked[run.session]
         set_blocked(<PyObject *>run.session, None)
         if len(self.spare) < SPARE_MOST:
@@ -297,11 +310,13 @@ cdef class Forwarding:
         carry = self.sharding.forwarder.carry_encoded
         for bundle in bundles.values():
             while bundle is not None:
-                carry(bundle.node, bundle.resp3, bundle.database, bundle.requests, bundle.repeatable, bundle.returned)
+                carry(
+                    bundle.node, bundle.resp3, bundle.database, bundle.requests, bundle.repeatable, bundle.take_replies
+                )
                 bundle = bundle.other
 
     cdef int complete(self, Run run, list answered) except -1:
-        """All requests of a run have returned."""
+        """Reply to a run whose requests have all returned, or leave it to ``Proxying`` if it needs more than that."""
         cdef FastPath fast_path = self.fast_path
         cdef Part part
         session = run.session
@@ -313,7 +328,7 @@ cdef class Forwarding:
         cdef bytes reply = replies[0] if len(replies) == 1 else b"".join(replies)
         cdef list out = field_list(<PyObject *>session, OUT)
         self.unblock(run)
-        fast_path.count_calls(run.known, 1, 0)
+        fast_path.count_calls(run.cmd, 1, 0)
         if len(reply) >= fast_path.large_reply:
             fast_path.observer.answered(session, run.words, None, len(reply))
         if out:
@@ -325,7 +340,7 @@ cdef class Forwarding:
 
 
 def no_attempt(ctx):
-    """The client blocks on no local key."""
+    """Do nothing. This is the ``attempt`` of a client that is blocked on no local key."""
 
 
 cdef int forward(FastPath fast_path, Turn *turn, Request *request) except -1:
@@ -333,7 +348,7 @@ cdef int forward(FastPath fast_path, Turn *turn, Request *request) except -1:
         if not fast_path.engine.sharding.proxying:
             return False
         fast_path.forwarding = Forwarding(fast_path)
-    return (<Forwarding>fast_path.forwarding).take(turn, request)
+    return (<Forwarding>fast_path.forwarding).begin_run(turn, request)
 
 
 def install(FastPath fast_path):

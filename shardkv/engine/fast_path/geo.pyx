@@ -13,23 +13,24 @@ from ...values.kernels import score_ranges
 from ...values.zsets import ZSetValue
 from .core cimport FastPath
 from .doubles cimport add_reply_double, parse_double
-from .keyspace cimport hit
+from .keyspace cimport count_hit
 from .output cimport FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
-from .requests cimport Request, Word, integer, is_word
+from .requests cimport Request, Word, is_word, parse_integer
 
 cdef enum:
-    MAX_CANDIDATES = 4096  #: members in the searched cells; larger searches are timed for the slow log
+    #: The most members in the searched cells. Larger searches are left to Python, which times them for the slow log.
+    MAX_CANDIDATES = 4096
 
 cdef struct Point:
-    double x, y  #: longitude and latitude
+    double x, y  #: Longitude and latitude.
 
 cdef struct Search:
     Point center
-    double half_width, half_height  #: in metres; both are the radius of a circle
-    double unit  #: in metres; 0 until a shape is given
+    double half_width, half_height  #: Half the sides of a box, or both the radius of a circle, in metres.
+    double unit  #: The metres per unit, or 0 until a shape is given.
     bint has_center, is_box, with_distance, with_hash, with_point
-    int order  #: 1 ascending, -1 descending, 0 none
-    long long count  #: 0 for all
+    int order  #: 1 for ASC, -1 for DESC, and 0 for no order.
+    long long count  #: The value of COUNT, or 0 for all matches.
 
 cdef double WEST = LONGITUDES[0], EAST = LONGITUDES[1], SOUTH = LATITUDES[0], NORTH = LATITUDES[1]
 cdef double HASH_END = 2.0 ** 52
@@ -41,7 +42,7 @@ cdef inline bint is_sorted_set(Request *request) except -1:
 
 
 cdef bint decode(object score, Point *point) except -1:
-    """False for a missing score, or one that is not a geohash."""
+    """Decode a score into a point. Return False for a missing score, or one that is not a geohash."""
     if score is None or not 0 <= <double>score < HASH_END:
         return False
     locate(score, &point.x, &point.y)
@@ -53,7 +54,7 @@ cdef bint find_member(Request *request, Word *member, Point *point) except -1:
 
 
 cdef double parse_unit(Word *name) noexcept:
-    """In metres; 0 if it is unknown."""
+    """Return the metres of a unit, or 0 if it is unknown."""
     if is_word(name, b"M", 1):
         return 1.0
     if is_word(name, b"KM", 2):
@@ -89,7 +90,7 @@ cdef int geopos(FastPath fast_path, Request *request) except -1:
             fast_path.size = before
             return FALLBACK
         add_reply_point(fast_path, point)
-    return hit(fast_path, request)
+    return count_hit(fast_path, request)
 
 
 cdef int geodist(FastPath fast_path, Request *request) except -1:
@@ -100,7 +101,7 @@ cdef int geodist(FastPath fast_path, Request *request) except -1:
     if not find_member(request, &request.word[2], &one) or not find_member(request, &request.word[3], &other):
         return FALLBACK
     add_reply_length(fast_path, distance(one.x, one.y, other.x, other.y) / unit)
-    return hit(fast_path, request)
+    return count_hit(fast_path, request)
 
 
 # ---- parsing a search
@@ -112,7 +113,7 @@ cdef bint parse_point(Word *words, Point *point) noexcept:
 
 
 cdef bint parse_shape(Word *words, bint is_box, Search *search) noexcept:
-    """``radius unit`` or ``width height unit``."""
+    """Parse ``radius unit`` or ``width height unit``."""
     cdef double width = 0, height = 0
     if search.unit or not parse_double(&words[0], &width) or not parse_double(&words[<int>is_box], &height):
         return False
@@ -123,7 +124,7 @@ cdef bint parse_shape(Word *words, bint is_box, Search *search) noexcept:
 
 
 cdef int parse_option(Request *request, int at, Search *search) except -1:
-    """How many words the option takes; 0 leaves the request to the Python command."""
+    """Parse one option, and return the number of its words. 0 leaves the request to the Python command."""
     cdef Word *option = &request.word[at]
     cdef int left = request.count - at - 1
     if is_word(option, b"WITHDIST", 8):
@@ -137,7 +138,7 @@ cdef int parse_option(Request *request, int at, Search *search) except -1:
     elif is_word(option, b"DESC", 4):
         search.order = -1
     elif is_word(option, b"COUNT", 5) and left:
-        return 2 if integer(option + 1, &search.count) and search.count > 0 else 0
+        return 2 if parse_integer(option + 1, &search.count) and search.count > 0 else 0
     elif is_word(option, b"FROMMEMBER", 10) and left and not search.has_center:
         search.has_center = True
         return 2 if find_member(request, option + 1, &search.center) else 0
@@ -162,7 +163,7 @@ cdef inline bint is_in_box(Search *search, Point point) noexcept:
     )
 
 
-cdef list matches(object order, Search *search):
+cdef list find_matches(object order, Search *search):
     """Distance, score and member of each point inside the shape; None leaves the search to the Python command."""
     cdef double width = search.half_width, height = search.half_height, away
     cdef double reach = sqrt(width * width + height * height) if search.is_box else width
@@ -185,7 +186,7 @@ cdef list matches(object order, Search *search):
 
 
 cdef int geosearch(FastPath fast_path, Request *request) except -1:
-    """Without ANY."""
+    """Handle GEOSEARCH without ANY."""
     cdef Search search
     cdef Point point
     cdef int at = 2, taken, details
@@ -197,7 +198,9 @@ cdef int geosearch(FastPath fast_path, Request *request) except -1:
         if not taken:
             return FALLBACK
         at += taken
-    cdef list found = matches((<object>request.value)._order, &search) if search.has_center and search.unit else None
+    cdef list found = (
+        find_matches((<object>request.value)._order, &search) if search.has_center and search.unit else None
+    )
     if found is None:
         return FALLBACK
     if search.order or search.count:
@@ -216,7 +219,7 @@ cdef int geosearch(FastPath fast_path, Request *request) except -1:
             add_reply_integer(fast_path, <long long><double>score)
         if search.with_point and decode(score, &point):
             add_reply_point(fast_path, point)
-    return hit(fast_path, request)
+    return count_hit(fast_path, request)
 
 
 def install(FastPath fast_path):

@@ -1,5 +1,5 @@
-"""Handlers of the fast path for hashes. One with an expired field, or a large one with times, is left to the Python
-commands."""
+"""Handlers for hashes. A hash is left to the Python commands if a field has expired, or if it is large and has
+expiries."""
 
 from libc.stdint cimport int64_t, uint8_t
 
@@ -13,97 +13,99 @@ from ...values.pack_kernels cimport Small
 from .borrowed cimport Py_None, Py_XDECREF
 from .core cimport FastPath
 from .elements cimport (
-    Held, Spelled, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, edited, encode,
-    find_key, hold, hold_to_edit, insert_words, is_large, remove_keys,
+    ElementText, OpenCollection, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create_collection,
+    encode, end_edit, find_key, insert_words, is_large, open_collection, open_to_edit, remove_keys,
 )
-from .keyspace cimport hit, miss, used
+from .keyspace cimport count_hit, count_miss, record_access
 from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
-from .requests cimport Request, Word, integer, word
+from .requests cimport Request, Word, parse_integer, word
 
 cdef ObjectField TIMES = object_field(HashValue, b"_times", b"Deadlines | None")
 cdef long RECORD_FIELDS = RECORD_FIELDS_MAX, RECORD_BYTES = RECORD_BYTES_MAX
 
 cdef enum:
-    IMPORTED_MAX = 64  #: fields of HIMPORT SET
+    IMPORTED_MAX = 64  #: The most fields of an HIMPORT SET that is handled here.
 
 cdef enum Found:
-    MISSING, THERE, UNKNOWN
+    MISSING, PRESENT, UNKNOWN
 
 
-cdef bint is_current(FastPath fast_path, Held *held) noexcept:
-    """Whether no field has expired, and handlers can tell."""
-    if is_large(held):
-        return field_get(held.value, TIMES) == Py_None
-    cdef int64_t soonest = soonest_time(held.small.start) if held.kind == AS_TIMED_HASH else 0
+cdef bint has_no_expired_field(FastPath fast_path, OpenCollection *opened) noexcept:
+    """Whether it is certain that no field of the hash has expired."""
+    if is_large(opened):
+        return field_get(opened.value, TIMES) == Py_None
+    cdef int64_t soonest = soonest_time(opened.compact.start) if opened.kind == AS_TIMED_HASH else 0
     return not soonest or soonest >= fast_path.now
 
 
-cdef inline bint open_hash(FastPath fast_path, Request *request, Held *held) noexcept:
-    return hold(request, AS_HASH, held) and is_current(fast_path, held)
+cdef inline bint open_hash(FastPath fast_path, Request *request, OpenCollection *opened) noexcept:
+    return open_collection(request, AS_HASH, opened) and has_no_expired_field(fast_path, opened)
 
 
 # ---- reading
 
-cdef Found find_field(FastPath fast_path, Request *request, Spelled *value) noexcept:
+cdef Found find_field(FastPath fast_path, Request *request, ElementText *value) noexcept:
     """Look for the field that a request names, in a hash that may not exist."""
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
         return MISSING
-    return <Found>find_key(&held, &request.word[2], value) if open_hash(fast_path, request, &held) else UNKNOWN
+    return <Found>find_key(&opened, &request.word[2], value) if open_hash(fast_path, request, &opened) else UNKNOWN
 
 
-cdef inline Found read_field(FastPath fast_path, Request *request, Spelled *value) except *:
-    """``find_field``, with the hit or miss counted."""
+cdef inline Found read_field(FastPath fast_path, Request *request, ElementText *value) except *:
+    """Look for the field that a request names, and count the keyspace hit or miss."""
     if request.value == NULL:
-        return MISSING if miss(fast_path) else UNKNOWN
+        return MISSING if count_miss(fast_path) else UNKNOWN
     cdef Found found = find_field(fast_path, request, value)
     if found != UNKNOWN:
-        hit(fast_path, request)
+        count_hit(fast_path, request)
     return found
 
 
 cdef int hget(FastPath fast_path, Request *request) except -1:
-    cdef Spelled value
+    cdef ElementText value
     cdef Found found = read_field(fast_path, request, &value)
     if found == UNKNOWN:
         return FALLBACK
-    return add_reply_bulk(fast_path, value.word.text, value.word.size) if found == THERE else add_reply_nil(fast_path)
+    return add_reply_bulk(fast_path, value.word.text, value.word.size) if found == PRESENT else add_reply_nil(fast_path)
 
 
 cdef int hexists(FastPath fast_path, Request *request) except -1:
     cdef Found found = read_field(fast_path, request, NULL)
-    return FALLBACK if found == UNKNOWN else add_reply_integer(fast_path, found == THERE)
+    return FALLBACK if found == UNKNOWN else add_reply_integer(fast_path, found == PRESENT)
 
 
 cdef int hstrlen(FastPath fast_path, Request *request) except -1:
-    cdef Spelled value
+    cdef ElementText value
     cdef Found found = read_field(fast_path, request, &value)
-    return FALLBACK if found == UNKNOWN else add_reply_integer(fast_path, value.word.size if found == THERE else 0)
+    return FALLBACK if found == UNKNOWN else add_reply_integer(fast_path, value.word.size if found == PRESENT else 0)
 
 
 cdef int hlen(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
-        return miss(fast_path) and add_reply_integer(fast_path, 0)
+        return count_miss(fast_path) and add_reply_integer(fast_path, 0)
     return (
-        open_hash(fast_path, request, &held)
-        and hit(fast_path, request)
-        and add_reply_integer(fast_path, count_of(&held))
+        open_hash(fast_path, request, &opened)
+        and count_hit(fast_path, request)
+        and add_reply_integer(fast_path, count_of(&opened))
     )
 
 
 cdef int hmget(FastPath fast_path, Request *request) except -1:
-    cdef Held held
-    cdef Spelled value
+    cdef OpenCollection opened
+    cdef ElementText value
     cdef int i
     if not (
-        miss(fast_path) if request.value == NULL else open_hash(fast_path, request, &held) and hit(fast_path, request)
+        count_miss(fast_path) if request.value == NULL else open_hash(fast_path, request, &opened) and count_hit(
+            fast_path, request
+        )
     ):
         return FALLBACK
     add_reply_number(fast_path, c"*", request.count - 2)
     for i in range(2, request.count):
-        if request.value != NULL and find_key(&held, &request.word[i], &value):
+        if request.value != NULL and find_key(&opened, &request.word[i], &value):
             add_reply_bulk(fast_path, value.word.text, value.word.size)
         else:
             add_reply_nil(fast_path)
@@ -111,16 +113,16 @@ cdef int hmget(FastPath fast_path, Request *request) except -1:
 
 
 cdef int add_reply_hash(FastPath fast_path, Request *request, bint keys, bint values) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     cdef bint is_map = keys and values and fast_path.resp3
     if request.value == NULL:
-        return miss(fast_path) and add_reply_number(fast_path, c"%" if is_map else c"*", 0)
-    if not open_hash(fast_path, request, &held):
+        return count_miss(fast_path) and add_reply_number(fast_path, c"%" if is_map else c"*", 0)
+    if not open_hash(fast_path, request, &opened):
         return FALLBACK
-    cdef double started = begin_call(fast_path, count_of(&held))
-    add_reply_number(fast_path, c"%" if is_map else c"*", count_of(&held) * (keys + values - is_map))
-    add_reply_rows(fast_path, &held, keys, values)
-    return hit(fast_path, request) and end_call(fast_path, request, started)
+    cdef double started = begin_call(fast_path, count_of(&opened))
+    add_reply_number(fast_path, c"%" if is_map else c"*", count_of(&opened) * (keys + values - is_map))
+    add_reply_rows(fast_path, &opened, keys, values)
+    return count_hit(fast_path, request) and end_call(fast_path, request, started)
 
 
 cdef int hgetall(FastPath fast_path, Request *request) except -1:
@@ -136,16 +138,18 @@ cdef int hvals(FastPath fast_path, Request *request) except -1:
 
 
 cdef int hrandfield(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     return (
-        request.value != NULL and open_hash(fast_path, request, &held) and add_reply_random(fast_path, request, &held)
+        request.value != NULL and open_hash(fast_path, request, &opened) and add_reply_random(
+            fast_path, request, &opened
+        )
     )
 
 
 # ---- writing
 
 cdef int kind_for(FastPath fast_path, int kind, Py_ssize_t rows, Py_ssize_t size, Word *words, int count) noexcept:
-    """The kind of a small hash before it takes these pairs, as in ``HashValue.update``."""
+    """Return the encoding that a compact hash needs before it takes these pairs, as in ``HashValue.update``."""
     cdef Py_ssize_t longest = 0
     cdef int i
     for i in range(count):
@@ -153,96 +157,102 @@ cdef int kind_for(FastPath fast_path, int kind, Py_ssize_t rows, Py_ssize_t size
         size += words[i].size
     if kind != AS_RECORD and count // 2 <= fast_path.hash_most and longest <= fast_path.hash_longest:
         return kind
-    return AS_RECORD if kind != AS_TIMED_HASH and rows + count // 2 <= RECORD_FIELDS and size <= RECORD_BYTES else AS_OBJECT
+    return (
+        AS_RECORD
+        if kind != AS_TIMED_HASH and rows + count // 2 <= RECORD_FIELDS and size <= RECORD_BYTES
+        else AS_OBJECT
+    )
 
 
-cdef bint make_room(FastPath fast_path, Request *request, Held *held, Word *words, int count) except -1:
-    """Hold or create the hash that is to take these pairs. False, with nothing changed, if it may change its
-    encoding."""
+cdef bint open_to_add(FastPath fast_path, Request *request, OpenCollection *opened, Word *words, int count) except -1:
+    """Open or create the hash that is to take these pairs. Return False, with nothing changed, if its encoding may
+    change."""
     if request.value == NULL:
-        create(fast_path, request, AS_HASH, kind_for(fast_path, AS_HASH, 0, EMPTY_PACK, words, count), held)
+        create_collection(
+            fast_path, request, AS_HASH, kind_for(fast_path, AS_HASH, 0, EMPTY_PACK, words, count), opened
+        )
         return True
-    if not hold_to_edit(request, AS_HASH, held) or not is_current(fast_path, held):
+    if not open_to_edit(request, AS_HASH, opened) or not has_no_expired_field(fast_path, opened):
         return False
-    if is_large(held):
+    if is_large(opened):
         return True
-    cdef Py_ssize_t rows = count_of(held)
-    cdef int kind = kind_for(fast_path, held.kind, rows, pack_size(held.small.start), words, count)
+    cdef Py_ssize_t rows = count_of(opened)
+    cdef int kind = kind_for(fast_path, opened.kind, rows, pack_size(opened.compact.start), words, count)
     if kind != AS_RECORD:
-        if kind != held.kind:
+        if kind != opened.kind:
             return False
         return rows + count // 2 <= fast_path.hash_most or (
-            count == 2 and rows <= fast_path.hash_most and find_key(held, words, NULL)
+            count == 2 and rows <= fast_path.hash_most and find_key(opened, words, NULL)
         )
-    held.kind = kind
-    if held.value == NULL:
+    opened.kind = kind
+    if opened.value == NULL:
         request.entry.kind = kind
     else:
-        (<Small>held.data).kind = kind
+        (<Small>opened.data).kind = kind
     return True
 
 
-cdef bint put_field(Held *held, Word *pair, bint keep_time) except -1:
-    """Returns whether the field is new."""
+cdef bint put_field(OpenCollection *opened, Word *pair, bint keep_time) except -1:
+    """Set a field, and return whether it is new."""
     cdef Encoded[3] row
-    cdef Py_ssize_t before, width = width_of(held.kind)
-    if is_large(held):
-        before = (<CompactBuckets>held.data).count
-        (<CompactBuckets>held.data).store(as_text(pair), AS_BYTES, as_text(pair + 1))
-        return (<CompactBuckets>held.data).count > before
+    cdef Py_ssize_t before, width = width_of(opened.kind)
+    if is_large(opened):
+        before = (<CompactBuckets>opened.data).count
+        (<CompactBuckets>opened.data).store(as_text(pair), AS_BYTES, as_text(pair + 1))
+        return (<CompactBuckets>opened.data).count > before
     encode(&row[0], pair)
     encode(&row[1], pair + 1)
     encode_integer(&row[2], 0)
-    cdef uint8_t *at = find_row(held.small.start, width, row, &before)
+    cdef uint8_t *at = find_row(opened.compact.start, width, row, &before)
     if at == NULL:
-        replace_elements(&held.small, pack_end(held.small.start), 0, row, width)
+        replace_elements(&opened.compact, pack_end(opened.compact.start), 0, row, width)
     else:
         width = 1 if keep_time else width - 1
-        replace_elements(&held.small, next_element(at), width, &row[1], width)
+        replace_elements(&opened.compact, next_element(at), width, &row[1], width)
     return at == NULL
 
 
 cdef int set_fields(FastPath fast_path, Request *request, Word *words, int count, bint keep_times) except -2:
-    """Set field, value, ... and return how many fields are new; -1, with nothing changed, if the Python command has
-    to."""
-    cdef Held held
+    """Set pairs of field and value, and return how many fields are new. Return -1, with nothing changed, if the Python
+    command must do it."""
+    cdef OpenCollection opened
     cdef int i, created = 0
-    if count & 1 or not make_room(fast_path, request, &held, words, count):
+    if count & 1 or not open_to_add(fast_path, request, &opened, words, count):
         return -1
-    if request.value == NULL and not is_large(&held) and are_distinct(words, count, 2):
-        insert_words(&held.small, pack_first(held.small.start), words, count, False)
+    if request.value == NULL and not is_large(&opened) and are_distinct(words, count, 2):
+        insert_words(&opened.compact, pack_first(opened.compact.start), words, count, False)
         created = count // 2
     else:
         for i in range(0, count, 2):
-            created += put_field(&held, words + i, keep_times)
-    edited(fast_path, request, &held)
+            created += put_field(&opened, words + i, keep_times)
+    end_edit(fast_path, request, &opened)
     return created
 
 
 cdef inline bint set_field(FastPath fast_path, Request *request, Word value) except -1:
-    """Set the field that a request names, and keep its time."""
+    """Set the field that a request names, and keep its expiry."""
     cdef Word[2] pair = [request.word[2], value]
     return set_fields(fast_path, request, pair, 2, True) >= 0
 
 
-cdef int set_named(FastPath fast_path, Request *request) except -2:
+cdef int set_request_fields(FastPath fast_path, Request *request) except -2:
     cdef int created = set_fields(fast_path, request, &request.word[2], request.count - 2, False)
     if created >= 0:
-        fast_path.changed(request, (request.count - 2) // 2)
+        fast_path.record_write(request, (request.count - 2) // 2)
     return created
 
 
 cdef int hset(FastPath fast_path, Request *request) except -1:
-    cdef int created = set_named(fast_path, request)
+    cdef int created = set_request_fields(fast_path, request)
     return created >= 0 and add_reply_integer(fast_path, created)
 
 
 cdef int hmset(FastPath fast_path, Request *request) except -1:
-    return set_named(fast_path, request) >= 0 and add_reply(fast_path, b"+OK\r\n", 5)
+    return set_request_fields(fast_path, request) >= 0 and add_reply(fast_path, b"+OK\r\n", 5)
 
 
 cdef int himport_set(FastPath fast_path, Request *request) except -1:
-    """HIMPORT SET of a new key, propagated as HSET."""
+    """Handle HIMPORT SET of a new key, propagated as HSET."""
     cdef Request other = request[0]
     cdef Word[2 * IMPORTED_MAX + 2] rewritten
     cdef int i, count = request.count - 4
@@ -255,12 +265,12 @@ cdef int himport_set(FastPath fast_path, Request *request) except -1:
         rewritten[2 * i + 2] = word(<bytes>fields[i], len(<bytes>fields[i]))
         rewritten[2 * i + 3] = request.word[i + 4]
     other.key = NULL
-    fast_path.writing = True  # not set automatically for a subcommand
+    fast_path.writing = True  # ``seek_entry`` must know that this subcommand writes.
     try:
         if not fast_path.seek_entry(&other, &rewritten[1]) or other.value != NULL:
             return FALLBACK
         set_fields(fast_path, &other, &rewritten[2], 2 * count, False)
-        used(fast_path, &other)
+        record_access(fast_path, &other)
         fast_path.add_dirty(count)
         fast_path.propagate_words(rewritten, 2 * count + 2)
     finally:
@@ -270,45 +280,45 @@ cdef int himport_set(FastPath fast_path, Request *request) except -1:
 
 cdef int hsetnx(FastPath fast_path, Request *request) except -1:
     cdef Found found = find_field(fast_path, request, NULL)
-    if found == THERE:
-        used(fast_path, request)
+    if found == PRESENT:
+        record_access(fast_path, request)
         return add_reply_integer(fast_path, 0)
     if found == UNKNOWN or not set_field(fast_path, request, request.word[3]):
         return FALLBACK
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, 1)
 
 
 cdef int hincrby(FastPath fast_path, Request *request) except -1:
-    cdef Spelled value
+    cdef ElementText value
     cdef long long by, number = 0
-    if not integer(&request.word[3], &by):
+    if not parse_integer(&request.word[3], &by):
         return FALLBACK
     cdef Found found = find_field(fast_path, request, &value)
-    if found == UNKNOWN or (found == THERE and not integer(&value.word, &number)):
+    if found == UNKNOWN or (found == PRESENT and not parse_integer(&value.word, &number)):
         return FALLBACK
-    number += by  # both have at most 18 digits
+    number += by  # The sum cannot overflow, because both numbers have at most 18 digits.
     value.word.text = spell_integer(number, value.digits, &value.word.size)
     if not set_field(fast_path, request, value.word):
         return FALLBACK
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, number)
 
 
 cdef int hincrbyfloat(FastPath fast_path, Request *request) except -1:
-    """Propagated as HSET of the sum, which would clear a time."""
+    """Handle HINCRBYFLOAT in a hash without expiries. It is propagated as HSET, which would clear an expiry."""
     cdef Word[4] rewritten
-    cdef Held held
-    cdef Spelled value
+    cdef OpenCollection opened
+    cdef ElementText value
     value.word = word(b"0", 1)
     if request.value != NULL:
-        if not open_hash(fast_path, request, &held) or held.kind == AS_TIMED_HASH:
+        if not open_hash(fast_path, request, &opened) or opened.kind == AS_TIMED_HASH:
             return FALLBACK
-        find_key(&held, &request.word[2], &value)
+        find_key(&opened, &request.word[2], &value)
     cdef bytes total = sum_of(value.word.text[: value.word.size], request.word[3].text[: request.word[3].size])
     if total is None or not set_field(fast_path, request, word(total, len(total))):
         return FALLBACK
-    used(fast_path, request)
+    record_access(fast_path, request)
     fast_path.add_dirty(1)
     rewritten[0], rewritten[1] = word(b"HSET", 4), request.word[1]
     rewritten[2], rewritten[3] = request.word[2], word(total, len(total))
@@ -317,13 +327,13 @@ cdef int hincrbyfloat(FastPath fast_path, Request *request) except -1:
 
 
 cdef int hdel(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
     return (
-        hold_to_edit(request, AS_HASH, &held)
-        and is_current(fast_path, &held)
-        and remove_keys(fast_path, request, &held)
+        open_to_edit(request, AS_HASH, &opened)
+        and has_no_expired_field(fast_path, &opened)
+        and remove_keys(fast_path, request, &opened)
     )
 
 

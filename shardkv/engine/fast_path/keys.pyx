@@ -1,4 +1,4 @@
-"""Handlers of the fast path for keys of any type, and their expiry."""
+"""Handlers for keys of any type, and their expiry."""
 
 from functools import partial
 
@@ -18,13 +18,13 @@ from ...values.fields cimport (
 from ...values.stored import type_name
 from ..cluster.restore_asking import ordinary_value
 from .core cimport FastPath
-from .keyspace cimport KEYS_MAX, is_reported, table_at, used
+from .keyspace cimport KEYS_MAX, is_reported, record_access, table_at
 from .many_keys cimport drop_keys, make_keys, seek_keys
-from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number, digits
-from .requests cimport Request, Word, clear_requests, integer, is_word, new_request, word
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_number
+from .requests cimport Request, Word, clear_requests, is_word, new_request, parse_integer, word, write_digits
 
-cdef Py_ssize_t FOOTER = 10  #: the version and the checksum of a DUMP payload
-cdef long long LATEST = LLONG_MAX // 4
+cdef Py_ssize_t FOOTER = 10  #: The bytes of the version and the checksum in a DUMP payload.
+cdef long long LATEST_EXPIRY = LLONG_MAX // 4
 cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
 cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, bool]")
 cdef dict TYPES = {
@@ -36,16 +36,16 @@ cdef dict TYPES = {
 
 cdef enum:
     SLOTS = 16384
-    MET = 4096  #: maximum COUNT of a SCAN
-    PASSED = 4096  #: maximum slots that it visits
+    SCAN_COUNT_MOST = 4096  #: The largest COUNT of a SCAN that is handled here.
+    SCAN_SLOTS_MOST = 4096  #: The most slots that one SCAN visits.
 
 
 cdef inline int count_lookup(FastPath fast_path, Request *request) except -1:
     """Count a lookup without updating the key's access time."""
     if request.value != NULL:
         fast_path.hits += 1
-    elif fast_path.inspected:
-        return FALLBACK  # it may need a notification
+    elif fast_path.reports_details:
+        return FALLBACK  # The miss may need a keyspace event.
     else:
         fast_path.misses += 1
     return DONE
@@ -60,11 +60,11 @@ cdef int count_existing(FastPath fast_path, Request *request, bint touches) exce
             return FALLBACK
         for i in range(count):
             found += keys[i].value != NULL
-        if found < count and fast_path.inspected:
-            return FALLBACK  # a miss may need a notification
+        if found < count and fast_path.reports_details:
+            return FALLBACK  # A miss may need a keyspace event.
         for i in range(count if touches else 0):
             if keys[i].value != NULL:
-                used(fast_path, &keys[i])
+                record_access(fast_path, &keys[i])
     finally:
         drop_keys(keys, count)
     fast_path.hits += found
@@ -98,7 +98,7 @@ cdef int pttl(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     if request.value == NULL:
         return add_reply_integer(fast_path, -2)
-    return add_reply_integer(fast_path, fast_path.expiry(request) - fast_path.now if request.timed else -1)
+    return add_reply_integer(fast_path, fast_path.read_expiry(request) - fast_path.now if request.has_expiry else -1)
 
 
 cdef int ttl(FastPath fast_path, Request *request) except -1:
@@ -107,7 +107,7 @@ cdef int ttl(FastPath fast_path, Request *request) except -1:
     if request.value == NULL:
         return add_reply_integer(fast_path, -2)
     return add_reply_integer(
-        fast_path, (fast_path.expiry(request) - fast_path.now + 500) // 1000 if request.timed else -1
+        fast_path, (fast_path.read_expiry(request) - fast_path.now + 500) // 1000 if request.has_expiry else -1
     )
 
 
@@ -121,7 +121,7 @@ cdef int delete_many(FastPath fast_path, Request *request) except -1:
         if not seek_keys(fast_path, keys, 1, count):
             return FALLBACK
         for i in range(count):
-            fast_path.locate(&keys[i])  # the same key may be given twice
+            fast_path.locate(&keys[i])  # The same key may be given twice.
             if keys[i].value != NULL:
                 fast_path.remove(&keys[i])
                 deleted += 1
@@ -134,7 +134,7 @@ cdef int delete_many(FastPath fast_path, Request *request) except -1:
 
 
 cdef int delete(FastPath fast_path, Request *request) except -1:
-    """DEL and UNLINK."""
+    """Handle DEL and UNLINK."""
     if request.count != 2:
         return delete_many(fast_path, request)
     if request.value == NULL:
@@ -149,9 +149,9 @@ cdef int expire_in(FastPath fast_path, Request *request, long long unit) except 
     cdef long long number
     cdef char[24] moment
     cdef Word[3] rewritten
-    if request.count != 3 or not fast_path.now or not integer(&request.word[2], &number):
+    if request.count != 3 or not fast_path.now or not parse_integer(&request.word[2], &number):
         return FALLBACK
-    if number <= 0 or number > LATEST // unit:
+    if number <= 0 or number > LATEST_EXPIRY // unit:
         return FALLBACK
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
@@ -160,7 +160,7 @@ cdef int expire_in(FastPath fast_path, Request *request, long long unit) except 
     fast_path.add_dirty(1)
     rewritten[0] = word(b"PEXPIREAT", 9)
     rewritten[1] = request.word[1]
-    rewritten[2] = word(moment, digits(moment, number) - moment)
+    rewritten[2] = word(moment, write_digits(moment, number) - moment)
     fast_path.propagate_words(rewritten, 3)
     return add_reply_integer(fast_path, 1)
 
@@ -174,10 +174,10 @@ cdef int pexpire(FastPath fast_path, Request *request) except -1:
 
 
 cdef int pexpireat(FastPath fast_path, Request *request) except -1:
-    """What every other way to set an expiry is propagated as."""
+    """Handle PEXPIREAT without options. The other EXPIRE commands are propagated as this one."""
     cdef long long at
     cdef Word[3] rewritten
-    if request.count != 3 or not integer(&request.word[2], &at) or not fast_path.now < at <= LATEST:
+    if request.count != 3 or not parse_integer(&request.word[2], &at) or not fast_path.now < at <= LATEST_EXPIRY:
         return FALLBACK
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
@@ -189,7 +189,7 @@ cdef int pexpireat(FastPath fast_path, Request *request) except -1:
 
 
 cdef int persist(FastPath fast_path, Request *request) except -1:
-    if not request.timed:
+    if not request.has_expiry:
         return add_reply_integer(fast_path, 0)
     fast_path.persist(request)
     fast_path.add_dirty(1)
@@ -197,8 +197,8 @@ cdef int persist(FastPath fast_path, Request *request) except -1:
     return add_reply_integer(fast_path, 1)
 
 
-cdef object restored_value(FastPath fast_path, bytes payload):
-    """A short string is what stands between the header and the footer, if dumping that gives the same payload."""
+cdef object decode_payload(FastPath fast_path, bytes payload):
+    """Decode a DUMP payload. A short string is cut out directly, if dumping it gives the same payload."""
     if len(payload) > FOOTER + 1 and payload[0] == 0 and payload[1] <= 0x40:
         text = payload[2 if payload[1] < 0x40 else 3 : len(payload) - FOOTER]
         if len(text) < SHORT_STRING and dump_short_string(text) == payload:
@@ -207,21 +207,21 @@ cdef object restored_value(FastPath fast_path, bytes payload):
 
 
 cdef int restore_asking(FastPath fast_path, Request *request) except -1:
-    """RESTORE-ASKING key 0 payload [REPLACE], for a new key."""
+    """Handle RESTORE-ASKING key 0 payload [REPLACE], for a new key."""
     cdef long long ttl
-    if request.value != NULL or not integer(&request.word[2], &ttl) or ttl:
+    if request.value != NULL or not parse_integer(&request.word[2], &ttl) or ttl:
         return FALLBACK
     if request.count > 5 or (request.count == 5 and not is_word(&request.word[4], b"REPLACE", 7)):
         return FALLBACK
-    value = restored_value(fast_path, request.word[3].text[: request.word[3].size])
+    value = decode_payload(fast_path, request.word[3].text[: request.word[3].size])
     if value is None:
         return FALLBACK
     fast_path.put(request, value)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply(fast_path, b"+OK\r\n", 5)
 
 
-cdef bint none_due(FastPath fast_path, Bucket *bucket) noexcept:
+cdef bint has_no_expired_key(FastPath fast_path, Bucket *bucket) noexcept:
     """Whether no key of a bucket has expired."""
     cdef Py_ssize_t place
     for place in range(bucket.capacity if bucket.soonest < fast_path.now else 0):
@@ -231,9 +231,9 @@ cdef bint none_due(FastPath fast_path, Bucket *bucket) noexcept:
 
 
 cdef int scan(FastPath fast_path, Request *request) except -1:
-    """SCAN of whole slots, without filters."""
+    """Handle SCAN of whole slots, without filters."""
     cdef char *occupied = field_bytearray_data(fast_path.db, OCCUPIED)
-    cdef Bucket *buckets[PASSED]
+    cdef Bucket *buckets[SCAN_SLOTS_MOST]
     cdef int i, passed = 0
     cdef long long slot, wanted = 10
     cdef Py_ssize_t place, met = 0
@@ -245,18 +245,18 @@ cdef int scan(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     if request.count != 2 and (request.count != 4 or not is_word(&request.word[2], b"COUNT", 5)):
         return FALLBACK
-    if request.count == 4 and (not integer(&request.word[3], &wanted) or not 0 < wanted <= MET):
+    if request.count == 4 and (not parse_integer(&request.word[3], &wanted) or not 0 < wanted <= SCAN_COUNT_MOST):
         return FALLBACK
-    if not integer(&request.word[1], &slot) or not 0 <= slot < SLOTS:
+    if not parse_integer(&request.word[1], &slot) or not 0 <= slot < SLOTS:
         return FALLBACK
-    while met < wanted and passed < PASSED:
+    while met < wanted and passed < SCAN_SLOTS_MOST:
         next_one = <char *>memchr(occupied + slot, 1, SLOTS - slot)
         if next_one == NULL:
             slot = 0
             break
         slot = next_one - occupied
         table = <KeyTable>table_at(fast_path.values, slot)
-        if table.bucket_count > 1 or not none_due(fast_path, table.buckets):
+        if table.bucket_count > 1 or not has_no_expired_key(fast_path, table.buckets):
             return FALLBACK
         met += table.count
         buckets[passed] = table.buckets
@@ -267,7 +267,7 @@ cdef int scan(FastPath fast_path, Request *request) except -1:
             slot = 0
             break
     add_reply(fast_path, b"*2\r\n", 4)
-    add_reply_bulk(fast_path, cursor, digits(cursor, slot) - cursor)
+    add_reply_bulk(fast_path, cursor, write_digits(cursor, slot) - cursor)
     add_reply_number(fast_path, c"*", met)
     for i in range(passed):
         for place in range(buckets[i].capacity):
@@ -278,7 +278,7 @@ cdef int scan(FastPath fast_path, Request *request) except -1:
 
 
 cdef int randomkey(FastPath fast_path, Request *request) except -1:
-    """Draws as ``Database.choose`` does. If the key has expired, the Python command draws again."""
+    """Handle RANDOMKEY, drawing as ``Database.choose`` does. If the key has expired, the Python command draws again."""
     cdef Request drawn = new_request()
     cdef KeyTable table
     cdef int attempt

@@ -9,8 +9,8 @@ from libc.string cimport memcmp, memcpy
 from ...keyspace.hash_slots cimport slot_of
 from ...keyspace.table.compact cimport (
     AS_OBJECT, Accounting, Entry, KeyTable, Lookup, Tally, counted_bytes, delete_entry, expiry_of, find_entry, is_due,
-    is_near_limit, note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of, value_size_of,
-    view_value, weigh_later,
+    is_near_limit, note_change, object_of, prefetch_keys, set_expiry, store_bytes, store_embedded, value_of,
+    value_size_of, view_value, weigh_later,
 )
 from ...values.pack_format cimport AS_TIMED_HASH
 from .borrowed cimport PyBytes_CheckExact, Py_None
@@ -53,7 +53,11 @@ cdef bint is_simply_freed(Entry *entry) except -1:
     if entry.kind != AS_OBJECT:
         return entry.kind != AS_TIMED_HASH
     value = <object>object_of(entry)
-    return isinstance(value, Collection) and len(value) <= SMALL_COLLECTION and not (type(value) is HashValue and value.timed)
+    return (
+        isinstance(value, Collection)
+        and len(value) <= SMALL_COLLECTION
+        and not (type(value) is HashValue and value.timed)
+    )
 
 
 cdef inline Entry *current_entry(Request *request) noexcept:
@@ -69,18 +73,18 @@ cdef inline int set_key(Request *request, Word *key) except -1:
     return 0
 
 
-cdef inline uint16_t *places(PyObject *db) noexcept:
+cdef inline uint16_t *slot_places(PyObject *db) noexcept:
     return (<array>borrow_array(db, PLACE)).data.as_ushorts
 
 
 cdef int mark_empty(PyObject *db, int slot) except -1:
-    """``Database.emptied``. In a small database, most deletions empty a slot."""
+    """The compiled version of ``Database.emptied``. In a small database, most deletions empty a slot."""
     cdef list live = field_list(db, LIVE)
-    cdef uint16_t index = places(db)[slot]
+    cdef uint16_t index = slot_places(db)[slot]
     field_bytearray_data(db, OCCUPIED)[slot] = 0
     last = live.pop()
     if <int>last != slot:
-        live[index], places(db)[<int>last] = last, index
+        live[index], slot_places(db)[<int>last] = last, index
     return 0
 
 
@@ -88,14 +92,18 @@ cdef class Keyspace(Output):
     """See ``keyspace.pxd``."""
 
     def __cinit__(self):
-        self.copies = [None] * 256  # all values of ``next_copy``: four times KEYS_MAX
+        self.copies = [None] * 256  # There is a place for each value of ``next_copy``, which is four times KEYS_MAX.
 
     cdef bint open(self, PyObject *db) except -1:
         """Select a database. False while eviction is unfinished, so that requests must pass the gates."""
         self.db = db
         self.accounting = <PyObject *>(<Tally>field_get(db, TALLY)).accounting
         self.full = False
-        if (self.pressed or is_near_limit(<Accounting>self.accounting)) and not self.keeps_keys and not self.make_room():
+        if (
+            (self.pressed or is_near_limit(<Accounting>self.accounting))
+            and not self.keeps_keys
+            and not self.make_room()
+        ):
             return False
         self.values = borrow_list(db, VALUES)
         self.access = borrow_list(db, ACCESS)
@@ -107,13 +115,13 @@ cdef class Keyspace(Output):
         if self.usage == Py_None:
             self.usage = NULL
         elif isinstance(<object>self.usage, Recency) and not (<object>self.usage).stale:
-            self.recent = max(1, min((<object>self.usage).fresh(), STAMP_MAX))
+            self.recent_stamp = max(1, min((<object>self.usage).fresh(), STAMP_MAX))
         else:
-            self.recent = 0
+            self.recent_stamp = 0
         return True
 
     cdef bint make_room(self) except -1:
-        """Evict keys ahead of a run when memory is near the limit, or find that the node is full."""
+        """Evict keys, or set ``full`` if that is impossible. Return False if requests must pass the gates."""
         memory = self.engine.keys.memory
         if counted_bytes(<Accounting>self.accounting) > (<Accounting>self.accounting).limit and memory.refuses_only:
             self.full = True
@@ -132,19 +140,19 @@ cdef class Keyspace(Output):
         request.table = table_at(self.values, request.slot)
         cdef Entry *entry = current_entry(request)
         request.entry = entry
-        request.timed = entry != NULL and entry.expires
+        request.has_expiry = entry != NULL and entry.expires
         request.value = NULL if entry == NULL else object_of(entry) if entry.kind == AS_OBJECT else Py_None
-        return not request.timed or expiry_of(entry)[0] >= self.now
+        return not request.has_expiry or expiry_of(entry)[0] >= self.now
 
     cdef PyObject *keep_alive(self, object value) except NULL:
-        """A borrowed reference that outlives the current handler."""
+        """Return a borrowed reference to the value that outlives the current handler."""
         self.next_copy += 1
         self.copies[self.next_copy] = value
         self.has_copies = True
         return <PyObject *>value
 
     cdef int drop_copies(self) except -1:
-        """No handler is running."""
+        """Release the values that ``keep_alive`` holds. No handler may be running."""
         while self.copies[self.next_copy] is not None:
             self.copies[self.next_copy] = None
             self.next_copy -= 1
@@ -152,18 +160,18 @@ cdef class Keyspace(Output):
         return 0
 
     cdef int load(self, Request *request) except -1:
-        """After ``locate``: make an object of an embedded value. It is a copy, to be read only."""
+        """Put a read-only copy of an embedded value into ``request.value``. Call ``locate`` first."""
         if request.value == Py_None:
             request.value = self.keep_alive(view_value(request.entry))
         return 0
 
     cdef bint find(self, Request *request) except -1:
-        """``locate`` and ``load``."""
+        """Find a request's first key, and make an object of its value. Return False if the key has expired."""
         cdef bint alive = self.locate(request)
         self.load(request)
         return alive
 
-    cdef int fetch_ahead(self, Request *others, Word *keys, int step, int count) except -1:
+    cdef int prefetch_other_keys(self, Request *others, Word *keys, int step, int count) except -1:
         """Prefetch the second and later keys of a request, and set them in ``others``."""
         cdef Lookup[KEYS_MAX] lookups
         cdef int i
@@ -175,11 +183,11 @@ cdef class Keyspace(Output):
         return 0
 
     cdef bint seek_entry(self, Request *other, Word *key) except -1:
-        """``locate`` for a further key; the caller releases ``other.key``. False if the Python command must take
-        over."""
+        """Find the entry of a further key of a request. Return False if the Python command must take over. The caller
+        releases ``other.key``."""
         if other.key == NULL:
             set_key(other, key)
-        if self.writing and self.followed:
+        if self.writing and self.followed_prefixes:
             self.feed_key(other)
         if not self.served[other.slot] or (self.writing and is_reported(self, other)):
             return False
@@ -190,7 +198,7 @@ cdef class Keyspace(Output):
         return True
 
     cdef bint seek(self, Request *other, Word *key) except -1:
-        """``seek_entry`` and ``load``."""
+        """Find a further key as ``seek_entry`` does, and make an object of its value."""
         if not self.seek_entry(other, key):
             return False
         self.load(other)
@@ -203,14 +211,13 @@ cdef class Keyspace(Output):
         cdef Py_ssize_t count = (<KeyTable>request.table).count
         request.entry = store_embedded(<KeyTable>request.table, first_key(request), value, NULL)
         if (<KeyTable>request.table).count != count:
-            self.grown(request)
+            self.count_new_key(request)
         if request.entry.kind == AS_OBJECT and type(value) is not bytes:
             weigh_later(<KeyTable>request.table, <bytes>request.key)
         return 0
 
     cdef int embed(self, Request *request, int kind, const void *value, Py_ssize_t size, long long at) except -1:
-        """Like ``put``, for the bytes of an embedded value, with an expiry unless ``at`` is 0. ``request.entry`` must
-        be current."""
+        """Store bytes as an embedded value, with an expiry unless ``at`` is 0. ``request.entry`` must be current."""
         cdef Entry *old = request.entry
         cdef int64_t expiry = at
         if at and self.reports_changes:
@@ -218,10 +225,12 @@ cdef class Keyspace(Output):
         if old != NULL and old.kind == kind and kind < AS_OBJECT and value_size_of(old) == size and not at:
             memcpy(value_of(old), value, size)
             return 0
-        request.entry = store_bytes(<KeyTable>request.table, first_key(request), kind, value, size, &expiry if at else NULL)
+        request.entry = store_bytes(
+            <KeyTable>request.table, first_key(request), kind, value, size, &expiry if at else NULL
+        )
         if old == NULL:
-            self.grown(request)
-        if at and not request.timed:
+            self.count_new_key(request)
+        if at and not request.has_expiry:
             self.count_expiring(request, 1)
         return 0
 
@@ -231,17 +240,17 @@ cdef class Keyspace(Output):
             field_add(self.db, EXPIRING, change)
         return 0
 
-    cdef int grown(self, Request *request) except -1:
+    cdef int count_new_key(self, Request *request) except -1:
         """Record that the first key is new."""
         cdef Py_ssize_t count = (<KeyTable>request.table).count
         field_add(self.db, SIZE, 1)
         if count > self.filled:
             self.filled = count
             field_set_int(self.db, FILLED, count)
-        if count == 1:  # as SlotTables.grown
+        if count == 1:  # The slot was empty; compare ``SlotTables.grown``.
             if borrow_bytearray(self.db, OCCUPIED) == UNALLOCATED:
                 (<object>self.db).allocate_maps()
-            places(self.db)[request.slot] = field_list_size(self.db, LIVE)
+            slot_places(self.db)[request.slot] = field_list_size(self.db, LIVE)
             field_list(self.db, LIVE).append(request.slot)
             field_bytearray_data(self.db, OCCUPIED)[request.slot] = 1
         return 0
@@ -260,9 +269,9 @@ cdef class Keyspace(Output):
             mark_empty(self.db, request.slot)
         return 0
 
-    cdef int changed(self, Request *request, long changes) except -1:
+    cdef int record_write(self, Request *request, long changes) except -1:
         """Record a change of the first key, and propagate the request verbatim."""
-        used(self, request)
+        record_access(self, request)
         field_add(self.db, DIRTY, changes)
         return self.propagate(request.start, request.end - request.start)
 
@@ -270,7 +279,7 @@ cdef class Keyspace(Output):
         """Record a key that may have changed in the change feed, if its prefix is followed."""
         cdef bytes key = <bytes>request.key
         cdef bytes prefix
-        for prefix in self.followed:
+        for prefix in self.followed_prefixes:
             if len(prefix) <= len(key) and memcmp(<char *>key, <char *>prefix, len(prefix)) == 0:
                 (<object>self.db).feed.changed((<object>self.db).index, key)
                 break
@@ -280,21 +289,21 @@ cdef class Keyspace(Output):
         """Add to the dirty counter."""
         return field_add(self.db, DIRTY, changes)
 
-    cdef int use(self, Request *request) except -1:
+    cdef int stamp_key(self, Request *request) except -1:
         """Update the LRU or LFU stamp of a key, which may be new."""
         cdef Entry *entry
-        if self.recent:
+        if self.recent_stamp:
             entry = current_entry(request)
             if entry != NULL:
-                entry.stamp = self.recent
+                entry.stamp = self.recent_stamp
         elif request.value == NULL:
             (<object>self.usage).new(request.slot, <object>request.key)
         else:
             (<object>self.usage).used(request.slot, <object>request.key)
         return 0
 
-    cdef long long expiry(self, Request *request) except? -1:
-        """The expiry time of a key that has one (``timed``)."""
+    cdef long long read_expiry(self, Request *request) except? -1:
+        """Return the expiry time of a key that has one."""
         return expiry_of(current_entry(request))[0]
 
     cdef int expire_at(self, Request *request, long long at) except -1:
@@ -308,15 +317,15 @@ cdef class Keyspace(Output):
         """Clear the expiry of a key."""
         return self.count_expiring(request, set_expiry(<KeyTable>request.table, first_key(request), NULL))
 
-    cdef int settle(self, Request *request) except -1:
-        """Weigh the object at the first key, which a handler may have changed in place, and ``check_memory``."""
+    cdef int weigh_change(self, Request *request) except -1:
+        """Weigh the object at the first key, which a handler may have changed in place. Then check the memory limit."""
         cdef Entry *entry = current_entry(request) if (<KeyTable>request.table).objects else NULL
         if entry != NULL and entry.kind == AS_OBJECT:
             note_change(<KeyTable>request.table, entry)
         return self.check_memory()
 
     cdef int check_memory(self) except -1:
-        """After a request: ``MemoryLimit.check``."""
+        """Call ``MemoryLimit.check`` after a request, if that is due."""
         if self.accounting != NULL and is_due(<Accounting>self.accounting):
             self.engine.keys.memory.check()
             self.stale |= is_near_limit(<Accounting>self.accounting)

@@ -2,39 +2,40 @@
 
 The versions in ``shardkv/scripting`` define their results and errors. No hook interrupts a C function, so each one
 counts its work with ``spend``, which checks the script's time limit. Their memory is Lua's, so ``lua-memory-limit``
-covers it. As in ``inside.pyx``, only ``nogil`` functions call Lua, because it raises errors with ``longjmp``.
+covers it. As in ``nested_calls.pyx``, only ``nogil`` functions call Lua, because it raises errors with ``longjmp``.
 """
 
 from libc.limits cimport INT_MAX, LLONG_MIN
 from libc.math cimport NAN, copysign, floor, isfinite, isnan, signbit
-from libc.stdint cimport int8_t, int16_t, int32_t, int64_t, uint32_t, uint64_t
+from libc.stdint cimport int16_t, int32_t, int64_t, int8_t, uint32_t, uint64_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport calloc, free, strtod
 from libc.string cimport memchr, memcmp, memcpy, memset, strlen, strncasecmp, strncmp, strpbrk
 from posix.time cimport CLOCK_MONOTONIC, clock_gettime, timespec
 
 from .lua cimport *
-from .requests cimport Word, digits
+from .requests cimport Word, write_digits
 
 cdef extern from "string.h":
     void *memmem(const void *text, size_t size, const void *wanted, size_t length) noexcept nogil
 
 cdef enum:
-    CHECK_TIME = -5  #: the index in Lua's registry of the function of ``sandbox.lua`` that checks the time limit
-    SHARED = UPVALUE_1  #: every function has the interpreter's ``Shared`` here
-    WORK = 64 * 1024  #: units between two checks; a unit is a byte that is copied, or a step of the matcher
-    VALUE = 128  #: units for a value: strings and keys with equal hashes make Lua search long chains
+    CHECK_TIME = -5  #: The index in Lua's registry of the function of ``sandbox.lua`` that checks the time limit.
+    SHARED = UPVALUE_1  #: Every function has the interpreter's ``Shared`` here.
+    #: The units of work between two checks of the time limit. A unit is a copied byte, or a step of the matcher.
+    WORK = 64 * 1024
+    VALUE = 128  #: The units of work for one value. Strings and keys with equal hashes make Lua search long chains.
     FIRST_BYTES = 2048
     GC_STOP = 0
     GC_RESTART = 1
     HOOK_NANOSECONDS = 1000 * 1000
 
-cdef struct Shared:  #: by the functions of one interpreter
-    size_t work  #: since the time limit was checked
-    uint64_t random  #: the state of math.random
+cdef struct Shared:  #: The state that the functions of one interpreter share.
+    size_t work  #: The units of work since the time limit was checked.
+    uint64_t random  #: The state of math.random.
     int64_t hook_due
 
-cdef struct Buffer:  #: a result that grows. It begins in ``first``, and moves to a userdata in a slot of Lua's stack.
+cdef struct Buffer:  #: A result that grows. It begins in ``first``, and moves to a userdata in a slot of Lua's stack.
     lua_State *L
     int slot
     char *start
@@ -56,7 +57,8 @@ cdef inline Shared *shared_of(lua_State *L) noexcept nogil:
 
 
 cdef void check_time(lua_State *L, Shared *shared) noexcept nogil:
-    """Raises if the script has been killed. Other clients may be served meanwhile."""
+    """Check the time limit, and raise a Lua error if the script has been killed. Other clients may be served
+    meanwhile."""
     shared.work = 0
     lua_rawgeti(L, REGISTRY, CHECK_TIME)
     lua_call(L, 0, 0)
@@ -69,7 +71,7 @@ cdef inline void spend(lua_State *L, Shared *shared, size_t units) noexcept nogi
 
 
 cdef inline void spend_time(lua_State *L, Shared *shared, int64_t *since) noexcept nogil:
-    """``spend`` after a walk through a table, whose empty slots take time that nothing else shows."""
+    """Count the elapsed time as work. A walk through a table needs this, because its empty slots cannot be counted."""
     cdef int64_t now = nanoseconds_now(), passed = now - since[0]
     since[0] = now
     spend(L, shared, passed >> 2)
@@ -100,7 +102,8 @@ cdef inline bint is_absent(lua_State *L, int index) noexcept nogil:
 
 
 cdef int64_t integer_argument(lua_State *L, int index) noexcept nogil:
-    """On every platform, what does not fit becomes the smallest integer, as on x86-64."""
+    """Return an argument as an integer. On every platform, what does not fit becomes the smallest integer, as on
+    x86-64."""
     cdef double number = luaL_checknumber(L, index)
     return <int64_t>number if <double>LLONG_MIN <= number < -<double>LLONG_MIN else LLONG_MIN
 
@@ -110,7 +113,7 @@ cdef inline int64_t optional_integer(lua_State *L, int index, int64_t default) n
 
 
 cdef inline void open_buffer(Buffer *buffer, lua_State *L) noexcept nogil:
-    """Takes the next slot of the stack."""
+    """Begin an empty buffer, which takes the next slot of Lua's stack."""
     lua_pushnil(L)
     buffer.L, buffer.slot = L, lua_gettop(L)
     buffer.start = buffer.free = buffer.first
@@ -173,15 +176,16 @@ include "lua_library_parts/strings.pxi"
 # ---- installing
 
 cdef void add_library(lua_State *L, const char *name) noexcept nogil:
-    """The stack has the ``Shared``, the table of all libraries, and from now on this one."""
+    """Begin a library. Afterwards Lua's stack has the ``Shared``, the table of all libraries, and the new library."""
     lua_settop(L, 2)
     lua_createtable(L, 0, 0)
     lua_pushvalue(L, 3)
     lua_setfield(L, 2, name)
 
 
-cdef void add(lua_State *L, const char *name, lua_CFunction function, int variant) noexcept nogil:
-    """``variant`` becomes the second upvalue, for a C function that serves several names."""
+cdef void add_function(lua_State *L, const char *name, lua_CFunction function, int variant) noexcept nogil:
+    """Add a function to the current library. ``variant`` becomes the second upvalue, for a C function that serves
+    several names."""
     lua_pushvalue(L, 1)
     lua_pushnumber(L, variant)
     lua_pushcclosure(L, function, 2)
@@ -189,45 +193,45 @@ cdef void add(lua_State *L, const char *name, lua_CFunction function, int varian
 
 
 cdef int open_libraries(lua_State *L) noexcept nogil:
-    """Returns the table that ``CompiledCalls.libraries`` describes."""
+    """Return the table of all libraries to Lua (see ``CompiledCalls``)."""
     lua_settop(L, 0)
     (<Shared *>lua_newuserdata(L, sizeof(Shared)))[0] = Shared(0, UNSEEDED, 0)
     lua_createtable(L, 0, 0)
     add_library(L, b"own")
-    add(L, b"pace", pace, 0)
-    add(L, b"compile_json", compile_json, 0)
+    add_function(L, b"pace", pace, 0)
+    add_function(L, b"compile_json", compile_json, 0)
     if has_known_layout(L):
-        add(L, b"make_table", make_table, 0)
+        add_function(L, b"make_table", make_table, 0)
     add_library(L, b"cmsgpack")
-    add(L, b"pack", msgpack_pack, 0)
-    add(L, b"unpack", msgpack_unpack, 0)
-    add(L, b"unpack_one", msgpack_unpack_one, 0)
-    add(L, b"unpack_limit", msgpack_unpack_limit, 0)
+    add_function(L, b"pack", msgpack_pack, 0)
+    add_function(L, b"unpack", msgpack_unpack, 0)
+    add_function(L, b"unpack_one", msgpack_unpack_one, 0)
+    add_function(L, b"unpack_limit", msgpack_unpack_limit, 0)
     add_library(L, b"struct")
-    add(L, b"pack", struct_pack, 0)
-    add(L, b"unpack", struct_unpack, 0)
-    add(L, b"size", struct_size, 0)
+    add_function(L, b"pack", struct_pack, 0)
+    add_function(L, b"unpack", struct_unpack, 0)
+    add_function(L, b"size", struct_size, 0)
     add_library(L, b"math")
-    add(L, b"random", math_random, 0)
-    add(L, b"randomseed", math_randomseed, 0)
+    add_function(L, b"random", math_random, 0)
+    add_function(L, b"randomseed", math_randomseed, 0)
     add_library(L, b"bit")
-    add(L, b"tobit", bit_operation, TOBIT)
-    add(L, b"bnot", bit_operation, BNOT)
-    add(L, b"bswap", bit_operation, BSWAP)
-    add(L, b"band", bit_operation, BAND)
-    add(L, b"bor", bit_operation, BOR)
-    add(L, b"bxor", bit_operation, BXOR)
-    add(L, b"lshift", bit_operation, LSHIFT)
-    add(L, b"rshift", bit_operation, RSHIFT)
-    add(L, b"arshift", bit_operation, ARSHIFT)
-    add(L, b"rol", bit_operation, ROL)
-    add(L, b"ror", bit_operation, ROR)
-    add(L, b"tohex", bit_tohex, 0)
+    add_function(L, b"tobit", bit_operation, TOBIT)
+    add_function(L, b"bnot", bit_operation, BNOT)
+    add_function(L, b"bswap", bit_operation, BSWAP)
+    add_function(L, b"band", bit_operation, BAND)
+    add_function(L, b"bor", bit_operation, BOR)
+    add_function(L, b"bxor", bit_operation, BXOR)
+    add_function(L, b"lshift", bit_operation, LSHIFT)
+    add_function(L, b"rshift", bit_operation, RSHIFT)
+    add_function(L, b"arshift", bit_operation, ARSHIFT)
+    add_function(L, b"rol", bit_operation, ROL)
+    add_function(L, b"ror", bit_operation, ROR)
+    add_function(L, b"tohex", bit_tohex, 0)
     add_library(L, b"string")
-    add(L, b"find", string_find, 0)
-    add(L, b"match", string_match, 0)
-    add(L, b"gmatch", string_gmatch, 0)
-    add(L, b"gsub", string_gsub, 0)
+    add_function(L, b"find", string_find, 0)
+    add_function(L, b"match", string_match, 0)
+    add_function(L, b"gmatch", string_gmatch, 0)
+    add_function(L, b"gsub", string_gsub, 0)
     lua_settop(L, 2)
     return 1
 
@@ -235,8 +239,8 @@ cdef int open_libraries(lua_State *L) noexcept nogil:
 opener = open_libraries
 
 
-def libraries(runtime, bytes library):
-    """See ``CompiledCalls.libraries``. ``library`` is the file of the interpreter."""
+def load_libraries(runtime, bytes library):
+    """Load the compiled libraries into an interpreter, whose file is ``library``. Return their table, or None."""
     opened = runtime.eval(b"package.loadlib")(__file__.encode(), b"shardkv_fast_path_open")
     if not lua_symbols(library) or opened is None or type(opened) is tuple:
         return None

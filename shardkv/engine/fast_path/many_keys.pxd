@@ -9,7 +9,8 @@ from .requests cimport Request, clear_requests
 
 
 cdef inline Request *make_keys(Request *request, Request *few, int count) except NULL:
-    """``few`` has room for KEYS_MAX. The first is a copy of the request. The caller must call ``drop_keys``."""
+    """Return an array of ``count`` requests, of which the first is a copy of ``request``. The array is ``few`` if that
+    has room, which is up to KEYS_MAX. The caller must call ``drop_keys``."""
     cdef Request *keys = few if count <= KEYS_MAX else <Request *>PyMem_Malloc(count * sizeof(Request))
     if keys == NULL:
         raise MemoryError
@@ -21,7 +22,7 @@ cdef inline Request *make_keys(Request *request, Request *few, int count) except
 cdef inline bint seek_keys(FastPath fast_path, Request *keys, int step, int count) except -1:
     """Find the second and later keys, which are ``step`` words apart. False if the Python command must take over."""
     cdef int i
-    fast_path.fetch_ahead(keys, &keys[0].word[1], step, min(count, <int>KEYS_MAX))
+    fast_path.prefetch_other_keys(keys, &keys[0].word[1], step, min(count, <int>KEYS_MAX))
     for i in range(1, count):
         if not fast_path.seek_entry(&keys[i], &keys[0].word[1 + i * step]) or (
             fast_path.clustered and keys[i].slot != keys[0].slot

@@ -3,21 +3,23 @@
 cdef struct Member:
     Word name
     double score
-    int matches  #: how many of the further operands have it
+    int matches  #: How many of the further operands have this member.
 
-cdef struct Table:  #: its three arrays are one block, which starts at ``members``
-    Member *members  #: in the order of insertion
-    char *digits  #: DIGITS_MAX bytes for each member, and for one that is looked up: names that are stored as integers
-    uint16_t *cells  #: open addressing: a member's index plus one, or 0
+cdef struct Table:  #: The three arrays of a table are one block, which starts at ``members``.
+    Member *members  #: The members, in the order of insertion.
+    #: Room for the text of members that are stored as integers: DIGITS_MAX bytes each, and for one more that is looked
+    #: up.
+    char *digits
+    uint16_t *cells  #: The cells of the open addressing. Each has a member's index plus one, or 0.
     int count
-    int bits  #: of a cell's index
+    int bits  #: The number of bits in a cell's index.
 
 cdef struct Cursor:
-    Held *held
-    uint8_t *row  #: of a listpack
+    OpenCollection *opened
+    uint8_t *row  #: The next row of a listpack, or NULL for another encoding.
     uint32_t bucket, place
 
-#: Random, so that clients cannot choose members that collide.
+#: The seed is random, so that clients cannot choose members that collide.
 cdef uint64_t SEED = <uint64_t><int64_t>hash(b"members")
 
 
@@ -25,7 +27,9 @@ cdef int allocate_table(Table *table, Py_ssize_t capacity) except -1:
     table.count, table.bits = 0, 2
     while 1 << table.bits < 4 * capacity:
         table.bits += 1
-    table.members = <Member *>PyMem_Malloc((capacity + 1) * (sizeof(Member) + DIGITS_MAX) + (sizeof(uint16_t) << table.bits))
+    table.members = <Member *>PyMem_Malloc(
+        (capacity + 1) * (sizeof(Member) + DIGITS_MAX) + (sizeof(uint16_t) << table.bits)
+    )
     if table.members == NULL:
         raise MemoryError
     table.digits = <char *>(table.members + capacity + 1)
@@ -34,7 +38,7 @@ cdef int allocate_table(Table *table, Py_ssize_t capacity) except -1:
     return 0
 
 
-cdef inline uint64_t mixed(uint64_t state) noexcept:
+cdef inline uint64_t mix_bits(uint64_t state) noexcept:
     state *= 0x9E3779B97F4A7C15ULL
     return (state ^ state >> 32) * 0x9E3779B97F4A7C15ULL
 
@@ -44,12 +48,12 @@ cdef inline uint64_t hash_of(Word name) noexcept:
     cdef Py_ssize_t i
     while name.size >= 8:
         memcpy(&part, name.text, 8)
-        state = mixed(state ^ part)
+        state = mix_bits(state ^ part)
         name = word(name.text + 8, name.size - 8)
     part = 1
     for i in range(name.size):
         part = part << 8 | <uint8_t>name.text[i]
-    return mixed(state ^ part)
+    return mix_bits(state ^ part)
 
 
 cdef inline uint16_t *cell_of(Table *table, Word name) noexcept:
@@ -64,13 +68,13 @@ cdef inline uint16_t *cell_of(Table *table, Word name) noexcept:
     return table.cells + at
 
 
-cdef inline bint is_pack(Held *held) noexcept:
-    return not is_large(held) and held.kind != AS_INTSET
+cdef inline bint has_listpack(OpenCollection *opened) noexcept:
+    return not is_large(opened) and opened.kind != AS_INTSET
 
 
-cdef inline Cursor cursor_of(Held *held) noexcept:
-    cdef uint8_t *row = pack_first(held.small.start) if is_pack(held) else NULL
-    return Cursor(held, row, 0, 0)
+cdef inline Cursor cursor_of(OpenCollection *opened) noexcept:
+    cdef uint8_t *row = pack_first(opened.compact.start) if has_listpack(opened) else NULL
+    return Cursor(opened, row, 0, 0)
 
 
 cdef inline Member *read_next(Cursor *cursor, Table *table, bint scored) noexcept:
@@ -86,8 +90,8 @@ cdef inline Member *read_next(Cursor *cursor, Table *table, bint scored) noexcep
         if scored:
             member.score = element_score(cursor.row)
             cursor.row = next_element(cursor.row)
-    elif is_large(cursor.held):
-        buckets = (<CompactBuckets>cursor.held.data).buckets
+    elif is_large(cursor.opened):
+        buckets = (<CompactBuckets>cursor.opened.data).buckets
         while cursor.place == buckets[cursor.bucket].count:
             cursor.bucket, cursor.place = cursor.bucket + 1, 0
         element = element_at(&buckets[cursor.bucket], cursor.place)
@@ -95,6 +99,8 @@ cdef inline Member *read_next(Cursor *cursor, Table *table, bint scored) noexcep
         if scored:
             member.score = float_of(element)
     else:
-        member.name.text = spell_integer(intset_member(cursor.held.small.start, cursor.place), digits, &member.name.size)
+        member.name.text = spell_integer(
+            intset_member(cursor.opened.compact.start, cursor.place), digits, &member.name.size
+        )
     cursor.place += 1
     return member

@@ -4,14 +4,14 @@ from ...keyspace.table.compact cimport outline_value
 from ...persist.rdb import opcodes
 from ...persist.rdb.primitives import crc64, plain_string, short_string
 from ...values.stored import encoding
-from .borrowed cimport Py_XDECREF, PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact
+from .borrowed cimport PyBytes_CheckExact, PyBytes_GET_SIZE, PyLong_CheckExact, Py_XDECREF
 from .core cimport FastPath
-from .keyspace cimport used
+from .keyspace cimport record_access
 from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil
 from .requests cimport Request, is_word, new_request
 
 cdef enum:
-    MAX_STRING = 16 * 1024  #: bytes; longer strings take time to compress or to free
+    MAX_STRING = 16 * 1024  #: Strings of more bytes are left to Python, because they take time to compress or to free.
 
 cdef bytes STRING_TYPE = bytes((opcodes.STRING,)), RDB_VERSION = opcodes.VERSION_WRITTEN.to_bytes(2, "little")
 
@@ -69,7 +69,7 @@ cdef int dump_(FastPath fast_path, Request *request) except -1:
         footer[i] = <char>(checksum >> 8 * i)
     payload += footer[:8]
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return add_reply_bulk(fast_path, payload, len(payload))
 
 
@@ -79,7 +79,7 @@ cdef int duplicate(FastPath fast_path, Request *request, bint replace) except -1
     if not is_short_string(request):
         return FALLBACK
     value = <object>request.value
-    cdef long long expires_at = fast_path.expiry(request) if request.timed else 0
+    cdef long long expires_at = fast_path.read_expiry(request) if request.has_expiry else 0
     try:
         if not fast_path.seek(&target, &request.word[2]) or (fast_path.clustered and target.slot != request.slot):
             return FALLBACK
@@ -87,11 +87,11 @@ cdef int duplicate(FastPath fast_path, Request *request, bint replace) except -1
             if not replace or not is_short_string(&target) or <object>target.key == <object>request.key:
                 return FALLBACK
         fast_path.put(&target, value)
-        if request.timed:
+        if request.has_expiry:
             fast_path.expire_at(&target, expires_at)
-        elif target.timed:
+        elif target.has_expiry:
             fast_path.persist(&target)
-        used(fast_path, &target)
+        record_access(fast_path, &target)
     finally:
         Py_XDECREF(target.key)
     fast_path.add_dirty(1)
@@ -104,7 +104,7 @@ cdef int copy(FastPath fast_path, Request *request) except -1:
     if request.count != 3 + replace or not duplicate(fast_path, request, replace):
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return add_reply_integer(fast_path, 1)
 
 

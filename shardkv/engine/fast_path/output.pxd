@@ -4,11 +4,11 @@ from cpython.object cimport PyObject
 from libc.string cimport memcpy
 
 from .replication cimport FastPathReplication
-from .requests cimport Word, digits
+from .requests cimport Word, write_digits
 
 
-cdef enum:  #: the result of a handler
-    FALLBACK = 0  #: it leaves a request to the Python command, with nothing changed
+cdef enum:  #: The results of a handler.
+    FALLBACK = 0  #: The handler has changed nothing, and leaves the request to the Python command.
     DONE = 1
 
 
@@ -18,14 +18,14 @@ cdef class Output:
     # ---- replies
     cdef char *out
     cdef size_t size, capacity
-    cdef bint resp3  #: the client's protocol
+    cdef bint resp3  #: The client uses RESP3.
     # ---- writes
-    cdef PyObject *db  #: the client's selected database
-    cdef char *propagation_buffer  #: requests to be propagated
+    cdef PyObject *db  #: The client's selected database.
+    cdef char *propagation_buffer  #: Requests to be propagated.
     cdef size_t propagation_size, propagation_capacity
     cdef PyObject *propagation_db
     cdef bint propagated
-    cdef bint called_python  #: which may have set a timer
+    cdef bint called_python  #: Python code has run, and may have set a timer.
     cdef list sinks
     cdef FastPathReplication propagation
 
@@ -33,11 +33,11 @@ cdef class Output:
     cdef int grow_out(self, size_t more) except -1
     cdef int propagate(self, const char *text, size_t size) except -1
     cdef int propagate_words(self, Word *words, int count) except -1
-    cdef int propagation_room(self, size_t more) except -1
+    cdef int reserve_propagation(self, size_t more) except -1
     cdef int flush_propagation(self) except -1
 
 
-cdef inline char *room(Output output, size_t more) except NULL:
+cdef inline char *reserve_output(Output output, size_t more) except NULL:
     if output.size + more > output.capacity:
         output.grow_out(more)
     return output.out + output.size
@@ -45,22 +45,22 @@ cdef inline char *room(Output output, size_t more) except NULL:
 
 cdef inline int add_reply(Output output, const char *text, size_t size) except -1:
     """Append raw bytes."""
-    memcpy(room(output, size), text, size)
+    memcpy(reserve_output(output, size), text, size)
     output.size += size
     return DONE
 
 
 cdef inline int add_reply_number(Output output, char sign, long long number) except -1:
-    """An integer (``:``), or a header (``*``, ``$``)."""
-    cdef char *start = room(output, 32)
+    """Append an integer reply (``:``), or the header of an array or a bulk string (``*``, ``$``)."""
+    cdef char *start = reserve_output(output, 32)
     cdef char *at = start
     at[0] = sign
     at += 1
     if number < 0:
         at[0] = c"-"
-        at = digits(at + 1, -<unsigned long long>number)
+        at = write_digits(at + 1, -<unsigned long long>number)
     else:
-        at = digits(at, <unsigned long long>number)
+        at = write_digits(at, <unsigned long long>number)
     at[0] = c"\r"
     at[1] = c"\n"
     output.size += at + 2 - start
@@ -72,11 +72,11 @@ cdef inline int add_reply_integer(Output output, long long number) except -1:
 
 
 cdef inline int add_reply_bulk(Output output, const char *text, size_t size) except -1:
-    """A bulk string."""
-    cdef char *start = room(output, size + 32)
+    """Append a bulk string."""
+    cdef char *start = reserve_output(output, size + 32)
     cdef char *at = start
     at[0] = c"$"
-    at = digits(at + 1, size)
+    at = write_digits(at + 1, size)
     at[0] = c"\r"
     at[1] = c"\n"
     memcpy(at + 2, text, size)

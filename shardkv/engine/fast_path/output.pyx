@@ -6,11 +6,11 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
 from .borrowed cimport PyList_GET_SIZE
 
 cdef enum:
-    FIRST = 64 * 1024  #: bytes
-    ROOMY = 4 * 1024 * 1024  #: a larger reply buffer is shrunk at the next round
+    INITIAL_CAPACITY = 64 * 1024  #: The initial size of each buffer, in bytes.
+    KEPT_CAPACITY = 4 * 1024 * 1024  #: A larger reply buffer is shrunk at the next round.
 
 
-cdef char *enlarged(char *held, size_t *capacity, size_t least) except NULL:
+cdef char *grow_buffer(char *held, size_t *capacity, size_t least) except NULL:
     """Grow a buffer to at least ``least`` bytes."""
     cdef size_t size = capacity[0]
     cdef char *made
@@ -27,9 +27,9 @@ cdef class Output:
     """See ``output.pxd``."""
 
     def __cinit__(self):
-        self.capacity = self.propagation_capacity = FIRST
-        self.out = <char *>PyMem_Malloc(FIRST)
-        self.propagation_buffer = <char *>PyMem_Malloc(FIRST)
+        self.capacity = self.propagation_capacity = INITIAL_CAPACITY
+        self.out = <char *>PyMem_Malloc(INITIAL_CAPACITY)
+        self.propagation_buffer = <char *>PyMem_Malloc(INITIAL_CAPACITY)
         if self.out == NULL or self.propagation_buffer == NULL:
             raise MemoryError
 
@@ -43,15 +43,15 @@ cdef class Output:
         """Start a new round."""
         cdef char *made
         self.size = 0
-        if self.capacity > ROOMY:  # after a very large reply
-            made = <char *>PyMem_Realloc(self.out, FIRST)
+        if self.capacity > KEPT_CAPACITY:  # A very large reply has enlarged the buffer.
+            made = <char *>PyMem_Realloc(self.out, INITIAL_CAPACITY)
             if made != NULL:
-                self.out, self.capacity = made, FIRST
+                self.out, self.capacity = made, INITIAL_CAPACITY
         return 0
 
     cdef int grow_out(self, size_t more) except -1:
         """Make room for ``more`` bytes."""
-        self.out = enlarged(self.out, &self.capacity, self.size + more)
+        self.out = grow_buffer(self.out, &self.capacity, self.size + more)
         return 0
 
     # ---- writes
@@ -59,7 +59,7 @@ cdef class Output:
     cdef int propagate(self, const char *text, size_t size) except -1:
         """Propagate an encoded request to the AOF and the replicas."""
         if PyList_GET_SIZE(<PyObject *>self.sinks):
-            self.propagation_room(size)
+            self.reserve_propagation(size)
             memcpy(self.propagation_buffer + self.propagation_size, text, size)
             self.propagation_size += size
         return 0
@@ -73,13 +73,13 @@ cdef class Output:
             return 0
         for i in range(count):
             size += words[i].size + 32
-        self.propagation_room(size)
+        self.reserve_propagation(size)
         at = self.propagation_buffer + self.propagation_size
         at[0] = c"*"
-        at = digits(at + 1, count)
+        at = write_digits(at + 1, count)
         for i in range(count):
             memcpy(at, b"\r\n$", 3)
-            at = digits(at + 3, words[i].size)
+            at = write_digits(at + 3, words[i].size)
             memcpy(at, b"\r\n", 2)
             memcpy(at + 2, words[i].text, words[i].size)
             at += 2 + words[i].size
@@ -87,18 +87,20 @@ cdef class Output:
         self.propagation_size = at + 2 - self.propagation_buffer
         return 0
 
-    cdef int propagation_room(self, size_t more) except -1:
+    cdef int reserve_propagation(self, size_t more) except -1:
         """Make room for the next propagated request of the selected database."""
         self.propagated = True
         if self.propagation_db != self.db and self.propagation_size:
             self.flush_propagation()
         self.propagation_db = self.db
         if self.propagation_size + more > self.propagation_capacity:
-            self.propagation_buffer = enlarged(self.propagation_buffer, &self.propagation_capacity, self.propagation_size + more)
+            self.propagation_buffer = grow_buffer(
+                self.propagation_buffer, &self.propagation_capacity, self.propagation_size + more
+            )
         return 0
 
     cdef int flush_propagation(self) except -1:
-        """Send what is to be propagated."""
+        """Pass the buffered writes to the AOF and the replicas."""
         data = PyBytes_FromStringAndSize(self.propagation_buffer, self.propagation_size)
         self.propagation_size = 0
         self.propagation.send_encoded(<object>self.propagation_db, data)

@@ -1,4 +1,4 @@
-"""Handlers for PUBLISH outside a cluster, for subscriptions to one channel, and for their ends."""
+"""Handlers for PUBLISH outside a cluster, and for subscribing to and unsubscribing from one channel."""
 
 from cpython.object cimport PyObject
 
@@ -57,7 +57,7 @@ cdef int subscribe(FastPath fast_path, Request *request) except -1:
 
 
 cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
-    """UNSUBSCRIBE of one channel, or of all if the client has at most one."""
+    """Handle UNSUBSCRIBE of one channel, or of all if the client has at most one."""
     cdef dict own = field_dict(fast_path.session, CHANNELS), subscribers = fast_path.messages.channels.exact, sessions
     if request.count > 2 or (request.count == 1 and len(own) > 1) or fast_path.clustered:
         return FALLBACK
@@ -73,14 +73,14 @@ cdef int unsubscribe(FastPath fast_path, Request *request) except -1:
 
 
 cdef int punsubscribe(FastPath fast_path, Request *request) except -1:
-    """PUNSUBSCRIBE of a client without patterns. Libraries send it whenever they stop listening."""
+    """Handle PUNSUBSCRIBE of a client without patterns. Libraries send it whenever they stop listening."""
     if request.count > 1 or field_dict_size(fast_path.session, PATTERNS) or fast_path.clustered:
         return FALLBACK
     return confirm(fast_path, word(b"punsubscribe", 12), None)
 
 
 cdef int confirm(FastPath fast_path, Word verb, bytes name) except -1:
-    """Reply with the number of subscriptions, after the part of ``Session.refresh`` that depends on it."""
+    """Update the session's flags as ``Session.refresh`` would, and reply with the number of its subscriptions."""
     cdef PyObject *session = fast_path.session
     cdef Py_ssize_t count = field_dict_size(session, CHANNELS) + field_dict_size(session, PATTERNS)
     cdef bint restricted = not fast_path.resp3 and (count or field_dict_size(session, SHARD_CHANNELS))

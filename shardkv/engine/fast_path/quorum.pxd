@@ -1,23 +1,23 @@
-"""See ``quorum.pyx``."""
+"""Declarations for the replies that wait for a quorum (see ``quorum.pyx``)."""
 
 from .requests cimport Names, Word
 
 
 cdef class FastPathQuorum:
     cdef object acks, recent, queue, waits, failover, calls
-    cdef object commands, table  #: the engine's ``Names``, and the table of commands that ``names`` was made from
+    cdef object commands, table  #: The engine's ``Names``, and the table of commands that ``names`` was made from.
     cdef Names names
-    cdef dict scopes  #: by lower-case name, also those that ``names`` does not take
+    cdef dict scopes  #: The ``Scopes`` of all commands by lower-case name, including those that ``names`` cannot hold.
     cdef Word *words
 
-    cdef bint holds(self) except -1
-    cdef long long safe(self) noexcept
+    cdef bint holds_replies(self) except -1
+    cdef long long safe_offset(self) noexcept
     cdef bint release(self, long long offset, double made) except -1
-    cdef double look_at(self) noexcept
+    cdef double pace_check_time(self) noexcept
     cdef int learn_commands(self) except -1
     cdef bint find_keys(self, const char *at, const char *end, list keys, long long *table, long long offset) except -1
     cdef list revealed_by(self, const char *begin, const char *end)
-    cdef long long last_write(self, list keys) except -1
+    cdef long long find_last_write(self, list keys) except -1
     cpdef bint may_send(self, double now) except -1
     cpdef long long awaited_offset(self, object client, list keys, double now) except -2
     cpdef int keep(self, object client, bytes data, long long offset, double now) except -1

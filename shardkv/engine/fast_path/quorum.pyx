@@ -1,4 +1,4 @@
-"""``HeldReplies``, ``RecentWrites`` and a replica's acknowledgements without their Python calls, for the compiled rounds.
+"""The compiled versions of ``HeldReplies``, ``RecentWrites`` and the reading of a replica's acknowledgements.
 
 The state stays in the Python objects, whose methods define the behaviour. ``tests/properties/test_fast_path_quorum.py``
 compares them.
@@ -31,12 +31,12 @@ from ...values.fields cimport (
     list_field, object_field, str_field,
 )
 from .borrowed cimport Py_None
-from .requests cimport Request, Turn, cut, new_request, new_turn
+from .requests cimport Request, Turn, new_request, new_turn, parse_request
 
 include "../../values/crc32.pxi"
 
 cdef enum:
-    WORDS = 4096  #: a longer request counts as concerning all keys
+    WORDS = 4096  #: A longer request counts as concerning all keys.
 
 cdef ObjectField ORDER = object_field(QuorumAcks, b"order", b"AwaitCopies")
 cdef BoolField HOLDS = bool_field(QuorumAcks, b"holds", b"bool")
@@ -72,7 +72,7 @@ cdef IntField LAST_SEEN = int_field(Session, b"last_seen", b"int")
 cdef StrField LAST_COMMAND = str_field(Session, b"last_command", b"str")
 
 cdef object ONLINE = Phase.ONLINE, append = deque.append, pop_first = deque.popleft
-cdef bytes ACK = b"\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n", FACK = b"$4\r\nFACK\r\n", ASKS = GETACK
+cdef bytes ACK = b"\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n", FACK = b"$4\r\nFACK\r\n", GETACK_REQUEST = GETACK
 cdef object NEVER = INFINITY
 cdef long long NO_WAIT = AT_ONCE
 cdef uint32_t TABLE_SIZE = recent_writes.TABLE_SIZE
@@ -80,7 +80,7 @@ cdef double PACE = pace.PACE, SECOND_LOOK = pace.SECOND_LOOK
 
 
 cdef struct Scope:
-    int first, last, step  #: ``step`` is 0 if the command can concern any key
+    int first, last, step  #: ``step`` is 0 if the command can concern any key.
 
 
 @cython.final
@@ -96,40 +96,40 @@ cdef class Scopes:
         self.subcommands = {name: Scopes(each) for name, each in command.subcommands.items()} or None
 
 
-cdef inline int pass_by(PyObject *known, long long offset, double now) except -1:
-    """``Acked.pass_by``."""
-    if field_int(known, OFFSET) < offset and field_float(known, PASSED) == INFINITY:
-        field_set_int(known, TARGET, offset)
-        field_set_float(known, PASSED, now)
-        field_set_float(known, LOOK_AT, now + PACE - SECOND_LOOK)
+cdef inline int pass_by(PyObject *acked, long long offset, double now) except -1:
+    """Record that another copy has reached ``offset`` before this one, as ``Acked.pass_by`` does."""
+    if field_int(acked, OFFSET) < offset and field_float(acked, PASSED) == INFINITY:
+        field_set_int(acked, TARGET, offset)
+        field_set_float(acked, PASSED, now)
+        field_set_float(acked, LOOK_AT, now + PACE - SECOND_LOOK)
     return 0
 
 
-cdef int compare(PyObject *known, dict copies, long long written) except -1:
-    """``pace.compare``."""
-    cdef long long offset = field_int(known, OFFSET)
-    cdef double now = field_float(known, MOVED), passed = field_float(known, PASSED)
-    if passed != INFINITY and offset >= field_int(known, TARGET):
+cdef int compare_pace(PyObject *acked, dict copies, long long written) except -1:
+    """Compare a copy that has just acknowledged with the other copies, as ``pace.compare`` does."""
+    cdef long long offset = field_int(acked, OFFSET)
+    cdef double now = field_float(acked, MOVED), passed = field_float(acked, PASSED)
+    if passed != INFINITY and offset >= field_int(acked, TARGET):
         if now - passed > PACE:
-            field_set_float(known, SLOW_AT, now)
-        field_set_float(known, PASSED, NEVER)
-        field_set_float(known, LOOK_AT, NEVER)
-        field_set_int(known, LOOKS, 0)
+            field_set_float(acked, SLOW_AT, now)
+        field_set_float(acked, PASSED, NEVER)
+        field_set_float(acked, LOOK_AT, NEVER)
+        field_set_int(acked, LOOKS, 0)
     for other in copies.values():
-        if <PyObject *>other == known:
+        if <PyObject *>other == acked:
             continue
         pass_by(<PyObject *>other, min(offset, written), now)
-        pass_by(known, min(field_int(<PyObject *>other, OFFSET), written), field_float(<PyObject *>other, MOVED))
+        pass_by(acked, min(field_int(<PyObject *>other, OFFSET), written), field_float(<PyObject *>other, MOVED))
     return 0
 
 
-cdef inline const char *after(const char *at, const char *end, bytes text) noexcept:
-    """The end of ``text`` if the input goes on with it, else NULL."""
+cdef inline const char *skip_text(const char *at, const char *end, bytes text) noexcept:
+    """Return the position after ``text`` if the input continues with it, or else NULL."""
     return at + len(text) if at != NULL and end - at >= len(text) and memcmp(at, <char *>text, len(text)) == 0 else NULL
 
 
-cdef const char *after_digits(const char *at, const char *end, long long *number) noexcept:
-    """The end of a line of 1 to 18 digits, else NULL."""
+cdef const char *parse_digit_line(const char *at, const char *end, long long *number) noexcept:
+    """Parse a line of 1 to 18 digits. Return the position after it, or NULL."""
     cdef const char *start = at
     number[0] = 0
     while at < end and at - start < 18 and c"0" <= at[0] <= c"9":
@@ -138,13 +138,13 @@ cdef const char *after_digits(const char *at, const char *end, long long *number
     return at + 2 if at > start and end - at >= 2 and at[0] == c"\r" and at[1] == c"\n" else NULL
 
 
-cdef const char *after_number(const char *at, const char *end, long long *number) noexcept:
-    """The end of a bulk string of digits, else NULL."""
+cdef const char *parse_bulk_number(const char *at, const char *end, long long *number) noexcept:
+    """Parse a bulk string of digits. Return the position after it, or NULL."""
     cdef long long length
     if at == NULL or at == end or at[0] != c"$" or (at + 1 < end and at[1] == c"0"):
         return NULL
-    cdef const char *start = after_digits(at + 1, end, &length)
-    at = NULL if start == NULL else after_digits(start, end, number)
+    cdef const char *start = parse_digit_line(at + 1, end, &length)
+    at = NULL if start == NULL else parse_digit_line(start, end, number)
     return at if at != NULL and at - start == length + 2 else NULL
 
 
@@ -165,36 +165,37 @@ cdef class FastPathQuorum:
         self.waits, self.failover = engine.replication.acks._waits, engine.replication.failover
         self.calls = engine.statistics.stats.by_command["replconf"]
 
-    cdef bint holds(self) except -1:
+    cdef bint holds_replies(self) except -1:
         """Whether a new reply may have to wait."""
         return field_bool(<PyObject *>self.acks, HOLDS) or len(self.queue)
 
-    cdef long long safe(self) noexcept:
-        """``QuorumAcks.safe``."""
+    cdef long long safe_offset(self) noexcept:
+        """Return the offset that all awaited copies have acknowledged, as ``QuorumAcks.safe`` does."""
         cdef PyObject *acks = <PyObject *>self.acks
         cdef list awaited = field_list(acks, AWAITED)
         if field_get(field_get(acks, ORDER), COPIES) == Py_None:
             return -1
         cdef long long lowest = field_int(<PyObject *>awaited[0], OFFSET) if awaited else field_int(acks, WRITTEN)
-        for known in awaited:
-            lowest = min(lowest, field_int(<PyObject *>known, OFFSET))
+        for acked in awaited:
+            lowest = min(lowest, field_int(<PyObject *>acked, OFFSET))
         return lowest
 
     cdef bint release(self, long long offset, double made) except -1:
-        """``QuorumAcks.release``."""
+        """Allow the replies up to an offset to be sent if they are safe, and return whether they are
+        (``QuorumAcks.release``)."""
         cdef PyObject *acks = <PyObject *>self.acks
-        if made >= field_float(field_get(acks, ORDER), UNTIL) or offset > self.safe():
+        if made >= field_float(field_get(acks, ORDER), UNTIL) or offset > self.safe_offset():
             return False
         if offset > field_int(acks, RELEASED):
             field_set_int(acks, RELEASED, offset)
         return True
 
-    cdef double look_at(self) noexcept:
-        """When ``Downstream.check_pace`` is due."""
+    cdef double pace_check_time(self) noexcept:
+        """Return the time at which ``Downstream.check_pace`` is due."""
         cdef double due = INFINITY
         if field_bool(<PyObject *>self.acks, HOLDS):
-            for known in field_list(<PyObject *>self.acks, AWAITED):
-                due = min(due, field_float(<PyObject *>known, LOOK_AT))
+            for acked in field_list(<PyObject *>self.acks, AWAITED):
+                due = min(due, field_float(<PyObject *>acked, LOOK_AT))
         return due
 
     # ---- the keys of requests
@@ -208,8 +209,12 @@ cdef class FastPathQuorum:
         return 0
 
     cdef bint find_keys(self, const char *at, const char *end, list keys, long long *table, long long offset) except -1:
-        """``key_scopes.keys_in`` for encoded requests. It adds the revealed keys to ``keys``, or with a ``table`` sets
-        the entries of the changed keys to ``offset``. False if the requests can concern any key."""
+        """Find the keys of encoded requests, as ``key_scopes.keys_in`` does. Return False if the requests can concern
+        any key.
+
+        Without a ``table``, add the revealed keys to ``keys``. With one, set its entries for the changed keys to
+        ``offset``.
+        """
         cdef Turn turn = new_turn()
         cdef Request request = new_request()
         cdef Word *words = self.words
@@ -221,10 +226,10 @@ cdef class FastPathQuorum:
             self.learn_commands()
         turn.at, turn.end, request.word = at, end, words
         while turn.at < end:
-            if table != NULL and after(turn.at, end, ASKS) != NULL:
-                turn.at += len(ASKS)
+            if table != NULL and skip_text(turn.at, end, GETACK_REQUEST) != NULL:
+                turn.at += len(GETACK_REQUEST)
                 continue
-            if not cut(&turn, &request, WORDS):
+            if not parse_request(&turn, &request, WORDS):
                 return False
             found = self.names.find(&words[0])
             scopes = <Scopes>found if found != NULL else self.scopes.get(words[0].text[: words[0].size].lower())
@@ -235,7 +240,10 @@ cdef class FastPathQuorum:
             scope = scopes.revealed if table == NULL else scopes.changed
             if not scope.step:
                 return False
-            place, last = scope.first, request.count + scope.last if scope.last < 0 else min(scope.last, request.count - 1)
+            place, last = (
+                scope.first,
+                request.count + scope.last if scope.last < 0 else min(scope.last, request.count - 1),
+            )
             while place <= last:
                 if table == NULL:
                     keys.append(words[place].text[: words[place].size])
@@ -250,15 +258,15 @@ cdef class FastPathQuorum:
         return keys if self.find_keys(begin, end, keys, NULL, 0) else None
 
     def keys_revealed_by(self, bytes requests not None):
-        """``revealed_by``, for Python."""
+        """Call ``revealed_by`` from Python."""
         return self.revealed_by(requests, <char *>requests + len(requests))
 
-    cdef long long last_write(self, list keys) except -1:
-        """``QuorumAcks.last_write``."""
+    cdef long long find_last_write(self, list keys) except -1:
+        """Return an offset that covers the last write to any of these keys, as ``QuorumAcks.last_write`` does."""
         cdef PyObject *recent = <PyObject *>self.recent
         cdef array entries = <array>borrow_array(recent, TABLE)
         cdef bytes data
-        cdef long long offset, safe = self.safe()
+        cdef long long offset, safe = self.safe_offset()
         if not len(entries):
             return self.acks.last_write(keys)
         cdef long long *table = entries.data.as_longlongs
@@ -275,25 +283,25 @@ cdef class FastPathQuorum:
     # ---- the queue
 
     cpdef bint may_send(self, double now) except -1:
-        """``HeldReplies.may_send``."""
+        """The compiled version of ``HeldReplies.may_send``."""
         cdef PyObject *acks = <PyObject *>self.acks
         return not len(self.queue) and (not field_bool(acks, HOLDS) or self.release(field_int(acks, WRITTEN), now))
 
     cpdef long long awaited_offset(self, object client, list keys, double now) except -2:
-        """``HeldReplies.awaited_offset``."""
+        """The compiled version of ``HeldReplies.awaited_offset``."""
         cdef PyObject *acks = <PyObject *>self.acks
         cdef bint waits = field_int(<PyObject *>client, HELD) != 0
         if (keys is not None and not keys) or field_str(field_get(acks, ORDER), REFUSAL):
             return field_int(<PyObject *>client, AWAITS) if waits else NO_WAIT
         if keys is None or not field_bool(acks, HOLDS):
             return NO_WAIT if not waits and self.may_send(now) else field_int(acks, WRITTEN)
-        cdef long long offset = self.last_write(keys)
+        cdef long long offset = self.find_last_write(keys)
         if waits:
             return max(offset, field_int(<PyObject *>client, AWAITS))
         return NO_WAIT if self.release(offset, now) else offset
 
     cpdef int keep(self, object client, bytes data, long long offset, double now) except -1:
-        """``HeldReplies.keep``."""
+        """The compiled version of ``HeldReplies.keep``."""
         cdef Py_ssize_t size = len(self.queue), at = size
         cdef tuple before = None
         field_add(<PyObject *>client, HELD, len(data))
@@ -312,16 +320,16 @@ cdef class FastPathQuorum:
         return 0
 
     cpdef list next_due(self):
-        """One step of ``HeldReplies.due``: the oldest replies if they are safe, else None. The caller subtracts each
-        from its client's ``held``."""
+        """Remove and return the oldest replies if they are safe, or else return None. This is one step of
+        ``HeldReplies.due``. The caller subtracts each reply from its client's ``held``."""
         if not len(self.queue):
             return None
         cdef tuple first = self.queue[0]
         return (<tuple>pop_first(self.queue))[2] if self.release(first[0], first[1]) else None
 
     cpdef bint take_acks(self, object session, bytes data, long long now_ms, double now) except -1:
-        """``Acknowledgements.take`` for the input of a copy's link. False, and nothing is changed, unless that consists
-        of acknowledgements and only held replies wait for them."""
+        """Record the acknowledgements in a replica's input, as ``Acknowledgements.take`` does. Return False, with
+        nothing changed, if the input has anything else, or if more than held replies waits for them."""
         cdef PyObject *replica = field_get(<PyObject *>session, REPLICA)
         cdef const char *at = data
         cdef const char *end = at + len(data)
@@ -331,13 +339,13 @@ cdef class FastPathQuorum:
             return False
         if field_get(replica, PHASE) != <PyObject *>ONLINE or field_bool(replica, START_ON_ACK):
             return False
-        known = field_dict(<PyObject *>self.acks, BY_COPY).get(<object>field_get(replica, COPY))
-        while known is not None and end - at > 2 and at[0] == c"*" and (at[1] == c"3" or at[1] == c"5"):
+        acked = field_dict(<PyObject *>self.acks, BY_COPY).get(<object>field_get(replica, COPY))
+        while acked is not None and end - at > 2 and at[0] == c"*" and (at[1] == c"3" or at[1] == c"5"):
             has_fack = at[1] == c"5"
-            at = after_number(after(at + 2, end, ACK), end, &number)
+            at = parse_bulk_number(skip_text(at + 2, end, ACK), end, &number)
             offset, count = max(offset, number), count + 1
             if has_fack:
-                at = after_number(after(at, end, FACK), end, &number)
+                at = parse_bulk_number(skip_text(at, end, FACK), end, &number)
                 fsynced = max(fsynced, number)
             if at == NULL:
                 return False
@@ -350,10 +358,12 @@ cdef class FastPathQuorum:
             field_set_int(replica, ACKED, offset)
         if fsynced > field_int(replica, AOF_ACKED):
             field_set_int(replica, AOF_ACKED, fsynced)
-        if offset > field_int(<PyObject *>known, OFFSET):
-            field_set_int(<PyObject *>known, OFFSET, offset)
-            field_set_float(<PyObject *>known, MOVED, now)
-            compare(<PyObject *>known, field_dict(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN))
+        if offset > field_int(<PyObject *>acked, OFFSET):
+            field_set_int(<PyObject *>acked, OFFSET, offset)
+            field_set_float(<PyObject *>acked, MOVED, now)
+            compare_pace(
+                <PyObject *>acked, field_dict(<PyObject *>self.acks, BY_COPY), field_int(<PyObject *>self.acks, WRITTEN)
+            )
         field_add(<PyObject *>session, COMMANDS, count)
         field_set_str(<PyObject *>session, LAST_COMMAND, "replconf")
         field_add(<PyObject *>self.calls, CALLS, count)

@@ -38,7 +38,7 @@ from ...values.fields cimport (
     object_field, optional_list_field, str_field,
 )
 from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_None
-from .requests cimport digits
+from .requests cimport write_digits
 
 cdef extern from "Python.h":
     int PyByteArray_Resize(object buffer, Py_ssize_t size) except -1
@@ -94,29 +94,29 @@ cdef ObjectField SESSION_DB = object_field(Session, b"db", b"Database")
 cdef ObjectField MARKED_STREAM = object_field(MarkWriter, b"stream", b"tuple[str, int] | tuple[()] | None")
 cdef IntField MARKED_WRITTEN = int_field(MarkWriter, b"written", b"int")
 
-cdef bytes MULTI = pack_request((b"MULTI",)), EXEC = pack_request((b"EXEC",)), ASKS = GETACK, PINGS = PING
+cdef bytes MULTI = pack_request((b"MULTI",)), EXEC = pack_request((b"EXEC",)), GETACK_REQUEST = GETACK, PINGS = PING
 cdef list SELECTS = [select(index) for index in range(16)]
 cdef long ALL_SINKS = EVERYBODY, TO_AOF = AOF, TO_REPLICAS = REPLICAS
 cdef object ONLINE = Phase.ONLINE, append_chunk = deque.append, pop_chunk = deque.popleft
 
 
 cdef bytes encode_words(object words):
-    """``pack_request``."""
+    """The compiled version of ``pack_request``."""
     cdef char[24] text
-    cdef Py_ssize_t length, size = digits(text, len(words)) - text + 3
+    cdef Py_ssize_t length, size = write_digits(text, len(words)) - text + 3
     for word in words:
         if not PyBytes_CheckExact(<PyObject *>word):
             return pack_request(tuple(words))
         length = PyBytes_GET_SIZE(<PyObject *>word)
-        size += digits(text, length) - text + length + 5
+        size += write_digits(text, length) - text + length + 5
     cdef bytes data = PyBytes_FromStringAndSize(NULL, size)
     cdef char *at = PyBytes_AS_STRING(<PyObject *>data)
     at[0] = c"*"
-    at = digits(at + 1, len(words))
+    at = write_digits(at + 1, len(words))
     for word in words:
         length = PyBytes_GET_SIZE(<PyObject *>word)
         memcpy(at, b"\r\n$", 3)
-        at = digits(at + 3, length)
+        at = write_digits(at + 3, length)
         memcpy(at, b"\r\n", 2)
         memcpy(at + 2, PyBytes_AS_STRING(<PyObject *>word), length)
         at += 2 + length
@@ -133,7 +133,7 @@ cdef inline bint ends_with(bytes data, Py_ssize_t end, bytes tail) noexcept:
 
 
 cdef int note_writes(object acks, object offset, bytes data) except -1:
-    """``QuorumAcks.wrote``."""
+    """The compiled version of ``QuorumAcks.wrote``."""
     recent = field(acks, RECENT)
     unparsed = field_deque(<PyObject *>recent, UNPARSED)
     cdef long long safe = field_int(<PyObject *>acks, RELEASED)
@@ -150,7 +150,7 @@ cdef int note_writes(object acks, object offset, bytes data) except -1:
 
 
 cdef int append_to_backlog(PyObject *backlog, bytes data) except -1:
-    """``Backlog.append``, which is called only to complete a block."""
+    """Append to the last block of the backlog. Call ``Backlog.append`` if the data complete that block."""
     cdef bytearray tail = field_bytearray(backlog, TAIL)
     cdef Py_ssize_t before = len(tail), size = len(data)
     if before + size >= BLOCK_BYTES:
@@ -163,11 +163,16 @@ cdef int append_to_backlog(PyObject *backlog, bytes data) except -1:
 
 
 cdef class FastPathReplication:
-    """Stands in for the engine's ``Propagation``, which is ``plain``. It calls that for sinks other than those two."""
+    """Stands in for the engine's ``Propagation``, which is ``in_python``. That object takes over if there is a sink
+    other than the replication stream and the AOF."""
 
     def __init__(self, replication):
-        self.plain, self.history, self.downstream = replication.propagation, replication.history, replication.downstream
-        self.sinks, self.stream, self.pieces = self.plain.sinks, self.history.stream, self.history.stream.pieces
+        self.in_python, self.history, self.downstream = (
+            replication.propagation,
+            replication.history,
+            replication.downstream,
+        )
+        self.sinks, self.stream, self.pieces = self.in_python.sinks, self.history.stream, self.history.stream.pieces
         self.quorum_acks, self.replicas = replication.quorum_acks, replication.primary.replicas
         self.sessions = self.downstream._sessions
 
@@ -177,40 +182,42 @@ cdef class FastPathReplication:
         return field_int_object(<PyObject *>self.history, OFFSET)
 
     cdef bint has_pending(self) noexcept:
-        return field_list_size(<PyObject *>self.plain, PENDING)
+        return field_list_size(<PyObject *>self.in_python, PENDING)
 
     cdef void restore_audience(self) noexcept:
         """Undo ``redis.set_repl``."""
-        field_set_int(<PyObject *>self.plain, AUDIENCE, EVERYBODY)
+        field_set_int(<PyObject *>self.in_python, AUDIENCE, EVERYBODY)
 
     cdef bint has_listeners(self) noexcept:
-        return field_list_size(<PyObject *>self.plain, LISTENERS)
+        return field_list_size(<PyObject *>self.in_python, LISTENERS)
 
     cdef bint takes_messages(self) except -1:
         """Whether a message can be propagated like a write, if ``message_size`` is set."""
-        return field_int(<PyObject *>self.plain, AUDIENCE) == ALL_SINKS and self.has_plain_sinks()
+        return field_int(<PyObject *>self.in_python, AUDIENCE) == ALL_SINKS and self.has_only_usual_sinks()
 
     cdef int add(self, object database, object words) except -1:
-        """``Propagation.add``, or ``add_message``."""
-        audience = TO_REPLICAS if self.message_size else field_int_object(<PyObject *>self.plain, AUDIENCE)
+        """Queue a write or a message, as ``Propagation.add`` and ``add_message`` do."""
+        audience = TO_REPLICAS if self.message_size else field_int_object(<PyObject *>self.in_python, AUDIENCE)
         self.message_size = 0
         if self.sinks and audience:
-            field_list(<PyObject *>self.plain, PENDING).append((field_int_object(<PyObject *>database, INDEX), words, audience))
+            field_list(<PyObject *>self.in_python, PENDING).append(
+                (field_int_object(<PyObject *>database, INDEX), words, audience)
+            )
         return 0
 
     cdef int flush(self) except -1:
-        """``Propagation.flush``."""
-        if self.has_plain_sinks():
-            return self.send_pending(field_list(<PyObject *>self.plain, PENDING), True)
-        self.plain.flush()
+        """The compiled version of ``Propagation.flush``."""
+        if self.has_only_usual_sinks():
+            return self.send_pending(field_list(<PyObject *>self.in_python, PENDING), True)
+        self.in_python.flush()
         return 0
 
     cdef int send_encoded(self, object database, bytes data) except -1:
-        """``Propagation.send_encoded``."""
+        """The compiled version of ``Propagation.send_encoded``."""
         cdef size_t message_size = self.message_size
         self.message_size = 0
-        if not self.has_plain_sinks():
-            self.plain.send_encoded(database, data)
+        if not self.has_only_usual_sinks():
+            self.in_python.send_encoded(database, data)
             return 0
         if message_size:
             self.emit(field_int_object(<PyObject *>database, INDEX), data[:message_size], TO_REPLICAS)
@@ -218,23 +225,31 @@ cdef class FastPathReplication:
         return self.emit(field_int_object(<PyObject *>database, INDEX), data, ALL_SINKS) if data else 0
 
     cdef int send_effects(self, object ctx, object words) except -1:
-        """``Propagation.send_effects``."""
-        cdef list pending = field_list(<PyObject *>self.plain, PENDING)
-        if not self.has_plain_sinks() or field_int(<PyObject *>self.plain, AUDIENCE) != ALL_SINKS:
-            self.plain.send_effects(ctx, words)
+        """The compiled version of ``Propagation.send_effects``."""
+        cdef list pending = field_list(<PyObject *>self.in_python, PENDING)
+        if not self.has_only_usual_sinks() or field_int(<PyObject *>self.in_python, AUDIENCE) != ALL_SINKS:
+            self.in_python.send_effects(ctx, words)
             return 0
         if field_int(<PyObject *>ctx, DIRTY):
             field_add(field_get(<PyObject *>ctx, DB), DB_DIRTY, field_int(<PyObject *>ctx, DIRTY))
             effects = field_optional_list(<PyObject *>ctx, EFFECTS)
-            pending += [(field_int_object(field_get(<PyObject *>ctx, DB), INDEX), words)] if effects is None else effects
+            pending += (
+                [(field_int_object(field_get(<PyObject *>ctx, DB), INDEX), words)] if effects is None else effects
+            )
         self.send_pending(pending, not field_bool(field_get(<PyObject *>ctx, COMMAND), ROAMS))
-        field_set_int(field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field_int_object(<PyObject *>self.history, OFFSET))
-        field_set_int(field_get(<PyObject *>ctx, SESSION), SESSION_PERIOD, field_int_object(field_get(<PyObject *>self.plain, SYNCED), PERIOD))
+        field_set_int(
+            field_get(<PyObject *>ctx, SESSION), SESSION_WRITTEN, field_int_object(<PyObject *>self.history, OFFSET)
+        )
+        field_set_int(
+            field_get(<PyObject *>ctx, SESSION),
+            SESSION_PERIOD,
+            field_int_object(field_get(<PyObject *>self.in_python, SYNCED), PERIOD),
+        )
         return 0
 
     cdef int send_pending(self, list pending, bint together) except -1:
         cdef tuple effect
-        field_set_list(<PyObject *>self.plain, PENDING, [])
+        field_set_list(<PyObject *>self.in_python, PENDING, [])
         cdef bint between = together and len(pending) > 1
         if between:
             self.emit(None, MULTI, ALL_SINKS)
@@ -242,16 +257,17 @@ cdef class FastPathReplication:
             self.emit(effect[0], encode_words(effect[1]), effect[2] if len(effect) > 2 else ALL_SINKS)
         return self.emit(None, EXEC, ALL_SINKS) if between else 0
 
-    cdef bint has_plain_sinks(self) noexcept:
+    cdef bint has_only_usual_sinks(self) noexcept:
         """Whether every sink is the stream or the AOF's recorder."""
-        cdef list listeners = field_list(<PyObject *>self.plain, LISTENERS)
-        if len(listeners) > 1 or (listeners and listeners[0] is not field(self.plain, STREAM_SINK)):
+        cdef list listeners = field_list(<PyObject *>self.in_python, LISTENERS)
+        if len(listeners) > 1 or (listeners and listeners[0] is not field(self.in_python, STREAM_SINK)):
             return False
-        return len(self.sinks) == len(listeners) + (field_get(<PyObject *>self.plain, RECORDER) != Py_None)
+        return len(self.sinks) == len(listeners) + (field_get(<PyObject *>self.in_python, RECORDER) != Py_None)
 
     cdef int emit(self, object index, bytes data, long audience) except -1:
-        """Pass commands for a database (None: for none) to the plain sinks."""
-        cdef PyObject *recorder = field_get(<PyObject *>self.plain, RECORDER)
+        """Pass encoded commands to the replication stream and the AOF. Select the database ``index`` first, unless it
+        is None."""
+        cdef PyObject *recorder = field_get(<PyObject *>self.in_python, RECORDER)
         if audience & TO_REPLICAS and self.has_listeners():
             if index is not None and <long>index != field_int(<PyObject *>self.stream, SELECTED):
                 field_set_int(<PyObject *>self.stream, SELECTED, index)
@@ -280,12 +296,13 @@ cdef class FastPathReplication:
         return sessions
 
     cdef bytes gather(self):
-        """``Downstream.flush``, except that the caller sends the returned bytes to ``streaming_sessions``."""
+        """End the round's part of the stream, as ``Downstream.flush`` does. The caller sends the result to
+        ``streaming_sessions``."""
         cdef bint asks = bool(field(field(self.quorum_acks, ORDER), COPIES))
         offset = field_int_object(<PyObject *>self.history, OFFSET)
         field_set_bool(<PyObject *>self.downstream, ASKED, asks)
         if asks:
-            self.feed(ASKS)
+            self.feed(GETACK_REQUEST)
         cdef bytes data = b"".join(self.pieces)
         del self.pieces[:]
         self.record(data)
@@ -293,7 +310,7 @@ cdef class FastPathReplication:
         return data
 
     cdef int pass_on(self, bytes data) except -1:
-        """``History.append``, and the sending to sub-replicas."""
+        """Append a primary's stream to the history, and send it to this node's own replicas."""
         field_add(<PyObject *>self.history, OFFSET, len(data))
         self.record(data)
         if self.replicas:
@@ -301,20 +318,23 @@ cdef class FastPathReplication:
         return 0
 
     cdef int record(self, bytes data) except -1:
-        """``History._record``."""
+        """The compiled version of ``History._record``."""
         cdef PyObject *backlog = field_get(<PyObject *>self.history, BACKLOG)
         cdef Py_ssize_t end = len(data)
         if backlog != Py_None:
             append_to_backlog(backlog, data)
-        while ends_with(data, end, ASKS) or ends_with(data, end, PINGS):
-            end -= len(ASKS if ends_with(data, end, ASKS) else PINGS)
+        while ends_with(data, end, GETACK_REQUEST) or ends_with(data, end, PINGS):
+            end -= len(GETACK_REQUEST if ends_with(data, end, GETACK_REQUEST) else PINGS)
         if end:
-            field_set_int(<PyObject *>self.history, WRITTEN, field_int(<PyObject *>self.history, OFFSET) - len(data) + end)
+            field_set_int(
+                <PyObject *>self.history, WRITTEN, field_int(<PyObject *>self.history, OFFSET) - len(data) + end
+            )
         return 0
 
 
 def aof_marks(replication, history, propagation, marks):
-    """``marks.marks(replication.written(), replication.point())``, given two parts of ``replication``."""
+    """Return the AOF's annotations for the current position, like ``marks.marks(replication.written(),
+    replication.point())``. ``history`` and ``propagation`` are those of ``replication``."""
     cdef char[32] text
     cdef char *end
     cdef bytes data = b""
@@ -325,15 +345,22 @@ def aof_marks(replication, history, propagation, marks):
         if upstream is None and field(history, BACKLOG) is not None:
             stream = field_str(<PyObject *>history, HISTORY_ID), max(field_int(<PyObject *>encoder, SELECTED), 0)
         elif upstream is not None and field_bool(<PyObject *>history, KNOWN):
-            stream = field_str(<PyObject *>history, HISTORY_ID), field_int_object(field_get(field_get(<PyObject *>upstream, LINK_SESSION), SESSION_DB), INDEX)
+            stream = (
+                field_str(<PyObject *>history, HISTORY_ID),
+                field_int_object(field_get(field_get(<PyObject *>upstream, LINK_SESSION), SESSION_DB), INDEX),
+            )
     if stream != field(marks, MARKED_STREAM):
         field_set(<PyObject *>marks, MARKED_STREAM, stream)
-        data = b"#R:%b:%d:%d\r\n" % (stream[0].encode(), field_int_object(<PyObject *>history, OFFSET), stream[1]) if stream else b"#R:\r\n"
+        data = (
+            b"#R:%b:%d:%d\r\n" % (stream[0].encode(), field_int_object(<PyObject *>history, OFFSET), stream[1])
+            if stream
+            else b"#R:\r\n"
+        )
     if written != field_int(<PyObject *>marks, MARKED_WRITTEN):
         field_set_int(<PyObject *>marks, MARKED_WRITTEN, written)
         if written:
             memcpy(text, b"#W:0", 4)
-            end = digits(text + 4, written)
+            end = write_digits(text + 4, written)
             memcpy(end, b"\r\n", 2)
             data += text[: end + 2 - text]
     return data

@@ -18,41 +18,41 @@ cdef struct Word:
 
 
 cdef struct Request:
-    PyObject *known  #: the CommandEntry of its command; NULL: Python continues from here
-    Word *word  #: the command name and arguments
-    int count  #: of words
-    int turn  #: the index of its client's Turn
-    int slot  #: of its first key
-    bint timed  #: the first key has an expiry time, which has not passed
+    PyObject *cmd  #: The command's CommandEntry. NULL means that Python takes the input from this request on.
+    Word *word  #: The command name and arguments.
+    int count  #: The number of words.
+    int turn  #: The index of the client's Turn.
+    int slot  #: The slot of the first key.
+    bint has_expiry  #: The first key has an expiry time, which has not passed.
     const char *start
     const char *end
-    PyObject *key  #: the first key, or NULL
-    PyObject *table  #: the KeyTable of its slot
-    Entry *entry  #: of the first key, or NULL; valid until the key is changed
-    PyObject *value  #: at the first key, or NULL; in an entry handler None stands for an embedded value
+    PyObject *key  #: The first key, or NULL.
+    PyObject *table  #: The KeyTable of the first key's slot.
+    Entry *entry  #: The entry of the first key, or NULL. It is valid until the key is changed.
+    PyObject *value  #: The value of the first key, or NULL. In an entry handler, None stands for an embedded value.
 
 
 cdef struct Turn:
     PyObject *session
-    PyObject *owner  #: the connection, which is passed to the host
+    PyObject *owner  #: The connection, which is passed to the host.
     const char *begin
-    const char *at  #: how far its input is parsed
+    const char *at  #: How far the client's input has been parsed.
     const char *end
-    size_t first  #: its replies in the fast path's output
+    size_t first  #: The turn's replies are ``out[first:last]`` of the fast path.
     size_t last
     long answered
-    bint over  #: Python has taken over
-    bint spilled  #: replies are in session.out, so later ones must go there too
-    bint keeps  #: an incomplete request may be kept for the next read
-    bint cut_short  #: the last request is incomplete
-    const char *rest  #: its start, if it is kept
-    bint wrote  #: it has changed something that was propagated
-    bint awaits_round  #: it has sent a write command, so its replies wait for all writes of the round
+    bint handed_over  #: Python has taken over the rest of the input.
+    bint spilled  #: Replies are in session.out, so later ones must go there too.
+    bint keeps_partial  #: An incomplete request may be kept for the next read.
+    bint cut_short  #: The last request is incomplete.
+    const char *rest  #: The start of an incomplete request that is kept for the next read, or NULL.
+    bint wrote  #: The turn has made a change that was propagated.
+    bint awaits_round  #: The turn has a write command, so its replies wait for all writes of the round.
 
 
 cdef struct Name:
-    uint64_t[3] text  #: in lower case
-    PyObject *known
+    uint64_t[3] text  #: The name in lower case.
+    PyObject *cmd
 
 
 cdef class Names:
@@ -61,27 +61,27 @@ cdef class Names:
     cdef Name *table
     cdef int count
 
-    cdef int add(self, bytes text, object known) except -1
+    cdef int add(self, bytes text, object cmd) except -1
     cdef PyObject *find(self, Word *name) noexcept
 
 
-cdef bint cut(Turn *turn, Request *request, int room) noexcept
+cdef bint parse_request(Turn *turn, Request *request, int room) noexcept
 
 
 cdef inline void clear_requests(Request *requests, Py_ssize_t count) noexcept:
-    """Make requests without words or key. Every local array begins so, as far as it is used."""
+    """Set all fields of these requests to zero. Call this on a local array of requests before it is used."""
     memset(requests, 0, count * sizeof(Request))
 
 
 cdef inline Request new_request() noexcept:
-    """The start value of a local ``Request`` that is no copy of another."""
+    """Return a ``Request`` whose fields are all zero."""
     cdef Request[1] made
     clear_requests(made, 1)
     return made[0]
 
 
 cdef inline Turn new_turn() noexcept:
-    """The start value of a local ``Turn`` that is no copy of another."""
+    """Return a ``Turn`` whose fields are all zero."""
     cdef Turn[1] made
     memset(made, 0, sizeof(Turn))
     return made[0]
@@ -94,8 +94,8 @@ cdef inline Word word(const char *text, Py_ssize_t size) noexcept:
     return made
 
 
-cdef inline bint integer(Word *word, long long *value) noexcept:
-    """Reads a 64-bit integer in its canonical form that has at most 18 digits; others are for Python."""
+cdef inline bint parse_integer(Word *word, long long *value) noexcept:
+    """Parse a canonical integer of at most 18 digits. Return False for any other word, which Python must parse."""
     cdef const char *at = word.text
     cdef Py_ssize_t size = word.size
     cdef long long number = 0
@@ -115,7 +115,7 @@ cdef inline bint integer(Word *word, long long *value) noexcept:
     return True
 
 
-cdef inline char *digits(char *at, unsigned long long number) noexcept nogil:
+cdef inline char *write_digits(char *at, unsigned long long number) noexcept nogil:
     """Write a number in decimal; returns the position after it."""
     cdef char *end = at + 1
     cdef unsigned long long rest = number

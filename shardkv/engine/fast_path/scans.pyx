@@ -1,18 +1,22 @@
 """Handlers of SSCAN, HSCAN and ZSCAN, without MATCH."""
 
 from cpython.mem cimport PyMem_Free
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport uint64_t, uint8_t
 
 from ...resp.numbers import format_double
 from ...values.compact_buckets cimport CompactBuckets, Element, float_of, key_of, value_of
 from ...values.pack_format cimport (
-    AS_HASH, AS_RECORD, AS_SET, AS_TIMED_HASH, AS_ZSET, PACK_END, element_score, next_element, pack_first, skip_elements,
+    AS_HASH, AS_RECORD, AS_SET, AS_TIMED_HASH, AS_ZSET, PACK_END, element_score, next_element, pack_first,
+    skip_elements,
 )
 from .core cimport FastPath
-from .elements cimport MANY, Held, add_reply_element, add_reply_rows, add_reply_text, count_of, hold, is_large
-from .keyspace cimport hit
-from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_number, digits
-from .requests cimport Request, integer, is_word
+from .elements cimport (
+    ELEMENTS_MOST, OpenCollection, add_reply_element, add_reply_rows, add_reply_text, count_of, is_large,
+    open_collection,
+)
+from .keyspace cimport count_hit
+from .output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_number
+from .requests cimport Request, is_word, parse_integer, write_digits
 
 cdef enum:
     DEFAULT_COUNT = 10
@@ -20,7 +24,7 @@ cdef enum:
 
 cdef int add_reply_digits(FastPath fast_path, unsigned long long number) except -1:
     cdef char[24] text
-    return add_reply_bulk(fast_path, text, digits(text, number) - text)
+    return add_reply_bulk(fast_path, text, write_digits(text, number) - text)
 
 
 cdef int add_reply_score(FastPath fast_path, double score, bint skiplist) except -1:
@@ -37,10 +41,10 @@ cdef int begin_page(FastPath fast_path, int family, unsigned long long cursor, P
 
 
 cdef int add_reply_page(
-    FastPath fast_path, int family, CompactBuckets held, uint64_t cursor, Py_ssize_t count
+    FastPath fast_path, int family, CompactBuckets opened, uint64_t cursor, Py_ssize_t count
 ) except -1:
     cdef Py_ssize_t size, place
-    cdef Element **found = held.gather(&cursor, count, &size)
+    cdef Element **found = opened.gather(&cursor, count, &size)
     try:
         begin_page(fast_path, family, cursor, size)
         for place in range(size):
@@ -54,11 +58,11 @@ cdef int add_reply_page(
     return DONE
 
 
-cdef int add_reply_whole(FastPath fast_path, int family, Held *held) except -1:
-    begin_page(fast_path, family, 0, count_of(held))
+cdef int add_reply_whole(FastPath fast_path, int family, OpenCollection *opened) except -1:
+    begin_page(fast_path, family, 0, count_of(opened))
     if family != AS_ZSET:
-        return add_reply_rows(fast_path, held, True, family == AS_HASH)
-    cdef uint8_t *at = pack_first(held.small.start)
+        return add_reply_rows(fast_path, opened, True, family == AS_HASH)
+    cdef uint8_t *at = pack_first(opened.compact.start)
     while at[0] != PACK_END:
         add_reply_element(fast_path, at)
         add_reply_score(fast_path, element_score(next_element(at)), False)
@@ -67,24 +71,28 @@ cdef int add_reply_whole(FastPath fast_path, int family, Held *held) except -1:
 
 
 cdef int scan(FastPath fast_path, Request *request, int family) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     cdef long long cursor, count = DEFAULT_COUNT
     if request.count != 3:
-        if request.count != 5 or not is_word(&request.word[3], b"COUNT", 5) or not integer(&request.word[4], &count):
+        if (
+            request.count != 5
+            or not is_word(&request.word[3], b"COUNT", 5)
+            or not parse_integer(&request.word[4], &count)
+        ):
             return FALLBACK
-    if not integer(&request.word[2], &cursor) or cursor < 0 or not 0 < count <= MANY:
+    if not parse_integer(&request.word[2], &cursor) or cursor < 0 or not 0 < count <= ELEMENTS_MOST:
         return FALLBACK
-    if request.value == NULL or not hold(request, family, &held) or held.kind == AS_TIMED_HASH:
+    if request.value == NULL or not open_collection(request, family, &opened) or opened.kind == AS_TIMED_HASH:
         return FALLBACK
-    if is_large(&held):
-        if family == AS_HASH and (<object>held.value).timed:
+    if is_large(&opened):
+        if family == AS_HASH and (<object>opened.value).timed:
             return FALLBACK
-        add_reply_page(fast_path, family, <CompactBuckets>held.data, cursor, count)
-    elif held.kind == AS_RECORD and (cursor or count < count_of(&held)):
+        add_reply_page(fast_path, family, <CompactBuckets>opened.data, cursor, count)
+    elif opened.kind == AS_RECORD and (cursor or count < count_of(&opened)):
         return FALLBACK
     else:
-        add_reply_whole(fast_path, family, &held)
-    return hit(fast_path, request)
+        add_reply_whole(fast_path, family, &opened)
+    return count_hit(fast_path, request)
 
 
 cdef int sscan(FastPath fast_path, Request *request) except -1:

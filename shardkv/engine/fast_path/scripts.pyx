@@ -28,9 +28,9 @@ from ...values.fields cimport (
     float_field, int_field, list_field, object_field, optional_int_field, optional_list_field, str_field,
 )
 from .core cimport CommandEntry, FastPath
-from .inside cimport ANY_SLOT, FastPathNestedCalls
+from .nested_calls cimport ANY_SLOT, FastPathNestedCalls
 from .lua cimport *
-from .requests cimport Word, integer, word
+from .requests cimport Word, parse_integer, word
 
 cdef extern from "Python.h":
     object PyType_GenericAlloc(PyTypeObject *, Py_ssize_t)
@@ -39,12 +39,13 @@ cdef extern from "Python.h":
     Py_ssize_t size_of "PyBytes_GET_SIZE"(PyObject *) noexcept nogil
 
 cdef enum:
-    MAX_DEPTH = 4  #: of the arrays that are converted here; each takes two of Lua's 20 guaranteed stack slots
-    MAX_ARRAY_BYTES = 64 * 1024  #: larger ones are encoded in Lua, where memory and time are limited
+    #: The deepest nesting of arrays that is converted here. Each level takes two of Lua's 20 guaranteed stack slots.
+    MAX_DEPTH = 4
+    MAX_ARRAY_BYTES = 64 * 1024  #: Larger arrays are encoded in Lua, where memory and time are limited.
     ELEMENT_BYTES = 64
-    LITTLE_GARBAGE = 16 * 1024  #: kilobytes (``host.COLLECT_ABOVE``)
+    LITTLE_GARBAGE = 16 * 1024  #: Lua's garbage is collected above this many kilobytes (``host.COLLECT_ABOVE``).
 
-cdef enum:  # indexes in Lua's registry; ``sandbox.lua`` sets the first three, and -5
+cdef enum:  # Indexes in Lua's registry; ``sandbox.lua`` sets the first three, and -5.
     EXECUTE = -1
     FINISH = -2
     HANDLES = -3
@@ -55,7 +56,7 @@ cdef enum Source:
 
 cdef struct Launch:
     double handle
-    PyObject *words  #: the list of the whole request
+    PyObject *words  #: The list of all words of the request.
     int keys, count
 
 cdef int NO_WRITES = ScriptFlags.NO_WRITES, NO_CLUSTER = ScriptFlags.NO_CLUSTER, COMPATIBLE = ScriptFlags.COMPATIBLE
@@ -138,7 +139,7 @@ cdef bint has_letters(lua_State *L, int index, const char *pair) noexcept:
     return memcmp(lua_tolstring(L, index, NULL), pair, 2) == 0
 
 
-cdef object simple_reply(lua_State *L, object api, int depth, Py_ssize_t *budget):
+cdef object convert_simple_reply(lua_State *L, object api, int depth, Py_ssize_t *budget):
     """The reply for the value on top of the stack. After NOT_SIMPLE, the caller has to reset the stack."""
     cdef int kind = lua_type(L, -1)
     cdef double number
@@ -164,7 +165,7 @@ cdef object simple_reply(lua_State *L, object api, int depth, Py_ssize_t *budget
         budget[0] -= MAX_ARRAY_BYTES // 8 if lua_type(L, -1) == LUA_TABLE else ELEMENT_BYTES
         if budget[0] < 0 or lua_type(L, -2) != LUA_NUMBER or lua_tonumber(L, -2) != len(items) + 1:
             return NOT_SIMPLE
-        item = simple_reply(L, api, depth + 1, budget)
+        item = convert_simple_reply(L, api, depth + 1, budget)
         if item is NOT_SIMPLE:
             return item
         items.append(item)
@@ -173,7 +174,7 @@ cdef object simple_reply(lua_State *L, object api, int depth, Py_ssize_t *budget
 
 
 cdef tuple results_above(lua_State *L, int base):
-    """What ``finish`` returned: strings, True, and None for false and nil."""
+    """Convert the results of ``finish`` in ``sandbox.lua``: strings, True, and None for false and nil."""
     cdef list results = []
     cdef int index
     for index in range(base + 1, lua_gettop(L) + 1):
@@ -184,34 +185,39 @@ cdef tuple results_above(lua_State *L, int base):
     return tuple(results)
 
 
+cdef inline bint is_only_full(FastPath fast_path) noexcept:
+    """Whether a lack of memory is the node's only reason to check requests."""
+    return fast_path.full and fast_path.skips_checks and fast_path.slot_counts is None and not fast_path.routing
+
+
 @cython.final
 cdef class Launcher:
-    """The function of one script command, for sessions of the fast path on a skips_checks or full node. Errors are left
-    to ``plain``."""
+    """Replaces the Python function of one script command, while the node skips the gates or is only out of memory. A
+    request that may be refused goes to that function, ``in_python``."""
 
     cdef FastPath fast_path
     cdef Source source
     cdef bint read_only
-    cdef object plain, scripts, calls, config, readiness, stopwatch, sandbox, api
+    cdef object in_python, scripts, calls, config, readiness, stopwatch, sandbox, api
     # These are fields of a Function for FCALL, and otherwise of a Script.
-    cdef ObjectField flags_at
-    cdef IntField handle_at
+    cdef ObjectField flags_field
+    cdef IntField handle_field
     cdef object store, mark_used, could_take_over
     cdef dict cached
-    cdef FastPathNestedCalls inside
+    cdef FastPathNestedCalls nested
 
-    def __init__(self, FastPath fast_path, plain, Source source, bint read_only):
-        self.fast_path, self.plain, self.source, self.read_only = fast_path, plain, source, read_only
+    def __init__(self, FastPath fast_path, in_python, Source source, bint read_only):
+        self.fast_path, self.in_python, self.source, self.read_only = fast_path, in_python, source, read_only
         engine = fast_path.engine
         self.scripts, self.config, self.readiness = engine.scripts, engine.config, engine.readiness
         self.calls, self.stopwatch = self.scripts._calls, engine.time.stopwatch
         self.could_take_over = engine.sharding.could_take_over
         if source == BY_NAME:
-            self.flags_at = object_field(Function, b"flags", b"ScriptFlags")
-            self.handle_at = int_field(Function, b"handle", b"int")
+            self.flags_field = object_field(Function, b"flags", b"ScriptFlags")
+            self.handle_field = int_field(Function, b"handle", b"int")
         else:
-            self.flags_at = object_field(Script, b"flags", b"ScriptFlags")
-            self.handle_at = int_field(Script, b"handle", b"int")
+            self.flags_field = object_field(Script, b"flags", b"ScriptFlags")
+            self.handle_field = int_field(Script, b"handle", b"int")
         self.store, self.mark_used = self.scripts.store, self.scripts.cache._evaluated.move_to_end
         self.cached = self.scripts.cache._by_sha if source == BY_SHA else self.scripts.cache._by_body
 
@@ -219,15 +225,15 @@ cdef class Launcher:
         cdef Launch launch
         launch.words = <PyObject *>words
         script = self.find(words[1])
-        if script is None or (self.inside is None and not self.connect()) or not self.parse(words, &launch):
+        if script is None or (self.nested is None and not self.connect()) or not self.parse(words, &launch):
             return self.fall_back(ctx, words)
-        session, declared = field(ctx, SESSION), field(script, self.flags_at)
+        session, declared = field(ctx, SESSION), field(script, self.flags_field)
         cdef int flags = declared
         self.fast_path.route_for(<PyObject *>session)
-        launch.handle = field_int_object(<PyObject *>script, self.handle_at) or self.sandbox.give_handle(script)
+        launch.handle = field_int_object(<PyObject *>script, self.handle_field) or self.sandbox.give_handle(script)
         if (
             not launch.handle
-            or not (self.readiness.skips_checks or (self.fast_path.full and self.fast_path.skips_checks and self.fast_path.slot_counts is None and not self.fast_path.routing))
+            or not (self.readiness.skips_checks or is_only_full(self.fast_path))
             or self.readiness.is_replica
             or field_str(<PyObject *>session, SCRIPT_DEBUG)
             or (flags & NO_CLUSTER and self.fast_path.clustered)
@@ -250,8 +256,8 @@ cdef class Launcher:
         finally:
             self.calls.running = None
             field_set(<PyObject *>ctx, SCRIPT_RESP3, None)
-            self.inside.journal = None
-            self.inside.end()
+            self.nested.journal = None
+            self.nested.end()
             if not self.fast_path.skips_checks:
                 self.scripts.overtime.end()
             self.fast_path.propagation.restore_audience()
@@ -264,7 +270,7 @@ cdef class Launcher:
 
     cdef object fall_back(self, ctx, list words):
         self.fast_path.called_python = True
-        return self.plain(ctx, words)
+        return self.in_python(ctx, words)
 
     cdef object find(self, name):
         if self.source == BY_NAME:
@@ -279,33 +285,34 @@ cdef class Launcher:
         """Attach to the interpreter, which exists once a script does. False if its C API is not available."""
         self.sandbox = self.scripts._for_functions if self.source == BY_NAME else self.scripts._for_eval
         self.api = self.sandbox.api
-        cdef FastPathNestedCalls inside = self.sandbox.compiled_calls
-        if inside is None or inside.fast_path is not self.fast_path or inside.call.state == NULL:
+        cdef FastPathNestedCalls nested = self.sandbox.compiled_calls
+        if nested is None or nested.fast_path is not self.fast_path or nested.call.state == NULL:
             return False
-        if not lua_symbols(inside.library):
+        if not lua_symbols(nested.library):
             return False
-        if lua_cpcall(inside.call.state, register_start, NULL):
-            lua_settop(inside.call.state, -2)
+        if lua_cpcall(nested.call.state, register_start, NULL):
+            lua_settop(nested.call.state, -2)
             return False
-        self.inside = inside
+        self.nested = nested
         return True
 
     cdef bint parse(self, list words, Launch *launch) except -1:
-        """Whether the key count is valid, and Lua has room for the keys and arguments."""
+        """Fill in the counts of ``launch``. Return whether the key count is valid, and Lua has room for the keys and
+        arguments."""
         cdef Word count = word(<bytes>words[2], len(<bytes>words[2]))
         cdef long long keys
-        cdef double needed = 1024.0 * (lua_gc(self.inside.call.state, GC_COUNT, 0) + 1)
+        cdef double needed = 1024.0 * (lua_gc(self.nested.call.state, GC_COUNT, 0) + 1)
         cdef int i
         launch.count = len(words) - 3
-        if not integer(&count, &keys) or not 0 <= keys <= launch.count:
+        if not parse_integer(&count, &keys) or not 0 <= keys <= launch.count:
             return False
         launch.keys = <int>keys
         for i in range(launch.count):
             needed += 2 * size_of(item_of(launch.words, i + 3)) + ELEMENT_BYTES
-        return needed <= self.inside.call.ceiling
+        return needed <= self.nested.call.ceiling
 
     cdef object begin(self, str name, list words, session, declared, list journal, Launch *launch):
-        """Returns the ``Running``."""
+        """Record that a script starts, and return its ``Running``."""
         cdef int flags = declared, slot = ANY_SLOT
         if self.fast_path.clustered and launch.keys:
             slot = slot_of(text_of(item_of(launch.words, 3)), size_of(item_of(launch.words, 3)))
@@ -333,24 +340,24 @@ cdef class Launcher:
         field_set_bool(<PyObject *>run, RUN_STRAYED, False)
         self.calls.running, self.calls.interpreter = run, self.sandbox
         self.api.resp3 = False
-        self.inside.begin(run, direct, read_only, starved)
+        self.nested.begin(run, direct, read_only, starved)
         if not anywhere:
-            self.inside.only_slot = slot
-        self.inside.journal = journal
+            self.nested.only_slot = slot
+        self.nested.journal = journal
         return run
 
     cdef object execute(self, Launch *launch, name, session):
-        """Returns what ``Sandbox.run`` does, or a list."""
-        cdef lua_State *L = self.inside.call.state
+        """Run the script. Return what ``Sandbox.run`` would, or a list."""
+        cdef lua_State *L = self.nested.call.state
         cdef int base = lua_gettop(L)
         cdef Py_ssize_t budget = MAX_ARRAY_BYTES
         try:
             lua_rawgeti(L, REGISTRY, START)
             lua_pushlightuserdata(L, launch)
             if lua_pcall(L, 1, 2, 0):
-                return self.aborted(L)
+                return self.report_abort(L)
             if lua_toboolean(L, base + 1):
-                reply = simple_reply(L, self.api, 0, &budget)
+                reply = convert_simple_reply(L, self.api, 0, &budget)
                 if reply is not NOT_SIMPLE:
                     if lua_type(L, -1) == LUA_TABLE and lua_gc(L, GC_COUNT, 0) > LITTLE_GARBAGE:
                         self.sandbox.tidy_up()
@@ -360,21 +367,21 @@ cdef class Launcher:
             lua_insert(L, base + 1)
             lua_pushboolean(L, session.resp3 is True)
             if lua_pcall(L, 3, ALL_RESULTS, 0):
-                return self.aborted(L)
+                return self.report_abort(L)
             results = results_above(L, base)
         finally:
             lua_settop(L, base)
         return self.sandbox.outcome(name, results)
 
-    cdef object aborted(self, lua_State *L):
+    cdef object report_abort(self, lua_State *L):
         message = string_at(L, -1) if lua_type(L, -1) == LUA_STRING else b"unknown error"
         return self.sandbox.aborted(message.decode("utf-8", "surrogateescape"))
 
 
 def install(FastPath fast_path):
     """Put launchers in front of the script commands."""
-    cdef CommandEntry known
+    cdef CommandEntry cmd
     for name, source in (("eval", BY_BODY), ("evalsha", BY_SHA), ("fcall", BY_NAME)):
         for suffix in ("", "_ro"):
-            known = fast_path.entry_of_command(fast_path.engine.commands.names.table[name + suffix])
-            known.run = Launcher(fast_path, known.run, source, bool(suffix)).run
+            cmd = fast_path.entry_of_command(fast_path.engine.commands.names.table[name + suffix])
+            cmd.run = Launcher(fast_path, cmd.run, source, bool(suffix)).run

@@ -14,9 +14,9 @@ from ...values.fields cimport (
 )
 from .borrowed cimport Py_None
 from .core cimport CommandEntry, FastPath
-from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer, digits
-from .requests cimport Request, Word, integer
-from .streams.entries cimport lead
+from .output cimport FALLBACK, add_reply, add_reply_bulk, add_reply_integer
+from .requests cimport Request, Word, parse_integer, write_digits
+from .streams.entries cimport insert_header
 
 cdef extern from "Python.h":
     bint PyUnicode_IS_ASCII(object) noexcept
@@ -26,7 +26,7 @@ cdef enum:
     FLAG_FIELDS = 10
     SIZE_FIELDS = 3
 
-cdef struct ClientSlots:
+cdef struct ClientFields:
     BoolField resp3
     BytesField name, library_name, library_version
     DictField channels, patterns, shard_channels, watching
@@ -36,7 +36,7 @@ cdef struct ClientSlots:
     OptionalListField queue
     StrField address, local_address, last_command
 
-cdef ClientSlots CLIENT
+cdef ClientFields CLIENT
 CLIENT.id = int_field(Session, b"id", b"int")
 CLIENT.address = str_field(Session, b"address", b"str")
 CLIENT.local_address = str_field(Session, b"local_address", b"str")
@@ -60,7 +60,7 @@ CLIENT.library_name = bytes_field(Session, b"library_name", b"bytes")
 CLIENT.library_version = bytes_field(Session, b"library_version", b"bytes")
 CLIENT.tracking = object_field(Session, b"tracking", b"Tracking | None")
 CLIENT.out = list_field(Session, b"out", b"list[bytes]")
-#: What gives a client a letter in ``flags_of``, apart from waiting and subscriptions.
+#: The fields that give a client a letter in ``flags_of``, apart from blocking and subscriptions.
 cdef BoolField[FLAG_FIELDS] FLAGGED = [
     bool_field(Session, b"is_replica", b"bool"),
     bool_field(Session, b"is_primary", b"bool"),
@@ -86,7 +86,7 @@ cdef ObjectField CALL_DB = object_field(Call, b"db", b"Database")
 cdef BoolField IN_SCRIPT = bool_field(Call, b"in_script", b"bool")
 
 
-cdef inline bytes encoded(str text):
+cdef inline bytes encode_text(str text):
     return text.encode("utf-8", "surrogateescape")
 
 
@@ -94,8 +94,8 @@ cdef int time(FastPath fast_path, Request *request) except -1:
     cdef char[24] text
     cdef unsigned long long now = fast_path.engine.world.microseconds()
     add_reply(fast_path, b"*2\r\n", 4)
-    add_reply_bulk(fast_path, text, digits(text, now // 1000000) - text)
-    return add_reply_bulk(fast_path, text, digits(text, now % 1000000) - text)
+    add_reply_bulk(fast_path, text, write_digits(text, now // 1000000) - text)
+    return add_reply_bulk(fast_path, text, write_digits(text, now % 1000000) - text)
 
 
 cdef int dbsize(FastPath fast_path, Request *request) except -1:
@@ -103,10 +103,10 @@ cdef int dbsize(FastPath fast_path, Request *request) except -1:
 
 
 cdef int select(FastPath fast_path, Request *request) except -1:
-    """Of a database that has been used before."""
+    """Handle SELECT of a database that has been used before."""
     cdef long long index
     cdef list databases = <list>fast_path.databases
-    if not integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
+    if not parse_integer(&request.word[1], &index) or not 0 <= index < len(databases) or databases[index] is None:
         return FALLBACK
     if field_bool(<PyObject *>fast_path.context, IN_SCRIPT):
         return FALLBACK
@@ -127,27 +127,32 @@ cdef int add_number(FastPath fast_path, const char *name, long long number) exce
     add_reply(fast_path, name, strlen(name))
     if number < 0:
         add_reply(fast_path, b"-", 1)
-    return add_reply(fast_path, text, digits(text, max(number, -number)) - text)
+    return add_reply(fast_path, text, write_digits(text, max(number, -number)) - text)
 
 
 cdef int add_text(FastPath fast_path, const char *name, object text) except -1:
     add_reply(fast_path, name, strlen(name))
     if type(text) is str and PyUnicode_IS_ASCII(text):
         return add_reply(fast_path, <char *>PyUnicode_DATA(text), len(<str>text))
-    cdef bytes data = text if type(text) is bytes else encoded(text)
+    cdef bytes data = text if type(text) is bytes else encode_text(text)
     return add_reply(fast_path, data, len(data))
 
 
 cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *request, long long now) except -1:
-    """``client_line`` for the usual connection: no output is pending, and it has no transaction or tracking."""
-    cdef bint asks = session == fast_path.session
-    cdef long long arguments = request.word[0].size + request.word[1].size if asks else 0
+    """Append a client's line as ``client_line`` does. Return False if it has pending output, a transaction or
+    tracking."""
+    cdef bint is_caller = session == fast_path.session
+    cdef long long arguments = request.word[0].size + request.word[1].size if is_caller else 0
     cdef long long pending = field_int(session, CLIENT.query_pending), names = 0
     cdef bint has_flags = False
     cdef int i
     if borrow_optional_list(session, CLIENT.queue) != Py_None or field_get(session, CLIENT.tracking) != Py_None:
         return False
-    if field_list(session, CLIENT.out) or field_int(session, CLIENT.unsent) or field_get(session, CLIENT.user) == Py_None:
+    if (
+        field_list(session, CLIENT.out)
+        or field_int(session, CLIENT.unsent)
+        or field_get(session, CLIENT.user) == Py_None
+    ):
         return False
     for i in range(FLAG_FIELDS):
         has_flags |= field_bool(session, FLAGGED[i])
@@ -159,7 +164,7 @@ cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *reques
     add_number(fast_path, b" fd=", field_int(session, CLIENT.fd))
     add_text(fast_path, b" name=", field_bytes(session, CLIENT.name))
     add_number(fast_path, b" age=", floor_seconds(now - field_int(session, CLIENT.created)))
-    add_number(fast_path, b" idle=", 0 if asks else floor_seconds(now - field_int(session, CLIENT.last_seen)))
+    add_number(fast_path, b" idle=", 0 if is_caller else floor_seconds(now - field_int(session, CLIENT.last_seen)))
     blocked = <object>field_get(session, BLOCKED)
     if has_flags or (blocked is not None and (names or blocked.pinning)):
         add_text(fast_path, b" flags=", flags_of(<object>session))
@@ -170,7 +175,7 @@ cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *reques
     add_number(fast_path, b" psub=", field_dict_size(session, CLIENT.patterns))
     add_number(fast_path, b" ssub=", field_dict_size(session, CLIENT.shard_channels))
     add_number(fast_path, b" multi=-1 watch=", field_dict_size(session, CLIENT.watching))
-    add_number(fast_path, b" qbuf=", pending + (request_size(fast_path.words_of(request)) if asks else 0))
+    add_number(fast_path, b" qbuf=", pending + (request_size(fast_path.words_of(request)) if is_caller else 0))
     add_number(fast_path, b" qbuf-free=0 argv-mem=", arguments)
     add_number(fast_path, b" multi-mem=0 rbs=0 rbp=", field_int(session, CLIENT.unsent_peak))
     pending += field_int(session, CLIENT.waiting_bytes) + (names if names > FEW_NAMES else 0)
@@ -178,7 +183,7 @@ cdef bint add_client_line(FastPath fast_path, PyObject *session, Request *reques
     add_text(
         fast_path,
         b" events=r cmd=",
-        (<CommandEntry>request.known).name if asks else field_str(session, CLIENT.last_command),
+        (<CommandEntry>request.cmd).name if is_caller else field_str(session, CLIENT.last_command),
     )
     add_text(fast_path, b" user=", (<object>field_get(session, CLIENT.user)).name)
     add_number(fast_path, b" redir=-1 resp=", 2 + (field_bool(session, CLIENT.resp3)))
@@ -204,7 +209,7 @@ cdef int add_reply_clients(FastPath fast_path, Request *request, sessions) excep
             return FALLBACK
         fast_path.context.session = <object>fast_path.session
         add_text(fast_path, b"", client_line(fast_path.context, session) + b"\n")
-    lead(fast_path, before, c"=" if fast_path.resp3 else c"$", fast_path.size - before)
+    insert_header(fast_path, before, c"=" if fast_path.resp3 else c"$", fast_path.size - before)
     return add_reply(fast_path, b"\r\n", 2)
 
 
@@ -213,8 +218,8 @@ cdef int client_info(FastPath fast_path, Request *request) except -1:
 
 
 cdef int client_list(FastPath fast_path, Request *request) except -1:
-    """Without filters."""
-    if request.count != 2 or (fast_path.routing and (<CommandEntry>request.known).command.routed):
+    """Handle CLIENT LIST without filters."""
+    if request.count != 2 or (fast_path.routing and (<CommandEntry>request.cmd).command.routed):
         return FALLBACK
     return add_reply_clients(fast_path, request, fast_path.engine.clients.sessions.values())
 
@@ -224,25 +229,25 @@ cdef int command_count(FastPath fast_path, Request *request) except -1:
 
 
 cdef int config_get(FastPath fast_path, Request *request) except -1:
-    """One option, by its name in lower case."""
+    """Handle CONFIG GET of one option, whose name is in lower case."""
     cdef Word *name = &request.word[2]
     config = fast_path.engine.config
     option = config.names.get(name.text[: name.size].decode("latin-1"))
     if request.count != 3 or option is None or option.file_only or option.name == "cluster-enabled":
         return FALLBACK
-    cdef bytes value = encoded(config.shown(option))
+    cdef bytes value = encode_text(config.shown(option))
     add_reply(fast_path, b"%1\r\n" if fast_path.resp3 else b"*2\r\n", 4)
     add_reply_bulk(fast_path, name.text, name.size)
     return add_reply_bulk(fast_path, value, len(value))
 
 
 cdef int wait(FastPath fast_path, Request *request) except -1:
-    """WAIT that does not block, since enough replicas have acknowledged the client's writes."""
+    """Handle a WAIT that does not block, since enough replicas have acknowledged the client's writes."""
     cdef long long wanted, timeout, reached
-    if not integer(&request.word[1], &wanted) or not integer(&request.word[2], &timeout) or timeout < 0:
+    if not parse_integer(&request.word[1], &wanted) or not parse_integer(&request.word[2], &timeout) or timeout < 0:
         return FALLBACK
     replication = fast_path.engine.replication
-    # ``propagated``: the session's offset is not final yet
+    # While ``propagated`` is set, the session's offset is not final.
     if fast_path.routing or fast_path.propagated or replication.is_replica:
         return FALLBACK
     reached = replication.acks.reached(<object>fast_path.session)

@@ -22,7 +22,7 @@ cdef BoolField QUEUES_ON_FAST_PATH = bool_field(Session, b"queues_on_fast_path",
 
 
 cdef int refresh(PyObject *session) except -1:
-    """The last lines of ``Session.refresh``, which are all that depends on ``blocked`` and ``queue``."""
+    """Update the flags that depend on ``blocked`` and ``queue``, as the last lines of ``Session.refresh`` do."""
     cdef bint free = field_bool(session, UNHINDERED) and field_get(session, BLOCKED) == Py_None
     cdef bint on_fast_path = free and borrow_optional_list(session, QUEUE) == Py_None
     cdef bint writes = not field_bool(session, READONLY)

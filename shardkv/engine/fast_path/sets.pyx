@@ -1,4 +1,4 @@
-"""Handlers of the fast path for sets."""
+"""Handlers for sets."""
 
 from libc.stdint cimport int64_t
 
@@ -8,10 +8,10 @@ from ...values.pack_format cimport AS_INTSET, AS_SET, add_number, is_integer, pa
 from .borrowed cimport Py_XDECREF
 from .core cimport FastPath
 from .elements cimport (
-    Held, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create, delete_key, edited, find_key,
-    hold, hold_to_edit, insert_words, is_large, random_key, record_changes, remove_keys,
+    OpenCollection, add_reply_random, add_reply_rows, are_distinct, as_text, count_of, create_collection, delete_key,
+    draw_key, end_edit, find_key, insert_words, is_large, open_collection, open_to_edit, record_changes, remove_keys,
 )
-from .keyspace cimport hit, miss, used
+from .keyspace cimport count_hit, count_miss, record_access
 from .long_calls cimport begin_call, end_call
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
 from .requests cimport Request, Word, word
@@ -20,54 +20,62 @@ from .requests cimport Request, Word, word
 # ---- reading
 
 cdef int sismember(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
-        return miss(fast_path) and add_reply_integer(fast_path, 0)
-    if not hold(request, AS_SET, &held):
+        return count_miss(fast_path) and add_reply_integer(fast_path, 0)
+    if not open_collection(request, AS_SET, &opened):
         return FALLBACK
-    add_reply_integer(fast_path, find_key(&held, &request.word[2], NULL))
-    return hit(fast_path, request)
+    add_reply_integer(fast_path, find_key(&opened, &request.word[2], NULL))
+    return count_hit(fast_path, request)
 
 
 cdef int smismember(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     cdef int i
-    if request.value == NULL or not hold(request, AS_SET, &held):
+    if request.value == NULL or not open_collection(request, AS_SET, &opened):
         return FALLBACK
     add_reply_number(fast_path, c"*", request.count - 2)
     for i in range(2, request.count):
-        add_reply_integer(fast_path, find_key(&held, &request.word[i], NULL))
-    return hit(fast_path, request)
+        add_reply_integer(fast_path, find_key(&opened, &request.word[i], NULL))
+    return count_hit(fast_path, request)
 
 
 cdef int scard(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
-        return miss(fast_path) and add_reply_integer(fast_path, 0)
-    return hold(request, AS_SET, &held) and hit(fast_path, request) and add_reply_integer(fast_path, count_of(&held))
+        return count_miss(fast_path) and add_reply_integer(fast_path, 0)
+    return (
+        open_collection(request, AS_SET, &opened)
+        and count_hit(fast_path, request)
+        and add_reply_integer(fast_path, count_of(&opened))
+    )
 
 
 cdef int smembers(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
-        return miss(fast_path) and add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", 0)
-    if not hold(request, AS_SET, &held):
+        return count_miss(fast_path) and add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", 0)
+    if not open_collection(request, AS_SET, &opened):
         return FALLBACK
-    cdef double started = begin_call(fast_path, count_of(&held))
-    add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", count_of(&held))
-    add_reply_rows(fast_path, &held, True, False)
-    return hit(fast_path, request) and end_call(fast_path, request, started)
+    cdef double started = begin_call(fast_path, count_of(&opened))
+    add_reply_number(fast_path, c"~" if fast_path.resp3 else c"*", count_of(&opened))
+    add_reply_rows(fast_path, &opened, True, False)
+    return count_hit(fast_path, request) and end_call(fast_path, request, started)
 
 
 cdef int srandmember(FastPath fast_path, Request *request) except -1:
-    cdef Held held
-    return request.value != NULL and hold(request, AS_SET, &held) and add_reply_random(fast_path, request, &held)
+    cdef OpenCollection opened
+    return (
+        request.value != NULL
+        and open_collection(request, AS_SET, &opened)
+        and add_reply_random(fast_path, request, &opened)
+    )
 
 
 # ---- writing
 
-cdef bint stays(FastPath fast_path, int kind, Py_ssize_t rows, Word *members, int count) noexcept:
-    """Whether a small set would keep its encoding if these members were new."""
+cdef bint keeps_encoding(FastPath fast_path, int kind, Py_ssize_t rows, Word *members, int count) noexcept:
+    """Whether a compact set would keep its encoding if these members were new."""
     cdef int64_t number
     cdef int i
     for i in range(count):
@@ -80,65 +88,65 @@ cdef bint stays(FastPath fast_path, int kind, Py_ssize_t rows, Word *members, in
     return rows + count <= (fast_path.intset_most if kind == AS_INTSET else fast_path.set_most)
 
 
-cdef inline bint can_take(FastPath fast_path, Held *held, Word *members, int count) noexcept:
+cdef inline bint can_take(FastPath fast_path, OpenCollection *opened, Word *members, int count) noexcept:
     return (
-        is_large(held)
-        or stays(fast_path, held.kind, count_of(held), members, count)
-        or (count == 1 and find_key(held, members, NULL))
+        is_large(opened)
+        or keeps_encoding(fast_path, opened.kind, count_of(opened), members, count)
+        or (count == 1 and find_key(opened, members, NULL))
     )
 
 
-cdef bint add_member(Held *held, Word *member) except -1:
-    """Returns whether it is new."""
+cdef bint add_member(OpenCollection *opened, Word *member) except -1:
+    """Add a member, and return whether it is new."""
     cdef int64_t number
     cdef Py_ssize_t before
-    if is_large(held):
-        before = (<CompactBuckets>held.data).count
-        (<CompactBuckets>held.data).store(as_text(member), AS_TRUE, Text(b"", 0))
-        return (<CompactBuckets>held.data).count > before
-    if held.kind == AS_INTSET:
-        return is_integer(member.text, member.size, &number) and add_number(&held.small, number)
-    if find_key(held, member, NULL):
+    if is_large(opened):
+        before = (<CompactBuckets>opened.data).count
+        (<CompactBuckets>opened.data).store(as_text(member), AS_TRUE, Text(b"", 0))
+        return (<CompactBuckets>opened.data).count > before
+    if opened.kind == AS_INTSET:
+        return is_integer(member.text, member.size, &number) and add_number(&opened.compact, number)
+    if find_key(opened, member, NULL):
         return False
-    insert_words(&held.small, pack_end(held.small.start), member, 1, False)
+    insert_words(&opened.compact, pack_end(opened.compact.start), member, 1, False)
     return True
 
 
 cdef int sadd(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     cdef Word *members = &request.word[2]
     cdef int64_t number
     cdef int i, kind, added = 0, count = request.count - 2
     if request.value != NULL:
-        if not hold_to_edit(request, AS_SET, &held) or not can_take(fast_path, &held, members, count):
+        if not open_to_edit(request, AS_SET, &opened) or not can_take(fast_path, &opened, members, count):
             return FALLBACK
-    else:  # as ``SetValue.of``
+    else:  # A new set gets its encoding as in ``SetValue.of``.
         kind = (
             AS_INTSET if count <= fast_path.intset_most and is_integer(members.text, members.size, &number) else AS_SET
         )
-        if not stays(fast_path, kind, 0, members, count):
+        if not keeps_encoding(fast_path, kind, 0, members, count):
             if kind == AS_INTSET:
                 return FALLBACK
             kind = AS_OBJECT
-        create(fast_path, request, AS_SET, kind, &held)
+        create_collection(fast_path, request, AS_SET, kind, &opened)
         if kind == AS_SET and are_distinct(members, count, 1):
-            insert_words(&held.small, pack_end(held.small.start), members, count, False)
+            insert_words(&opened.compact, pack_end(opened.compact.start), members, count, False)
             added, count = count, 0
     for i in range(count):
-        added += add_member(&held, members + i)
-    record_changes(fast_path, request, &held, added)
+        added += add_member(&opened, members + i)
+    record_changes(fast_path, request, &opened, added)
     return add_reply_integer(fast_path, added)
 
 
 cdef int srem(FastPath fast_path, Request *request) except -1:
-    cdef Held held
+    cdef OpenCollection opened
     if request.value == NULL:
         return add_reply_integer(fast_path, 0)
-    return hold_to_edit(request, AS_SET, &held) and remove_keys(fast_path, request, &held)
+    return open_to_edit(request, AS_SET, &opened) and remove_keys(fast_path, request, &opened)
 
 
 cdef int smove(FastPath fast_path, Request *request) except -1:
-    """SMOVE between existing sets."""
+    """Handle SMOVE between existing sets."""
     cdef Request other = request[0]
     other.key = NULL
     try:
@@ -152,8 +160,8 @@ cdef int smove(FastPath fast_path, Request *request) except -1:
 
 
 cdef int move(FastPath fast_path, Request *request, Request *other, Word *member) except -1:
-    cdef Held source, target
-    if not hold_to_edit(request, AS_SET, &source) or not hold_to_edit(other, AS_SET, &target):
+    cdef OpenCollection source, target
+    if not open_to_edit(request, AS_SET, &source) or not open_to_edit(other, AS_SET, &target):
         return FALLBACK
     cdef bint found = find_key(&source, member, NULL)
     cdef int changes = 0
@@ -161,29 +169,29 @@ cdef int move(FastPath fast_path, Request *request, Request *other, Word *member
         if not can_take(fast_path, &target, member, 1):
             return FALLBACK
         changes = 1 + add_member(&target, member)
-        edited(fast_path, other, &target)
+        end_edit(fast_path, other, &target)
         delete_key(&source, member)
     record_changes(fast_path, request, &source, changes)
-    used(fast_path, other)
+    record_access(fast_path, other)
     return add_reply_integer(fast_path, found)
 
 
 cdef int spop(FastPath fast_path, Request *request) except -1:
-    """Propagated as SREM."""
-    cdef Held held
+    """Handle SPOP without a count. It is propagated as SREM."""
+    cdef OpenCollection opened
     if request.count != 2:
         return FALLBACK
     if request.value == NULL:
         return add_reply_nil(fast_path)
-    if not hold_to_edit(request, AS_SET, &held):
+    if not open_to_edit(request, AS_SET, &opened):
         return FALLBACK
-    cdef bytes member = random_key(fast_path, &held)
+    cdef bytes member = draw_key(fast_path, &opened)
     cdef Word[3] rewritten = [word(b"SREM", 4), request.word[1], word(member, len(member))]
-    delete_key(&held, &rewritten[2])
-    edited(fast_path, request, &held)
-    used(fast_path, request)
+    delete_key(&opened, &rewritten[2])
+    end_edit(fast_path, request, &opened)
+    record_access(fast_path, request)
     fast_path.add_dirty(1)
-    if not count_of(&held):
+    if not count_of(&opened):
         fast_path.remove(request)
     fast_path.propagate_words(rewritten, 3)
     return add_reply_bulk(fast_path, member, len(member))

@@ -19,10 +19,10 @@ from ...values.fields cimport (
 )
 from .borrowed cimport PyBytes_AS_STRING, Py_None, allocate_bytes
 from .core cimport TAKES_MEMORY, CommandEntry, FastPath
-from .inside cimport FastPathNestedCalls
+from .nested_calls cimport FastPathNestedCalls
 from .keyspace cimport VALUES, table_at
-from .output cimport FALLBACK, add_reply, digits
-from .requests cimport Request, Turn
+from .output cimport FALLBACK, add_reply
+from .requests cimport Request, Turn, write_digits
 from .sessions cimport add_names_bytes, set_queue
 
 cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
@@ -42,7 +42,7 @@ cdef long NAME = NAME_BYTES
 
 
 cdef int watch(FastPath fast_path, Request *request) except -1:
-    """``Watches.add`` for one key, which has not expired."""
+    """Handle WATCH of one key that has not expired, as ``Watches.add`` does."""
     cdef dict watching = field_dict(fast_path.session, WATCHING)
     if request.count != 2 or fast_path.routing or not fast_path.engine.observers.observed.declared:
         return FALLBACK
@@ -57,7 +57,7 @@ cdef int watch(FastPath fast_path, Request *request) except -1:
 
 
 cdef int remove_watches(FastPath fast_path, PyObject *session) except -1:
-    """``Watches.remove``."""
+    """The compiled version of ``Watches.remove``."""
     cdef dict watching = field_dict(session, WATCHING), by_key = fast_path.watches._by_key, sessions
     for place in watching:
         sessions = by_key[place]
@@ -82,53 +82,54 @@ cdef int multi(FastPath fast_path, Request *request) except -1:
 
 cdef int queue_up(FastPath fast_path, Turn *turn, Request *request) except -1:
     """Queue a request of a client in MULTI, if no gate could reject it. Other requests go through the gates."""
-    cdef CommandEntry known = <CommandEntry>request.known
+    cdef CommandEntry cmd = <CommandEntry>request.cmd
     cdef list words = fast_path.words_of(request)
     cdef int i
     if turn.answered:
-        fast_path.sync(turn)  # their last command is not the client's
+        fast_path.sync_session(turn)  # A later sync would overwrite the session's last command with an earlier one.
     if fast_path.slot_counts is not None or (
-        fast_path.pressed and (known.traits & TAKES_MEMORY or not fast_path.engine.keys.memory.refuses_only)
+        fast_path.pressed and (cmd.traits & TAKES_MEMORY or not fast_path.engine.keys.memory.refuses_only)
     ):
-        return fast_path.perform(turn, words)
+        return fast_path.run_gated(turn, words)
     fast_path.served = field_bytearray_data(field_get(turn.session, DB), SERVED)
-    if not known.fewest <= request.count <= known.most or not fast_path.permits(turn.session, known, request):
-        return fast_path.perform(turn, words)
-    if known.queueable and (
-        fast_path.served_here(request, known, words)
-        or fast_path.engine.commands.routes.queues_anywhere(<object>turn.session, known.command)
+    if not cmd.fewest <= request.count <= cmd.most or not fast_path.permits(turn.session, cmd, request):
+        return fast_path.run_gated(turn, words)
+    if cmd.queueable and (
+        fast_path.is_served_here(request, cmd, words)
+        or fast_path.engine.commands.routes.queues_anywhere(<object>turn.session, cmd.command)
     ):
-        field_optional_list(turn.session, QUEUE).append((known.command, words))
+        field_optional_list(turn.session, QUEUE).append((cmd.command, words))
         for i in range(request.count):
             fast_path.queued += request.word[i].size
-        field_set_str(turn.session, LAST_COMMAND, known.name)
+        field_set_str(turn.session, LAST_COMMAND, cmd.name)
         return add_reply(fast_path, b"+QUEUED\r\n", 9)
     if (
-        known.command is EXEC
+        cmd.command is EXEC
         and not fast_path.routing
         and not affects_next_request(field_optional_list(turn.session, QUEUE))
     ):
-        fast_path.queued = 0  # it is not kept
-        fast_path.ended = field_optional_list(turn.session, QUEUE)
+        fast_path.queued = 0  # EXEC empties the queue, so its bytes need not be counted.
+        fast_path.exec_queue = field_optional_list(turn.session, QUEUE)
         try:
-            return fast_path.invoke(turn, known, words)
+            return fast_path.invoke(turn, cmd, words)
         finally:
-            fast_path.ended = None
-    return fast_path.perform(turn, words)
+            fast_path.exec_queue = None
+    return fast_path.run_gated(turn, words)
 
 
 cdef bint affects_next_request(list queue) except -1:
-    """Whether a transaction sets a switch that ``Processor.perform`` has to end afterwards."""
+    """Whether a transaction has CLIENT CACHING or CLIENT REPLY, whose effect ``Processor.perform`` must end
+    afterwards."""
     for each in queue:
         if (<tuple>each)[0] is CLIENT_CACHING or (<tuple>each)[0] is CLIENT_REPLY:
             return True
     return False
 
 
-cdef object encoded_array(list replies, Py_ssize_t size):
+cdef object encode_array(list replies, Py_ssize_t size):
     """An array of encoded replies that have ``size`` bytes in all."""
     cdef char[24] head
-    cdef Py_ssize_t length = digits(head + 1, len(replies)) + 2 - head
+    cdef Py_ssize_t length = write_digits(head + 1, len(replies)) + 2 - head
     head[0], head[length - 2], head[length - 1] = c"*", c"\r", c"\n"
     made = allocate_bytes(<PyTypeObject *>ENCODED, length + size)
     cdef char *at = PyBytes_AS_STRING(<PyObject *>made)
@@ -141,44 +142,47 @@ cdef object encoded_array(list replies, Py_ssize_t size):
 
 @cython.final
 cdef class Executor:
-    """The function of EXEC: ``Transactions.execute`` for a transaction that ``queue_up`` has found intact."""
+    """Replaces the Python function of EXEC. It does what ``Transactions.execute`` does, if ``queue_up`` has accepted
+    the EXEC."""
 
     cdef FastPath fast_path
-    cdef FastPathNestedCalls inside
-    cdef object plain, transactions, run_queued
+    cdef FastPathNestedCalls nested
+    cdef object in_python, transactions, run_queued
 
-    def __init__(self, FastPath fast_path, plain):
-        self.fast_path, self.inside, self.plain = fast_path, FastPathNestedCalls(fast_path), plain
+    def __init__(self, FastPath fast_path, in_python):
+        self.fast_path, self.nested, self.in_python = fast_path, FastPathNestedCalls(fast_path), in_python
         self.transactions = fast_path.engine.clients.transactions
         self.run_queued = self.transactions.run_queued
 
     def run(self, ctx, words):
-        cdef object client = <object>field_get(<PyObject *>ctx, SESSION), queue = self.fast_path.ended
+        cdef object client = <object>field_get(<PyObject *>ctx, SESSION), queue = self.fast_path.exec_queue
         cdef PyObject *session = <PyObject *>client
         if queue is None:
-            return self.plain(ctx, words)
+            return self.in_python(ctx, words)
         if self.fast_path.applying_stream:
             return self.apply(client, queue)
         if field_dict(session, WATCHING):
             if self.may_have_expired(session) and self.transactions.is_watch_broken(client):
-                return self.plain(ctx, words)
+                return self.in_python(ctx, words)
             remove_watches(self.fast_path, session)
         set_queue(session, None)
         field_set_int(session, QUEUE_BYTES, 0)
-        cdef list replies = self.inside.execute(client, queue, self.run_queued)
+        cdef list replies = self.nested.execute(client, queue, self.run_queued)
         cdef Py_ssize_t size = 0
         for reply in replies:
             size += len(<bytes>reply)
         if size >= self.fast_path.large_reply:
-            return list(map(ENCODED, replies))  # COMMANDLOG measures each reply
-        return encoded_array(replies, size)
+            return list(map(ENCODED, replies))  # COMMANDLOG measures each reply.
+        return encode_array(replies, size)
 
     cdef object apply(self, client, list queue):
-        """A primary's transaction. Only errors matter: they show that the data have diverged."""
-        cdef list replies = self.inside.execute(client, queue, self.run_queued)
+        """Apply a primary's transaction. Keep only its errors, which show that the data have diverged."""
+        cdef list replies = self.nested.execute(client, queue, self.run_queued)
         cdef bytes reply
         self.fast_path.failure = [
-            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace")) for reply in replies if (<char *>reply)[0] == c"-"
+            ReplyError(reply[1 : len(reply) - 2].decode(errors="replace"))
+            for reply in replies
+            if (<char *>reply)[0] == c"-"
         ]
 
     cdef bint may_have_expired(self, PyObject *session) except -1:
@@ -198,8 +202,8 @@ cdef class Executor:
 
 def install(FastPath fast_path):
     """Register the transaction handlers."""
-    cdef CommandEntry known = fast_path.entry_of_command(EXEC)
-    known.run = Executor(fast_path, known.run).run
+    cdef CommandEntry cmd = fast_path.entry_of_command(EXEC)
+    cmd.run = Executor(fast_path, cmd.run).run
     fast_path.add_entry_handler("watch", watch)
     fast_path.add_handler("multi", multi)
     fast_path.queue_up = queue_up

@@ -1,46 +1,47 @@
 # Searches and changes of a sorted set, in both of its encodings; part of zsets.pyx.
 
-cdef inline PyObject *order_of(Held *held) noexcept:
-    return field_get(held.value, ORDER)
+cdef inline PyObject *order_of(OpenCollection *opened) noexcept:
+    return field_get(opened.value, ORDER)
 
 
-cdef Member find_member(Held *held, Word *name) noexcept:
+cdef Member find_member(OpenCollection *opened, Word *name) noexcept:
     cdef Member member = Member(name, NAN, NULL, 0)
     cdef Element *element
     cdef Encoded wanted
-    if is_large(held):
-        element = (<CompactBuckets>held.data).find(as_text(name))
+    if is_large(opened):
+        element = (<CompactBuckets>opened.data).find(as_text(name))
         if element != NULL:
             member.score = float_of(element)
     else:
         encode(&wanted, name)
-        member.row = find_row(held.small.start, 2, &wanted, &member.rank)
+        member.row = find_row(opened.compact.start, 2, &wanted, &member.rank)
         if member.row != NULL:
             member.score = element_score(next_element(member.row))
     return member
 
 
-cdef Py_ssize_t rank_of(Held *held, double score, Word name) noexcept:
-    """The number of entries before this one."""
+cdef Py_ssize_t rank_of(OpenCollection *opened, double score, Word name) noexcept:
+    """Return the number of entries that sort before this score and name."""
     cdef Py_ssize_t rank
     cdef int block, place
-    if is_large(held):
-        place = (<Order>order_of(held)).find(score, name.text, name.size, &block)
-        return (<Order>order_of(held)).rank(block, place)
-    find_rank(held.small.start, score, name.text, name.size, &rank)
+    if is_large(opened):
+        place = (<Order>order_of(opened)).find(score, name.text, name.size, &block)
+        return (<Order>order_of(opened)).rank(block, place)
+    find_rank(opened.compact.start, score, name.text, name.size, &rank)
     return rank
 
 
 cdef int add_reply_entries(
-    FastPath fast_path, Held *held, Py_ssize_t start, Py_ssize_t end, bint backwards, bint scored, bint paired
+    FastPath fast_path, OpenCollection *opened, Py_ssize_t start, Py_ssize_t end, bint backwards,
+    bint scored, bint paired
 ) except -1:
     """Write the entries from ``start`` to before ``end``, the last first if ``backwards``. If they are ``paired``, each
     member is in an array with its score."""
-    cdef PyObject *order = order_of(held) if is_large(held) else NULL
+    cdef PyObject *order = order_of(opened) if is_large(opened) else NULL
     cdef uint8_t *row = NULL
     cdef int block = 0, place = 0, ahead = -8 if backwards else 8
     if order == NULL:
-        row = seek_element(held.small.start, 2 * (end if backwards else start))
+        row = seek_element(opened.compact.start, 2 * (end if backwards else start))
     elif start < end:
         place = (<Order>order).place_of(end - 1 if backwards else start, &block)
     for _ in range(end - start):
@@ -70,59 +71,59 @@ cdef int add_reply_entries(
     return DONE
 
 
-cdef int put(Held *held, Member *member, double score) except -1:
+cdef int put(OpenCollection *opened, Member *member, double score) except -1:
     """Give a member another score, or add it."""
     cdef Word *name = member.name
-    if not is_large(held):
-        return put_row(&held.small, member, score)
+    if not is_large(opened):
+        return put_row(&opened.compact, member, score)
     if not isnan(member.score):
-        (<Order>order_of(held)).take_out(member.score, name.text, name.size)
-    element = (<CompactBuckets>held.data).store(as_text(name), AS_FLOAT, Text(<char *>&score, sizeof(score)))
-    return (<Order>order_of(held)).insert(score, element)
+        (<Order>order_of(opened)).take_out(member.score, name.text, name.size)
+    element = (<CompactBuckets>opened.data).store(as_text(name), AS_FLOAT, Text(<char *>&score, sizeof(score)))
+    return (<Order>order_of(opened)).insert(score, element)
 
 
-cdef int put_row(Packed *small, Member *member, double score) except -1:
+cdef int put_row(Packed *compact, Member *member, double score) except -1:
     cdef Encoded[2] row
     cdef char[SCORE_MAX] text
     cdef Py_ssize_t rank
     encode(&row[0], member.name)
     encode_score(&row[1], score, text)
-    cdef uint8_t *at = find_rank(small.start, score, member.name.text, member.name.size, &rank)
+    cdef uint8_t *at = find_rank(compact.start, score, member.name.text, member.name.size, &rank)
     if member.row == NULL:
-        replace_elements(small, at, 0, row, 2)
+        replace_elements(compact, at, 0, row, 2)
         return 0
     # The row gets its new size and then changes places. A second copy of it could move the block for nothing.
-    cdef Py_ssize_t size = row[0].size + row[1].size, old = member.row - small.start, new = at - small.start
+    cdef Py_ssize_t size = row[0].size + row[1].size, old = member.row - compact.start, new = at - compact.start
     if rank > member.rank:
         new -= skip_elements(member.row, 2) - member.row
-    replace_elements(small, next_element(member.row), 1, &row[1], 1)
+    replace_elements(compact, next_element(member.row), 1, &row[1], 1)
     if new < old:
-        memmove(small.start + new + size, small.start + new, old - new)
+        memmove(compact.start + new + size, compact.start + new, old - new)
     else:
-        memmove(small.start + old, small.start + old + size, new - old)
-    write_element(write_element(small.start + new, &row[0]), &row[1])
+        memmove(compact.start + old, compact.start + old + size, new - old)
+    write_element(write_element(compact.start + new, &row[0]), &row[1])
     return 0
 
 
-cdef bint remove_member(Held *held, Word *name) except -1:
-    """Returns whether it existed."""
-    cdef double score = find_member(held, name).score if is_large(held) else NAN
+cdef bint remove_member(OpenCollection *opened, Word *name) except -1:
+    """Remove a member, and return whether it existed."""
+    cdef double score = find_member(opened, name).score if is_large(opened) else NAN
     if not isnan(score):
-        (<Order>order_of(held)).take_out(score, name.text, name.size)
-    return delete_key(held, name)
+        (<Order>order_of(opened)).take_out(score, name.text, name.size)
+    return delete_key(opened, name)
 
 
-cdef int remove_ranks(Held *held, Py_ssize_t start, Py_ssize_t end) except -1:
+cdef int remove_ranks(OpenCollection *opened, Py_ssize_t start, Py_ssize_t end) except -1:
     cdef int block, place
-    if not is_large(held):
-        replace_elements(&held.small, seek_element(held.small.start, 2 * start), 2 * (end - start), NULL, 0)
+    if not is_large(opened):
+        replace_elements(&opened.compact, seek_element(opened.compact.start, 2 * start), 2 * (end - start), NULL, 0)
         return 0
-    cdef Order order = <Order>order_of(held)
+    cdef Order order = <Order>order_of(opened)
     if end - start > ROOM:
-        order.discard_ranks(<object>held.data, start, end)
+        order.discard_ranks(<object>opened.data, start, end)
         return 0
     for _ in range(end - start):
         place = order.place_of(start, &block)
-        (<CompactBuckets>held.data).discard(key_of(order.blocks[block].member[place]))
+        (<CompactBuckets>opened.data).discard(key_of(order.blocks[block].member[place]))
         order.delete(block, place)
     return 0

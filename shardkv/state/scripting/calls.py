@@ -77,7 +77,7 @@ class ScriptCalls:
         self._call.script_resp3 = resp3
         run = self.running
         if run is not None and self.interpreter is not None and self.interpreter.compiled_calls is not None:
-            self.interpreter.compiled_calls.speak(run.direct and not resp3)
+            self.interpreter.compiled_calls.allow_handlers(run.direct and not resp3)
 
     def end(self) -> None:
         """The script has ended."""
@@ -134,7 +134,7 @@ class ScriptCalls:
         assert self.interpreter is not None
         run.strayed, run.direct = True, False
         if self.interpreter.compiled_calls is not None:
-            self.interpreter.compiled_calls.speak(False)
+            self.interpreter.compiled_calls.allow_handlers(False)
         self.interpreter.urge()
 
     def vet(self, run: Running, words: list[bytes]) -> Command | ReplyError:

@@ -1,4 +1,4 @@
-# Replies that wait for a quorum, and the acknowledgements that release them. Part of rounds.pyx.
+# Holds replies until a quorum has their writes, and reads the acknowledgements that release them; part of rounds.pyx.
 
 cdef IntField HELD = int_field(Connection, b"held", b"int")
 cdef BoolField IS_REPLICA = bool_field(Session, b"is_replica", b"bool")
@@ -6,9 +6,9 @@ cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadRep
 
 
 cdef inline double holding_since(Rounds rounds) except -1:
-    """The time if some of the replies that are ready now may have to wait, else 0. All writes must have been passed
-    on."""
-    if not rounds.quorum.holds():
+    """Return the current time if a reply that is ready now may have to wait, or else 0. All writes must have been
+    propagated."""
+    if not rounds.quorum.holds_replies():
         return 0
     cdef double now = clock_seconds(CLOCK_BOOTTIME)
     return 0 if rounds.quorum.may_send(now) else now
@@ -24,12 +24,15 @@ cdef inline list keys_of_turn(Rounds rounds, Turn *turn):
 cdef object replies_of_turn(Rounds rounds, Turn *turn, size_t sent):
     """The rest of a turn's replies in the fast path, marked if they can reveal only named keys."""
     cdef bytes data = rounds.fast_path.out[turn.first + sent : turn.last]
-    cdef list keys = keys_of_turn(rounds, turn) if rounds.quorum.holds() else None
+    cdef list keys = keys_of_turn(rounds, turn) if rounds.quorum.holds_replies() else None
     return data if keys is None else READ_REPLY(data, keys)
 
 
-cdef bint hold(Rounds rounds, PyObject *connection, list keys, const char *reply, size_t size, double now) except -1:
-    """Keep a connection's output if it has to wait. It can reveal these keys, or any if they are None."""
+cdef bint hold_reply(
+    Rounds rounds, PyObject *connection, list keys, const char *reply, size_t size, double now
+) except -1:
+    """Hold a reply back if it must wait for replicas, and return whether it must. ``keys`` are the keys that the reply
+    can reveal, or None for any."""
     cdef long long offset = rounds.quorum.awaited_offset(<object>connection, keys, now)
     if offset < 0:
         return False
@@ -58,7 +61,7 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
     if (
         client == NULL
         or client.connection != connection
-        or client.place == RUNNING  # the channel is needed for the next reply
+        or client.place == RUNNING  # The channel is needed for the next reply.
         or not (field_bool(client.session, ON_FAST_PATH) or rounds.fast_path.is_blocked(client.session))
         or len(data) >= rounds.fast_path.long_output
     ):
@@ -67,12 +70,12 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
 
 
 cdef bint read_acks(Rounds rounds, int fd) except -1:
-    """Read from a replica's link. False if the reactor has to go on with it."""
+    """Read acknowledgements from a replica's link. Return False if the reactor must handle the link instead."""
     cdef Client *client = &rounds.clients[fd]
     cdef char[512] room
     cdef ssize_t got
     cdef bytes data
-    if not field_bool(client.session, IS_REPLICA) or not rounds.quorum.holds() or not rounds.is_drained(client):
+    if not field_bool(client.session, IS_REPLICA) or not rounds.quorum.holds_replies() or not rounds.is_drained(client):
         return False
     transactions = rounds.reactor.transactions
     if field_bytes_size(client.connection, PARTIAL_REQUEST) or (transactions and transactions.host.unlogged):

@@ -1,4 +1,4 @@
-# A replica's link to its primary: apply the stream, write the AOF, acknowledge. Part of rounds.pyx.
+# A replica's link to its primary: apply the stream, write the AOF, acknowledge; part of rounds.pyx.
 
 cdef IntField STREAM_IN = int_field(Stats, b"replication_bytes_in", b"int")
 cdef OptionalListField QUEUE = optional_list_field(Session, b"queue", b"list[tuple[Command, list[bytes]]] | None")
@@ -14,8 +14,9 @@ cdef object REPLCONF = b"REPLCONF", ACK = b"ACK", FACK = b"FACK"
 
 
 cdef bint read_primary(Rounds rounds) except -1:
-    """``ReplicaClient._take_in`` on a replica without reasons for checks. False if that has to go on."""
-    held = rounds.upstream  # ``failed`` may end the following
+    """Read and apply the primary's stream, as ``ReplicaClient._take_in`` does. Return False if Python must handle the
+    rest."""
+    held = rounds.upstream  # This keeps the object alive, because ``rounds.failed`` may drop it.
     cdef PyObject *upstream = <PyObject *>held
     if (
         rounds.fast_path.readable_slots is None
@@ -53,9 +54,9 @@ cdef bint read_primary(Rounds rounds) except -1:
 
 
 cdef bytes receive_stream(Rounds rounds):
-    """Empty if nothing can be read now, for whichever reason."""
+    """Read from the link to the primary. Return no bytes if there is no input, or after an error."""
     if rounds.secure_primary is None:
-        return rounds.input[: max(recv(rounds.primary_fd, rounds.input, 4 * RECEIVE, MSG_DONTWAIT), 0)]
+        return rounds.input[: max(recv(rounds.primary_fd, rounds.input, 4 * READ_BYTES, MSG_DONTWAIT), 0)]
     try:
         return read_record(rounds.secure_primary)
     except OSError:
@@ -63,8 +64,10 @@ cdef bytes receive_stream(Rounds rounds):
 
 
 cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
-    """``Replication.acknowledge``. One that cannot be sent is superseded by the next."""
-    if not write_aof(rounds) or rounds.fast_path.readable_slots is None:  # a fault of the disk is a reason for checks
+    """Write the AOF and send REPLCONF ACK, as ``Replication.acknowledge`` does. If sending fails, the next
+    acknowledgement makes up for it."""
+    # A disk error sets ``readable_slots`` to None.
+    if not write_aof(rounds) or rounds.fast_path.readable_slots is None:
         rounds.fast_path.called_python = True
         rounds.replication.acknowledge(offset)
         return 0
@@ -81,4 +84,4 @@ cdef int acknowledge(Rounds rounds, object offset, object fsynced) except -1:
 
 cdef inline bytes number_text(long long number):
     cdef char[24] text
-    return text[: digits(text, number) - text]
+    return text[: write_digits(text, number) - text]

@@ -1,13 +1,13 @@
-# ``SecureSocket.read_record`` and ``send`` without their Python calls, in the usual case. Part of rounds.pyx.
+# ``SecureSocket.read_record`` and ``send`` without their Python calls, in the usual case; part of rounds.pyx.
 
 cdef ObjectField RECORDS = object_field(SecureSocket, b"_records", b"Any")
-cdef ObjectField ON_ESTABLISHED = object_field(SecureSocket, b"on_established", b"Callable[[SecureSocket], None] | None")
+cdef ObjectField ON_READY = object_field(SecureSocket, b"on_established", b"Callable[[SecureSocket], None] | None")
 cdef object RECORD_SIZE = RECORD
 
 
 cdef bytes read_record(object sock):
-    """Raises OSError, and BlockingIOError while no record is complete."""
-    if field_get(<PyObject *>sock, ON_ESTABLISHED) != Py_None:
+    """Read one TLS record. Raises OSError, and BlockingIOError while no record is complete."""
+    if field_get(<PyObject *>sock, ON_READY) != Py_None:
         return sock.read_record()
     try:
         return (<object>field_get(<PyObject *>sock, RECORDS)).read(RECORD_SIZE)
@@ -16,7 +16,8 @@ cdef bytes read_record(object sock):
 
 
 cdef Py_ssize_t write_records(object sock, bytes data) except -1:
-    """Returns the bytes sent. After an error the sender tries again, and closes the connection if that fails too."""
+    """Send data with TLS, and return the number of bytes sent. After an error the sender tries again, and closes the
+    connection if that fails too."""
     try:
         if len(data) > <Py_ssize_t>RECORD_SIZE:
             return sock.send(data)

@@ -1,4 +1,4 @@
-# Continues with the requests that clients have sent while they were blocked. Part of rounds.pyx.
+# Continues with the requests that clients have sent while they were blocked; part of rounds.pyx.
 
 cdef enum:
     # Requests behind one that blocks again are encoded anew at every turn, so longer pipelines are left to the reactor.
@@ -9,11 +9,11 @@ cdef IntField WAITING_BYTES = int_field(Session, b"waiting_bytes", b"int")
 
 
 cdef int resume_unblocked(Rounds rounds) except -1:
-    """``Reader.serve_woken`` for the clients that the batch has unblocked. The batch's replies must have left the fast
-    path's buffer."""
+    """Run the waiting requests of the clients that the batch has unblocked, as ``Reader.serve_woken`` does. The batch's
+    replies must have left the fast path's buffer."""
     cdef Client *client
     cdef int fd
-    for session in rounds.unblocked:  # it grows if these requests unblock further clients
+    for session in rounds.unblocked:  # The list grows if these requests unblock further clients.
         fd = field_int(<PyObject *>session, FD)
         client = &rounds.clients[fd] if 0 <= fd < rounds.capacity else NULL
         if client == NULL or client.session != <PyObject *>session or not may_resume(rounds, client):

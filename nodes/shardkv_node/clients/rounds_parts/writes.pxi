@@ -1,4 +1,4 @@
-# What a round does with its writes before any reply is sent: the replication stream, then the AOF. Part of rounds.pyx.
+# What a round does with its writes before any reply is sent: the replication stream, then the AOF; part of rounds.pyx.
 # Each function returns False if it leaves its work to the reactor.
 
 cdef IntField STREAM_OUT = int_field(Stats, b"replication_bytes_out", b"int")
@@ -21,7 +21,7 @@ cdef unsigned long long ORDER_FACTOR = FACTOR
 cdef object OS = os, MARKS_OF = aof_marks, add_to_hash = xxh3_64.update, digest_of = xxh3_64.intdigest
 cdef const char *HEXADECIMAL = b"0123456789abcdef"
 cdef str SYNCS_ALWAYS = ALWAYS
-cdef double NOTABLE_SECONDS = 0.001  #: the least that ``latency-monitor-threshold`` can be
+cdef double NOTABLE_SECONDS = 0.001  #: The least that ``latency-monitor-threshold`` can be.
 
 
 cdef inline bint locks_changed(Rounds rounds) noexcept:
@@ -57,16 +57,18 @@ cdef bint send_stream(Rounds rounds) except -1:
     return True
 
 
-cdef bytes with_checksum(PyObject *checksum, bytes data):
-    """``RunningChecksum.annotated`` without its Python calls."""
+cdef bytes append_checksum(PyObject *checksum, bytes data):
+    """Return the data followed by their checksum annotation, as ``RunningChecksum.annotated`` does."""
     cdef char[48] text
     cdef int i
     running = <object>field_get(checksum, HASH)
     before = field_tuple(checksum, BEFORE)
     add_to_hash(running, data)
-    cdef unsigned long long value = <unsigned long long>before[1] * ORDER_FACTOR + <unsigned long long>digest_of(running)
+    cdef unsigned long long value = (
+        <unsigned long long>before[1] * ORDER_FACTOR + <unsigned long long>digest_of(running)
+    )
     memcpy(text, b"#C:", 3)
-    cdef char *end = digits(text + 3, <unsigned long long>before[0] + field_int(checksum, HASHED) + len(data))
+    cdef char *end = write_digits(text + 3, <unsigned long long>before[0] + field_int(checksum, HASHED) + len(data))
     end[0] = c":"
     for i in range(8):
         end[8 - i] = HEXADECIMAL[(value >> 4 * i) & 15]
@@ -78,7 +80,7 @@ cdef bytes with_checksum(PyObject *checksum, bytes data):
 
 
 cdef bint write_aof(Rounds rounds) except -1:
-    """``AofWriter.commit``, if that only has to append the records."""
+    """Append the round's records to the AOF. Return False if ``AofWriter.commit`` has to do more than that."""
     cdef Py_ssize_t written = 0
     if not rounds.records:
         return True
@@ -92,16 +94,18 @@ cdef bint write_aof(Rounds rounds) except -1:
         return False
     cdef bint is_annotated = field_get(writer, POSITION) != Py_None
     if is_annotated:
-        rounds.records.append(MARKS_OF(rounds.replication, rounds.history, rounds.propagation, <object>field_get(writer, MARKS)))
+        rounds.records.append(
+            MARKS_OF(rounds.replication, rounds.history, rounds.propagation, <object>field_get(writer, MARKS))
+        )
     cdef bytes data = b"".join(rounds.records)
     del rounds.records[:]
     if is_annotated:
-        data = with_checksum(field_get(writer, CHECKSUM), data)
+        data = append_checksum(field_get(writer, CHECKSUM), data)
     cdef double began = clock_seconds(CLOCK_BOOTTIME)
     try:
         written = OS.write(descriptor, data)
     except OSError:
-        pass  # the writer tries again
+        pass  # The writer tries again.
     if written < len(data) or clock_seconds(CLOCK_BOOTTIME) - began >= NOTABLE_SECONDS:
         rounds.fast_path.called_python = True
         rounds.aof.append(data, began, written)

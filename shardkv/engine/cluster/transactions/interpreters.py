@@ -204,7 +204,7 @@ class Interpreter:
         """Set the protocol of the replies that the script gets (``redis.setresp``)."""
         self.resp3 = resp3
         if self._fast_path is not None:
-            self._fast_path.speak(self._fast_path.journal is not None and not resp3)
+            self._fast_path.allow_handlers(self._fast_path.journal is not None and not resp3)
 
     def log(self, level: int, text: bytes) -> None:
         self.log_lines.append((_LEVELS[level], text.decode("utf-8", "surrogateescape")))

@@ -7,7 +7,7 @@ cdef Py_ssize_t OBSOLETE_MOST = OBSOLETE_KEPT
 
 
 cdef int add_deadline(object deadlines, object session, object blocked, object due) except -1:
-    """``Deadlines.add`` for a client that is not due yet."""
+    """Add the deadline of a client that has none yet, as ``Deadlines.add`` does."""
     cdef list times = field_list(<PyObject *>deadlines, TIMES)
     cdef dict by_time = field_dict(<PyObject *>deadlines, WAITS), waits = by_time.get(due)
     field_set_optional_int(<PyObject *>blocked, DUE, due)
@@ -21,7 +21,7 @@ cdef int add_deadline(object deadlines, object session, object blocked, object d
 
 
 cdef int remove_deadline(object deadlines, object session, object blocked) except -1:
-    """``Deadlines.remove``."""
+    """The compiled version of ``Deadlines.remove``."""
     due = field_optional_int(<PyObject *>blocked, DUE)
     if due is None:
         return 0

@@ -39,7 +39,7 @@ cdef object new_wait(ctx, tuple keys, attempt):
     cdef tuple usual
     blocked = PyType_GenericAlloc(<PyTypeObject *>Blocked, 0)
     for usual in USUAL_FIELDS:
-        Py_TYPE(usual[0]).tp_descr_set(usual[0], blocked, usual[1])  # a slot takes any value
+        Py_TYPE(usual[0]).tp_descr_set(usual[0], blocked, usual[1])  # Setting a slot cannot fail.
     field_set_tuple(<PyObject *>blocked, KEYS, keys)
     field_set(<PyObject *>blocked, ATTEMPT, attempt)
     field_set(<PyObject *>blocked, DB, field(ctx, CALL_DB))
@@ -48,19 +48,19 @@ cdef object new_wait(ctx, tuple keys, attempt):
     return blocked
 
 
-cdef bint read_words(Request *request, CommandEntry known, list words, Word *texts) except -1:
+cdef bint read_words(Request *request, CommandEntry cmd, list words, Word *texts) except -1:
     cdef int i
     if len(words) > WORDS_MAX:
         return False
     for i in range(len(words)):
         texts[i] = word(<bytes>words[i], len(<bytes>words[i]))
-    request.known, request.word, request.count = <PyObject *>known, texts, len(words)
-    if known.keyed:
+    request.cmd, request.word, request.count = <PyObject *>cmd, texts, len(words)
+    if cmd.keyed:
         request.key, request.slot = PyList_GET_ITEM(<PyObject *>words, 1), slot_of(texts[1].text, texts[1].size)
     return True
 
 
-cdef int count(dict counts, object what, int change) except -1:
+cdef int add_to_count(dict counts, object what, int change) except -1:
     cdef long found = <long>counts.get(what, 0) + change
     if found:
         counts[what] = found
@@ -71,7 +71,7 @@ cdef int count(dict counts, object what, int change) except -1:
 
 @cython.final
 cdef class Waits:
-    """Implements ``FastWaits``, where nothing but watches is concerned."""
+    """Implements ``FastWaits``. It leaves a wait to Python if keyspace events or client-side caching are in use."""
 
     cdef FastPath fast_path
     cdef object waiting, deadlines, observed, locks, xreadgroup
@@ -79,13 +79,22 @@ cdef class Waits:
 
     def __init__(self, FastPath fast_path):
         self.fast_path, self.waiting, self.observed = fast_path, fast_path.waiting, fast_path.engine.observers.observed
-        self.blocked, self.by_key, self.group_readers = self.waiting._blocked, self.waiting._by_key, self.waiting.group_readers
+        self.blocked, self.by_key, self.group_readers = (
+            self.waiting._blocked,
+            self.waiting._by_key,
+            self.waiting.group_readers,
+        )
         self.deadlines, self.locks = self.waiting._deadlines, fast_path.engine.sharding.locks
         self.xreadgroup = fast_path.engine.commands.names.table["xreadgroup"]
 
     cdef int begin(self, ctx, blocked, need, long long milliseconds, retry_at=None) except -1:
-        """``BlockedClients.add`` for a client of the fast path, after ``new_wait``. 0 ``milliseconds`` are forever."""
-        session, index, now = field(ctx, CALL_SESSION), field_int_object(field_get(<PyObject *>blocked, DB), INDEX), ctx.now
+        """Block a client with the result of ``new_wait``, as ``BlockedClients.add`` does. If ``milliseconds`` is 0,
+        there is no timeout."""
+        session, index, now = (
+            field(ctx, CALL_SESSION),
+            field_int_object(field_get(<PyObject *>blocked, DB), INDEX),
+            ctx.now,
+        )
         field_set_int(<PyObject *>blocked, SINCE, now)
         set_blocked(<PyObject *>session, blocked)
         self.blocked[session] = blocked
@@ -98,29 +107,29 @@ cdef class Waits:
         if due is not None:
             self.fast_path.called_python |= due - now < SOON
             add_deadline(self.deadlines, session, blocked, due)
-        cdef tuple among = tuple([self.waiters_at((index, key)) for key in field_tuple(<PyObject *>blocked, KEYS)])
+        cdef tuple among = tuple([self.get_waiters((index, key)) for key in field_tuple(<PyObject *>blocked, KEYS)])
         field_set_tuple(<PyObject *>blocked, AMONG, among)
         for waiters in among:
             waiters[session] = need
-            count(field_dict(<PyObject *>waiters, NEEDS), need, 1)
+            add_to_count(field_dict(<PyObject *>waiters, NEEDS), need, 1)
             if field(blocked, COMMAND) is self.xreadgroup:
-                count(self.group_readers, field_tuple(<PyObject *>waiters, PLACE), 1)
+                add_to_count(self.group_readers, field_tuple(<PyObject *>waiters, PLACE), 1)
         return 0
 
-    cdef object waiters_at(self, tuple place):
-        """``BlockedClients._waiters_at``."""
+    cdef object get_waiters(self, tuple place):
+        """The compiled version of ``BlockedClients._waiters_at``."""
         waiters = self.by_key.get(place)
         if waiters is None:
             waiters = self.by_key[place] = Waiters()
             waiters.place, waiters.needs = place, {}
             if self.observed.declared:
-                count(self.fast_path.observed, place[1], 1)
+                add_to_count(self.fast_path.observed, place[1], 1)
             else:
                 self.observed.add(place[1])
         return waiters
 
-    cdef int finish(self, session, blocked, CommandEntry known, bytes reply, double seconds) except -1:
-        """``BlockedClients.end``. The last attempt has taken ``seconds``."""
+    cdef int finish(self, session, blocked, CommandEntry cmd, bytes reply, double seconds) except -1:
+        """Unblock a client with a reply, as ``BlockedClients.end`` does. The last attempt has taken ``seconds``."""
         cdef FastPath fast_path = self.fast_path
         del self.blocked[session]
         if field_optional_int(<PyObject *>blocked, DEADLINE) is not None:
@@ -128,18 +137,18 @@ cdef class Waits:
         remove_deadline(self.deadlines, session, blocked)
         for waiters in field_tuple(<PyObject *>blocked, AMONG):
             place = field_tuple(<PyObject *>waiters, PLACE)
-            count(field_dict(<PyObject *>waiters, NEEDS), pop_waiter(waiters, session), -1)
-            if known.command is self.xreadgroup:
-                count(self.group_readers, place, -1)
+            add_to_count(field_dict(<PyObject *>waiters, NEEDS), pop_waiter(waiters, session), -1)
+            if cmd.command is self.xreadgroup:
+                add_to_count(self.group_readers, place, -1)
             if not waiters:
                 del self.by_key[place]
-                count(fast_path.observed, place[1], -1)
+                add_to_count(fast_path.observed, place[1], -1)
         set_blocked(<PyObject *>session, None)
         cdef double spent = field_float(<PyObject *>blocked, SPENT) + seconds
-        fast_path.count_calls(known, 1, spent * 1e6)
+        fast_path.count_calls(cmd, 1, spent * 1e6)
         if spent >= fast_path.slow:
             fast_path.observer.held_up("command-unblocking", seconds)
-            fast_path.observer.note_slow(session, known.command, blocked.words, spent)
+            fast_path.observer.note_slow(session, cmd.command, blocked.words, spent)
         if len(reply) >= fast_path.large_reply:
             fast_path.observer.answered(session, blocked.words, None, len(reply))
         field_list(<PyObject *>session, OUT).append(reply)
@@ -147,25 +156,39 @@ cdef class Waits:
             fast_path.unblocked.append(session)
         return fast_path.wake(session)
 
-    cdef inline bint is_usual(self, session, blocked, CommandEntry known) except -1:
+    cdef inline bint can_unblock(self, session, blocked, CommandEntry cmd) except -1:
         cdef FastPath fast_path = self.fast_path
-        if not known.delegates or fast_path.applying_stream or fast_path.timed or not fast_path.readiness.skips_checks:
+        if (
+            not cmd.delegates
+            or fast_path.applying_stream
+            or fast_path.times_each_call
+            or not fast_path.readiness.skips_checks
+        ):
             return False
-        return not (field_bool(<PyObject *>blocked, ELSEWHERE) or field_bool(<PyObject *>session, REPLY_OFF) or field_bool(<PyObject *>session, NO_TOUCH))
+        return not (
+            field_bool(<PyObject *>blocked, ELSEWHERE)
+            or field_bool(<PyObject *>session, REPLY_OFF)
+            or field_bool(<PyObject *>session, NO_TOUCH)
+        )
 
     def time_out(self, list due, now):
-        cdef CommandEntry known
+        cdef CommandEntry cmd
         try:
             for session, blocked in due:
-                deadline, known = field_optional_int(<PyObject *>blocked, DEADLINE), self.fast_path.entry_of_command(field(blocked, COMMAND))
+                deadline, cmd = (
+                    field_optional_int(<PyObject *>blocked, DEADLINE),
+                    self.fast_path.entry_of_command(field(blocked, COMMAND)),
+                )
                 if deadline is None or deadline > now or field(blocked, ON_TIMEOUT) is not NULL_ARRAY:
                     return False
-                if not self.is_usual(session, blocked, known):
+                if not self.can_unblock(session, blocked, cmd):
                     return False
-                self.finish(session, blocked, known, b"_\r\n" if field_bool(<PyObject *>session, RESP3) else b"*-1\r\n", 0)
+                self.finish(
+                    session, blocked, cmd, b"_\r\n" if field_bool(<PyObject *>session, RESP3) else b"*-1\r\n", 0
+                )
             return True
         finally:
-            self.fast_path.book_calls()
+            self.fast_path.flush_calls()
 
     def serve_key(self, tuple place, waiters):
         cdef Request found = new_request()
@@ -191,16 +214,16 @@ cdef class Waits:
         return not (fast_path.reports_changes or fast_path.propagation_size)
 
     cpdef bint serve(self, session, blocked, waiters) except -1:
-        cdef CommandEntry known = self.fast_path.entry_of_command(field(blocked, COMMAND))
+        cdef CommandEntry cmd = self.fast_path.entry_of_command(field(blocked, COMMAND))
         cdef bint served = (
-            self.is_usual(session, blocked, known)
+            self.can_unblock(session, blocked, cmd)
             and self.open(field(blocked, DB))
-            and self.try_handler(session, blocked, known, len(waiters) == 1)
+            and self.try_handler(session, blocked, cmd, len(waiters) == 1)
         )
         self.fast_path.called_python |= not served
         return served
 
-    cdef bint try_handler(self, session, blocked, CommandEntry known, bint waits_alone) except -1:
+    cdef bint try_handler(self, session, blocked, CommandEntry cmd, bint waits_alone) except -1:
         cdef FastPath fast_path = self.fast_path
         cdef Word[WORDS_MAX] texts
         cdef Request request = new_request()
@@ -209,22 +232,22 @@ cdef class Waits:
         cdef bint propagated = fast_path.propagated, resp3 = fast_path.resp3, wrote
         cdef char[48] position
         cdef Id after
-        if not read_words(&request, known, field_list(<PyObject *>blocked, WORDS), texts):
+        if not read_words(&request, cmd, field_list(<PyObject *>blocked, WORDS), texts):
             return False
-        if not fast_path.permits(<PyObject *>session, known, &request):
+        if not fast_path.permits(<PyObject *>session, cmd, &request):
             return False
         if blocked.after is not None:
             id = blocked.after
             read_id(<PyObject *>id, &after)
             texts[request.count - 1] = word(position, write_id(position, after) - position)
-        cdef double started = fast_path.time()
+        cdef double started = fast_path.read_clock()
         # The client's own wait is no reason to report the change.
         own = blocked.woken_by if waits_alone and fast_path.observed.get(blocked.woken_by) == 1 else None
         if own is not None:
             del fast_path.observed[own]
         fast_path.session, fast_path.resp3, fast_path.propagated = <PyObject *>session, session.resp3, False
         try:
-            if not fast_path.take(&request):
+            if not fast_path.try_handler(&request):
                 return False
             reply, wrote = fast_path.out[before : fast_path.size], fast_path.propagated
         finally:
@@ -236,14 +259,14 @@ cdef class Waits:
             fast_path.flush_propagation()
         if wrote:
             session.written = fast_path.propagation.offset()
-            session.aof_period = fast_path.propagation.plain.synced.period
-        self.finish(session, blocked, known, reply, fast_path.time() - started)
-        fast_path.book_calls()
+            session.aof_period = fast_path.propagation.in_python.synced.period
+        self.finish(session, blocked, cmd, reply, fast_path.read_clock() - started)
+        fast_path.flush_calls()
         return True
 
 
 cdef bint is_met(need, PyObject *value) except -1:
-    """``_is_met``."""
+    """Whether a key's value has what a blocked client waits for. This is the compiled version of ``_is_met``."""
     if type(need) is not bytes:
         return need is None or value != NULL
     if value == NULL or type(<object>value) is not StreamValue:

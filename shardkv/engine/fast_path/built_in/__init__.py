@@ -1,1 +1,1 @@
-"""Handlers of the fast path for the built-in modules, one file for a folder of ``shardkv.types``."""
+"""Handlers for the built-in modules. Each file belongs to a folder of ``shardkv.types``."""

@@ -1,4 +1,4 @@
-"""Handlers of the fast path for the frequent commands of the probabilistic types.
+"""Handlers for the frequent commands of the probabilistic types.
 
 They handle existing keys that need not grow. Everything else is left to the Python command, with nothing changed.
 """
@@ -11,11 +11,9 @@ from libc.stdint cimport INT64_MAX, UINT32_MAX, uint64_t
 from ..borrowed cimport type_of
 from ..core cimport FastPath
 from ..doubles cimport add_reply_double, parse_double
-from ..keyspace cimport used
-from ..output cimport (
-    DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number,
-)
-from ..requests cimport Request, integer
+from ..keyspace cimport record_access
+from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
+from ..requests cimport Request, parse_integer
 
 from ....types.bloom import kernels
 from ....types.bloom.bf.value import BloomFilter
@@ -30,7 +28,8 @@ cdef object cuckoo_insert = kernels.cuckoo_insert, cuckoo_count = kernels.cuckoo
 cdef object cms_add = kernels.cms_add, topk_add = kernels.topk_add, tdigest_value = kernels.tdigest_value
 
 cdef enum:
-    WORDS_MOST = 1024  #: of a request; longer ones go to the Python command, which is timed for the slow log
+    #: The most words of a request; longer ones go to the Python command, which is timed for the slow log.
+    WORDS_MOST = 1024
 
 
 cdef inline bint holds(Request *request, object kind) noexcept:
@@ -47,14 +46,14 @@ cdef inline int add_reply_boolean(FastPath fast_path, bint true) except -1:
     return add_reply(fast_path, b"#t\r\n", 4) if true else add_reply(fast_path, b"#f\r\n", 4)
 
 
-cdef inline int was_read(FastPath fast_path, Request *request) except -1:
+cdef inline int finish_read(FastPath fast_path, Request *request) except -1:
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return DONE
 
 
-cdef inline int was_written(FastPath fast_path, Request *request) except -1:
-    fast_path.changed(request, 1)
+cdef inline int finish_write(FastPath fast_path, Request *request) except -1:
+    fast_path.record_write(request, 1)
     return DONE
 
 
@@ -73,7 +72,7 @@ cdef int bf_add(FastPath fast_path, Request *request) except -1:
     if added is None:
         return FALLBACK
     add_reply_boolean(fast_path, added)
-    return was_written(fast_path, request)
+    return finish_write(fast_path, request)
 
 
 cdef int bf_madd(FastPath fast_path, Request *request) except -1:
@@ -87,7 +86,7 @@ cdef int bf_madd(FastPath fast_path, Request *request) except -1:
     add_reply_number(fast_path, c"*", request.count - 2)
     for i in range(2, request.count):
         add_reply_boolean(fast_path, bloom_add(layers, item_at(request, i)))
-    return was_written(fast_path, request)
+    return finish_write(fast_path, request)
 
 
 cdef int bf_exists(FastPath fast_path, Request *request) except -1:
@@ -97,7 +96,7 @@ cdef int bf_exists(FastPath fast_path, Request *request) except -1:
     layers = (<object>request.value).layers
     for i in range(2, request.count):
         add_reply_boolean(fast_path, bloom_contains(layers, item_at(request, i)))
-    return was_read(fast_path, request)
+    return finish_read(fast_path, request)
 
 
 cdef int bf_mexists(FastPath fast_path, Request *request) except -1:
@@ -117,7 +116,7 @@ cdef int cf_add(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     cuckoo.items += 1
     add_reply_boolean(fast_path, True)
-    return was_written(fast_path, request)
+    return finish_write(fast_path, request)
 
 
 cdef int cf_exists(FastPath fast_path, Request *request) except -1:
@@ -125,7 +124,7 @@ cdef int cf_exists(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     cuckoo = <object>request.value
     add_reply_boolean(fast_path, cuckoo_count(cuckoo.tables, cuckoo.bucket_size, item_at(request, 2)))
-    return was_read(fast_path, request)
+    return finish_read(fast_path, request)
 
 
 cdef int cms_incrby(FastPath fast_path, Request *request) except -1:
@@ -137,16 +136,16 @@ cdef int cms_incrby(FastPath fast_path, Request *request) except -1:
     sketch = <object>request.value
     counters, width = sketch.counters, sketch.width
     for i in range(2, request.count, 2):
-        if not integer(&request.word[i + 1], &increments[i]) or increments[i] < 0:
+        if not parse_integer(&request.word[i + 1], &increments[i]) or increments[i] < 0:
             return FALLBACK
         added += increments[i]
         if added + <uint64_t>cms_add(counters, width, item_at(request, i), 0) >= UINT32_MAX:
-            return FALLBACK  # it may overflow, and a handler never replies with an error
+            return FALLBACK  # The counter may overflow, and a handler never replies with an error.
     add_reply_number(fast_path, c"*", request.count // 2 - 1)
     for i in range(2, request.count, 2):
         add_reply_integer(fast_path, cms_add(counters, width, item_at(request, i), increments[i]))
     sketch.total = <uint64_t>sketch.total + added
-    return was_written(fast_path, request)
+    return finish_write(fast_path, request)
 
 
 cdef int cms_query(FastPath fast_path, Request *request) except -1:
@@ -157,7 +156,7 @@ cdef int cms_query(FastPath fast_path, Request *request) except -1:
     add_reply_number(fast_path, c"*", request.count - 2)
     for i in range(2, request.count):
         add_reply_integer(fast_path, cms_add(sketch.counters, sketch.width, item_at(request, i), 0))
-    return was_read(fast_path, request)
+    return finish_read(fast_path, request)
 
 
 cdef int topk_add_items(FastPath fast_path, Request *request) except -1:
@@ -172,7 +171,7 @@ cdef int topk_add_items(FastPath fast_path, Request *request) except -1:
             add_reply_nil(fast_path)
         else:
             add_reply_bulk(fast_path, expelled, len(expelled))
-    return was_written(fast_path, request)
+    return finish_write(fast_path, request)
 
 
 cdef int tdigest_add(FastPath fast_path, Request *request) except -1:
@@ -185,7 +184,7 @@ cdef int tdigest_add(FastPath fast_path, Request *request) except -1:
     if weight > INT64_MAX - count:
         return FALLBACK
     for i in range(count):
-        if nodes + 1 >= len(means):  # the buffer has to be merged or enlarged
+        if nodes + 1 >= len(means):  # The buffer has to be merged or enlarged.
             digest.nodes, digest.weight = nodes, weight + i
             digest.add(((values[i], 1.0),))
             nodes = digest.nodes
@@ -198,7 +197,7 @@ cdef int tdigest_add(FastPath fast_path, Request *request) except -1:
             digest.maximum = values[i]
     digest.nodes, digest.weight = nodes, weight + count
     add_reply(fast_path, b"+OK\r\n", 5)
-    return was_written(fast_path, request)
+    return finish_write(fast_path, request)
 
 
 cdef int tdigest_quantile(FastPath fast_path, Request *request) except -1:
@@ -216,11 +215,11 @@ cdef int tdigest_quantile(FastPath fast_path, Request *request) except -1:
     add_reply_number(fast_path, c"*", count)
     for i in range(count):
         add_reply_double(fast_path, tdigest_value(digest.means, digest.weights, digest.nodes, fractions[i] * weight))
-    return was_read(fast_path, request)
+    return finish_read(fast_path, request)
 
 
 def install(FastPath fast_path):
-    """Let the fast path answer these commands."""
+    """Register the handlers."""
     fast_path.add_handler("bf.add", bf_add)
     fast_path.add_handler("bf.madd", bf_madd)
     fast_path.add_handler("bf.exists", bf_exists)

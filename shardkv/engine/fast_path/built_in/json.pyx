@@ -1,5 +1,4 @@
-"""Fast-path handlers for JSON commands with a simple path (``$.a.b[2]``) and small values. All else is left to
-Python."""
+"""Handlers for JSON commands with a simple path (``$.a.b[2]``) and small values. All else is left to Python."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.number cimport PyNumber_Add
@@ -8,18 +7,16 @@ from libc.math cimport isfinite
 from libc.string cimport memcpy
 
 from ..core cimport FastPath
-from ..keyspace cimport KEYS_MAX, miss, used
-from ..output cimport (
-    DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number, digits,
-)
-from ..requests cimport Request, Word, clear_requests, integer, is_word, word
+from ..keyspace cimport KEYS_MAX, count_miss, record_access
+from ..output cimport DONE, FALLBACK, add_reply, add_reply_bulk, add_reply_integer, add_reply_nil, add_reply_number
+from ..requests cimport Request, Word, clear_requests, is_word, parse_integer, word, write_digits
 from ....types.json import nodes
 from ....types.json.document import Document
 from ....types.json.kernels cimport SIZE, Text, append_in_page, find, member_end, reach, rebuilt, replace_in_page
 from ....types.json.storage cimport Storage
 
 cdef enum:
-    LONGEST_PATH = 256  #: so short that it cannot lead near the limit of nesting
+    LONGEST_PATH = 256  #: A path of up to this many bytes cannot come near the limit of nesting.
 
 cdef Py_ssize_t PAGE = nodes.PAGE, AT_ONCE = nodes.AT_ONCE
 cdef Py_ssize_t MAX_VALUE_DEPTH = nodes.MAX_VALUE_DEPTH
@@ -27,8 +24,8 @@ cdef long long MAX_SIZE = nodes.MAX_SIZE
 cdef object dumps = None, number = None, compacted = None, text_of = None, parse_at_once = None, path_of = None
 
 
-cdef int import_the_rest() except -1:
-    """A node that gets no JSON commands does not need these."""
+cdef int import_json_functions() except -1:
+    """Import the JSON functions at their first use, because most nodes never need them."""
     global dumps, number, compacted, text_of, parse_at_once, path_of
     from ....types.json.codec import dumps, number
     from ....types.json.compacting import compacted
@@ -37,11 +34,11 @@ cdef int import_the_rest() except -1:
     from ....types.json.parsing import parse_at_once
 
 
-cdef inline bint in_name(char byte) noexcept:
+cdef inline bint is_name_byte(char byte) noexcept:
     return c"a" <= byte | 0x20 <= c"z" or c"0" <= byte <= c"9" or byte in b"_-:"
 
 
-cdef bytes quoted(const char *text, Py_ssize_t size):
+cdef bytes quote(const char *text, Py_ssize_t size):
     cdef bytes name = PyBytes_FromStringAndSize(NULL, size + 2)
     cdef char *out = PyBytes_AS_STRING(name)
     out[0] = out[size + 1] = c'"'
@@ -54,7 +51,8 @@ cdef inline bint is_legacy(Word *path) noexcept:
 
 
 cdef tuple location_of(Word *path):
-    """The location that a simple path names, or None. Every request begins with this."""
+    """Return the location that a simple path names, or None. Every handler calls this first, so it does the late
+    imports."""
     cdef const char *at = path.text
     cdef const char *end = at + path.size
     cdef Word key
@@ -62,22 +60,22 @@ cdef tuple location_of(Word *path):
     cdef char opener
     cdef list keys = []
     if parse_at_once is None:
-        import_the_rest()
+        import_json_functions()
     if not 0 < path.size <= LONGEST_PATH:
         return None
     at += at[0] == c"$" or (at[0] == c"." and path.size == 1)
     while at < end:
         opener = c"."
-        if at != path.text or not in_name(at[0]):  # a legacy path may start with a name
+        if at != path.text or not is_name_byte(at[0]):  # A legacy path may start with a name.
             opener = at[0]
             at += 1
         key.text = at
-        while at < end and in_name(at[0]):
+        while at < end and is_name_byte(at[0]):
             at += 1
         key.size = at - key.text
         if opener == c"." and key.size:
-            keys.append(quoted(key.text, key.size))
-        elif opener == c"[" and at < end and at[0] == c"]" and integer(&key, &index):
+            keys.append(quote(key.text, key.size))
+        elif opener == c"[" and at < end and at[0] == c"]" and parse_integer(&key, &index):
             keys.append(index)
             at += 1
         else:
@@ -104,7 +102,7 @@ cdef bytes match_text(Request *request, tuple location):
     return text_of(node) if size_of(node) <= AT_ONCE else None
 
 
-cdef bytes small_value(Word *text, Py_ssize_t level):
+cdef bytes parse_small_value(Word *text, Py_ssize_t level):
     """The compact text of a value that may stand inside of ``level`` containers."""
     if text.size > PAGE or level > MAX_VALUE_DEPTH:
         return None
@@ -120,12 +118,12 @@ cdef int add_reply_match(FastPath fast_path, bytes text, bint legacy) except -1:
     return add_reply(fast_path, b"]\r\n", 3)
 
 
-cdef bint stored(FastPath fast_path, Request *request, object root) except -1:
-    """Makes a new root the current one, if there is one."""
+cdef bint store_root(FastPath fast_path, Request *request, object root) except -1:
+    """Store a document's new root, and record the change. Return False if the root is None or too large."""
     if root is None or size_of(root) > MAX_SIZE:
         return False
     (<Storage>request.value).store(root)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return True
 
 
@@ -137,7 +135,7 @@ cdef bint is_option(Word *name) noexcept:
 
 
 cdef int get_matches(FastPath fast_path, Request *request, Word *path) except -1:
-    """JSON.GET with wildcards, slices or filters."""
+    """Handle JSON.GET with wildcards, slices or filters."""
     root = root_of(request)
     if root is None or not 2 < path.size <= LONGEST_PATH or is_legacy(path) or path.text[1] not in b".[":
         return FALLBACK
@@ -146,7 +144,7 @@ cdef int get_matches(FastPath fast_path, Request *request, Word *path) except -1
     if text is None:
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return add_reply_bulk(fast_path, text, len(text))
 
 
@@ -158,12 +156,12 @@ cdef int get(FastPath fast_path, Request *request) except -1:
     if location is None:
         return get_matches(fast_path, request, &path)
     if request.value == NULL:
-        return add_reply_nil(fast_path) if miss(fast_path) else FALLBACK
+        return add_reply_nil(fast_path) if count_miss(fast_path) else FALLBACK
     text = match_text(request, location)
     if text is None:
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     return add_reply_match(fast_path, text, is_legacy(&path))
 
 
@@ -174,7 +172,7 @@ cdef list matches_at_keys(FastPath fast_path, Request *request, Request *others,
     location = location_of(&request.word[count + 1])
     if location is None:
         return None
-    fast_path.fetch_ahead(others, &request.word[1], 1, count)
+    fast_path.prefetch_other_keys(others, &request.word[1], 1, count)
     for i in range(count):
         if i and (
             not fast_path.seek(&others[i], &request.word[i + 1])
@@ -182,7 +180,7 @@ cdef list matches_at_keys(FastPath fast_path, Request *request, Request *others,
         ):
             return None
         text = match_text(&others[i], location)
-        if text is None and (others[i].value != NULL or fast_path.inspected):
+        if text is None and (others[i].value != NULL or fast_path.reports_details):
             return None
         texts.append(text)
     return texts
@@ -206,7 +204,7 @@ cdef int mget(FastPath fast_path, Request *request) except -1:
                 add_reply_nil(fast_path)
             else:
                 fast_path.hits += 1
-                used(fast_path, &others[i])
+                record_access(fast_path, &others[i])
                 add_reply_match(fast_path, texts[i], is_legacy(&request.word[count + 1]))
     finally:
         for i in range(1, count):
@@ -222,9 +220,9 @@ cdef bint set_document(FastPath fast_path, Request *request, Word *text) except 
         return False
     root = parse_at_once(text.text[:text.size])
     if root is None or exists:
-        return stored(fast_path, request, root)
+        return store_root(fast_path, request, root)
     fast_path.put(request, Document(root))
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return True
 
 
@@ -242,10 +240,12 @@ cdef object with_new_member(object root, tuple location, bytes value):
 
 
 cdef bint set_member(FastPath fast_path, Request *request, tuple location) except -1:
-    root, value = root_of(request), small_value(&request.word[3], len(location))
+    root, value = root_of(request), parse_small_value(&request.word[3], len(location))
     if root is None or value is None:
         return False
-    return stored(fast_path, request, replace_in_page(root, location, value) or with_new_member(root, location, value))
+    return store_root(
+        fast_path, request, replace_in_page(root, location, value) or with_new_member(root, location, value)
+    )
 
 
 cdef int set_(FastPath fast_path, Request *request) except -1:
@@ -263,12 +263,12 @@ cdef object sum_of(bytes old, Word *increment):
     """The sum of two numbers; None if they are something else, or near the limits of their types."""
     cdef Word held = word(old, len(old))
     cdef long long first, second
-    if integer(&held, &first) and integer(increment, &second):
+    if parse_integer(&held, &first) and parse_integer(increment, &second):
         return first + second
-    other = small_value(increment, 0)
+    other = parse_small_value(increment, 0)
     if other is None or old[0] not in b"-0123456789" or other[0] not in b"-0123456789":
         return None
-    total = PyNumber_Add(number(old), number(other))  # Cython's own addition keeps the sign in -0.0 + 0
+    total = PyNumber_Add(number(old), number(other))  # Cython's own addition keeps the sign in -0.0 + 0.
     return total if type(total) is float and isfinite(<double>total) else None
 
 
@@ -286,8 +286,8 @@ cdef int numincrby(FastPath fast_path, Request *request) except -1:
     total = sum_of(start[:end - start], &request.word[3])
     if total is None:
         return FALLBACK
-    text = decimal[:digits(decimal, total) - decimal] if type(total) is int and total >= 0 else dumps(total)
-    if not stored(fast_path, request, rebuilt(page, start, end, text, trail, len(trail))):
+    text = decimal[:write_digits(decimal, total) - decimal] if type(total) is int and total >= 0 else dumps(total)
+    if not store_root(fast_path, request, rebuilt(page, start, end, text, trail, len(trail))):
         return FALLBACK
     return (
         fast_path.respond([total]) if fast_path.resp3 else add_reply_match(fast_path, text, is_legacy(&request.word[2]))
@@ -301,11 +301,11 @@ cdef int arrappend(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     root, location = root_of(request), location_of(&request.word[2])
     for i in range(3, request.count):
-        value = None if root is None or location is None else small_value(&request.word[i], len(location) + 1)
+        value = None if root is None or location is None else parse_small_value(&request.word[i], len(location) + 1)
         if value is None:
             return FALLBACK
         root = append_in_page(root, location, value, &length)
-    if not stored(fast_path, request, root):
+    if not store_root(fast_path, request, root):
         return FALLBACK
     if not is_legacy(&request.word[2]):
         add_reply_number(fast_path, c"*", 1)
@@ -313,7 +313,7 @@ cdef int arrappend(FastPath fast_path, Request *request) except -1:
 
 
 def install(FastPath fast_path):
-    """Let the fast path answer these commands."""
+    """Register the handlers."""
     fast_path.add_handler("json.get", get)
     fast_path.add_handler("json.mget", mget)
     fast_path.add_handler("json.set", set_)

@@ -1,5 +1,4 @@
-"""Handlers of the fast path for time series: the last sample, and new samples that close no bucket of a compaction
-rule."""
+"""Handlers for time series: the last sample, and new samples that close no bucket of a compaction rule."""
 
 from cpython.mem cimport PyMem_Calloc, PyMem_Free
 from cpython.object cimport PyObject
@@ -8,9 +7,9 @@ from libc.math cimport isfinite
 from ..borrowed cimport PyDict_Next, Py_XDECREF, type_of
 from ..core cimport FastPath
 from ..doubles cimport parse_double
-from ..keyspace cimport used
-from ..output cimport DONE, FALLBACK, add_reply, add_reply_integer, add_reply_number, digits, room
-from ..requests cimport Request, Word, integer, is_word, word
+from ..keyspace cimport record_access
+from ..output cimport DONE, FALLBACK, add_reply, add_reply_integer, add_reply_number, reserve_output
+from ..requests cimport Request, Word, is_word, parse_integer, word, write_digits
 from ....types.timeseries.aggregation_kernels cimport Aggregator
 from ....types.timeseries.chunk_kernels cimport Chunk
 from ....types.timeseries.sample_kernels cimport RENDERED_MOST, write_sample
@@ -49,7 +48,7 @@ cdef inline bint is_star(Word *text) noexcept:
 
 
 cdef inline bint is_decimal(Word *text) noexcept:
-    """Whether it is a value as ``notation.parse_value`` accepts it, without an exponent."""
+    """Whether a word is a number without an exponent that ``notation.parse_value`` accepts."""
     cdef Py_ssize_t first = text.size and text.text[0] == c"-", point = text.size, i
     for i in range(first, text.size):
         if text.text[i] == c"." and point == text.size:
@@ -60,14 +59,15 @@ cdef inline bint is_decimal(Word *text) noexcept:
 
 
 cdef bint plan(FastPath fast_path, Addition *addition, Word *sample) noexcept:
-    """Reads a timestamp and a value. False unless they can simply be appended after what is planned already."""
+    """Parse a timestamp and a value. Return False unless the sample can be appended after those that are already
+    planned."""
     cdef PyObject *series = addition.target.value
     cdef PyObject *tail = tail_of(series)
     cdef PyObject *rule
     cdef Py_ssize_t position = 0
     if is_star(sample):
         addition.time = fast_path.now
-    elif not integer(sample, &addition.time):
+    elif not parse_integer(sample, &addition.time):
         return False
     if addition.time <= 0 or addition.time - (<Chunk>tail).planned <= field_int(series, IGNORE_TIME):
         return False
@@ -86,7 +86,7 @@ cdef inline bint begin_plan(PyObject *value) noexcept:
 
 
 cdef int append(FastPath fast_path, Addition *addition) except -1:
-    """Carries out what ``plan`` has accepted, and replies with the timestamp."""
+    """Append a sample that ``plan`` has accepted, and reply with its timestamp."""
     cdef PyObject *series = addition.target.value
     cdef PyObject *rule
     cdef Py_ssize_t position = 0
@@ -94,22 +94,22 @@ cdef int append(FastPath fast_path, Addition *addition) except -1:
         (<object>field_get(series, TIMELINE)).append(addition.time, addition.value)
     while PyDict_Next(borrow_dict(series, RULES), &position, NULL, &rule):
         (<Aggregator>rule).add(addition.time, addition.value)
-    used(fast_path, &addition.target)
+    record_access(fast_path, &addition.target)
     return add_reply_integer(fast_path, addition.time)
 
 
 cdef int propagate(FastPath fast_path, Request *request, Word name, int samples) except -1:
-    """Propagates a request with the time in place of each ``*``."""
+    """Propagate a request with the time in place of each ``*``."""
     cdef char[24] now
     cdef int i
     cdef Word given = request.word[0]
     for i in range(samples):
         if is_star(&request.word[2 + 3 * i]):
-            request.word[2 + 3 * i] = word(now, digits(now, fast_path.now) - now)
+            request.word[2 + 3 * i] = word(now, write_digits(now, fast_path.now) - now)
     request.word[0] = name
     try:
         fast_path.propagate_words(request.word, request.count)
-    finally:  # the slow log reads the words afterwards
+    finally:  # The slow log reads the words afterwards.
         request.word[0] = given
         for i in range(samples):
             if request.word[2 + 3 * i].text == <const char *>now:
@@ -119,11 +119,14 @@ cdef int propagate(FastPath fast_path, Request *request, Word name, int samples)
 
 
 cdef bint options_are_valid(Request *request) except -1:
-    """For an existing series, ON_DUPLICATE is the only option of TS.ADD that is looked at."""
+    """Whether ON_DUPLICATE is valid or absent. TS.ADD ignores its other options for an existing series."""
     cdef int i
     for i in range(4, request.count):
         if is_word(&request.word[i], b"ON_DUPLICATE", 12):
-            if i + 1 == request.count or request.word[i + 1].text[: request.word[i + 1].size].lower() not in POLICY_WORDS:
+            if (
+                i + 1 == request.count
+                or request.word[i + 1].text[: request.word[i + 1].size].lower() not in POLICY_WORDS
+            ):
                 return False
     return True
 
@@ -181,16 +184,16 @@ cdef int get(FastPath fast_path, Request *request) except -1:
         return FALLBACK
     tail = <Chunk>tail_of(request.value)
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     if not tail.count:
         return add_reply(fast_path, b"*0\r\n", 4)
-    start = room(fast_path, RENDERED_MOST)
+    start = reserve_output(fast_path, RENDERED_MOST)
     fast_path.size += write_sample(start, tail.last_time, tail.last_value, fast_path.resp3) - start
     return DONE
 
 
 def install(FastPath fast_path):
-    """Let the fast path answer these commands."""
+    """Register the handlers."""
     fast_path.add_handler("ts.add", add)
     fast_path.add_handler("ts.madd", madd)
     fast_path.add_handler("ts.get", get)

@@ -15,7 +15,7 @@ cdef inline object batch_now(FastPath fast_path):
 
 
 cdef int begin_batch(FastPath fast_path, object now, bint applying_stream) except -1:
-    """``BatchTime.begin``."""
+    """The compiled version of ``BatchTime.begin``."""
     time = <object>field_get(<PyObject *>fast_path.context, TIME)
     horizon = ZERO if applying_stream else now
     cdef long long milliseconds = now, seconds = milliseconds // 1000

@@ -5,7 +5,7 @@ cdef extern from "Python.h":
     long long PyLong_AsLongLongAndOverflow(object, int *overflow) except? -1
 
 cdef enum:
-    DEPTH_MOST = 64  #: deeper aggregates are left to the Python encoder, whose recursion is limited
+    DEPTH_MOST = 64  #: Deeper aggregates are left to the Python encoder, whose recursion is limited.
 
 cdef object SET_REPLY = SetReply, PAIRS = Pairs, NAMED = Named
 

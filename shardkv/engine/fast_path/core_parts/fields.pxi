@@ -1,6 +1,6 @@
 # Offsets of the __slots__ fields that the fast path accesses directly; part of core.pyx.
 
-cdef struct SessionSlots:
+cdef struct SessionFields:
     BoolField plain, on_fast_path, resp3, ends, queues_on_fast_path, queue_broken, watch_broken, readonly
     BoolField restricted
     DequeField waiting
@@ -10,25 +10,25 @@ cdef struct SessionSlots:
     ObjectField db, user, tracking, mode
     OptionalListField queue
     StrField last_command
-cdef struct ContextSlots:
+cdef struct ContextFields:
     IntField dirty, inside
     ListField words
     ObjectField session, db, command, client, requester
     OptionalListField effects
-cdef struct MessagesSlots:
+cdef struct MessagesFields:
     BoolField round_open
     ObjectField held, channels, tracking, wanted
-cdef struct StatsSlots:
+cdef struct StatsFields:
     IntField hits, misses, commands
-cdef struct CommandStatsSlots:
+cdef struct CommandStatsFields:
     FloatField microseconds
     IntField calls, failed
 
-cdef SessionSlots SESSION
-cdef ContextSlots CONTEXT
-cdef MessagesSlots MESSAGES
-cdef StatsSlots STATS
-cdef CommandStatsSlots CALLS
+cdef SessionFields SESSION
+cdef ContextFields CONTEXT
+cdef MessagesFields MESSAGES
+cdef StatsFields STATS
+cdef CommandStatsFields CALLS
 
 SESSION.db = object_field(Session, b"db", b"Database")
 SESSION.plain = bool_field(Session, b"plain", b"bool")

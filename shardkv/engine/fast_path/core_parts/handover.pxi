@@ -18,8 +18,8 @@ cdef int hand_over(FastPath fast_path, Turn *turn) except -1:
     write overtakes them."""
     sync_session(fast_path, turn)
     field_set_int(turn.session, SESSION.last_seen, fast_path.engine_now)
-    if fast_path.counted:
-        book_calls(fast_path)
+    if fast_path.unflushed_count:
+        flush_calls(fast_path)
     if fast_path.propagation_size:
         fast_path.flush_propagation()
     if turn.wrote:
@@ -29,8 +29,8 @@ cdef int hand_over(FastPath fast_path, Turn *turn) except -1:
 
 
 cdef inline int note_write(FastPath fast_path, PyObject *session) except -1:
-    """``Propagation.note_write``."""
-    cdef PyObject *synced = field_get(<PyObject *>fast_path.propagation.plain, SYNCED_WRITES)
+    """The compiled version of ``Propagation.note_write``."""
+    cdef PyObject *synced = field_get(<PyObject *>fast_path.propagation.in_python, SYNCED_WRITES)
     field_set_int(session, SESSION.written, fast_path.propagation.offset())
     field_set_int(session, SESSION.aof_period, field_int_object(synced, AOF_PERIOD))
     return 0
@@ -69,9 +69,9 @@ cdef int end_long_call(FastPath fast_path, Turn *turn) except -1:
     """After a handler that may have taken long (``long_calls.pxd``), move a very large reply and advance the time."""
     if fast_path.size > turn.first + BLOCKS_FROM:
         spill(fast_path, turn)
-    if read_clock(fast_path) - fast_path.began >= EXACT:
+    if read_clock(fast_path) - fast_path.began >= HANDLER_SECONDS_MOST:
         hand_over(fast_path, turn)
-        close_run(fast_path)
+        flush_streak(fast_path)
         fast_path.called_python = True
         fast_path.engine.time.catch_up()
         restart_clocks(fast_path)
@@ -82,8 +82,8 @@ cdef int fall_back(FastPath fast_path, Turn *turn, const char *start) except -1:
     """Leave the client's input from ``start`` on to Python."""
     hand_over(fast_path, turn)
     spill(fast_path, turn)
-    close_run(fast_path)
-    turn.over = True
+    flush_streak(fast_path)
+    turn.handed_over = True
     fast_path.stale = fast_path.called_python = True
     if fast_path.applying_stream:
         fast_path.left = start
@@ -104,19 +104,19 @@ cdef object give_way(FastPath fast_path):
     cdef int i
     if turns == NULL:
         return
-    fast_path.turns = NULL  # once is enough
+    fast_path.turns = NULL  # A second call in this round does nothing.
     for i in range(fast_path.turn_count):
         turn = &turns[i]
         if i < fast_path.current and turn.last > turn.first:
-            # They precede what later turns have added to the session, such as the reply to a blocking command.
+            # These replies precede what later turns have added to the session, such as the reply to a blocking command.
             field_list(turn.session, SESSION.out).insert(0, fast_path.out[turn.first:turn.last])
             turn.last = turn.first
             fast_path.host.answered(<object>turn.owner)
-        if i < fast_path.current and turn.rest != NULL:  # the rest of this request may be read meanwhile
+        if i < fast_path.current and turn.rest != NULL:  # The rest of this request may be read meanwhile.
             rest, turn.rest = turn.rest[:turn.end - turn.rest], NULL
             fast_path.host.fall_back(<object>turn.owner, rest)
-        elif i > fast_path.current and not turn.over:
-            turn.over = True
+        elif i > fast_path.current and not turn.handed_over:
+            turn.handed_over = True
             fast_path.host.fall_back(<object>turn.owner, PyBytes_FromStringAndSize(turn.begin, turn.end - turn.begin))
 
 
@@ -133,14 +133,14 @@ cdef list unanswered(FastPath fast_path):
 
 
 cdef int finish_turn(FastPath fast_path, Turn *turn) except -1:
-    """A client's turn has ended."""
+    """End a client's turn: update its session, and tell the host if the session has replies."""
     sync_session(fast_path, turn)
     field_set_int(turn.session, SESSION.last_seen, fast_path.engine_now)
     if field_get(<PyObject *>fast_path.context, CONTEXT.requester) != Py_None:
         field_set(<PyObject *>fast_path.context, CONTEXT.requester, None)
     if turn.spilled or field_bool(turn.session, SESSION.ends):
         spill(fast_path, turn)
-        if not turn.over and turn.owner != Py_None:
+        if not turn.handed_over and turn.owner != Py_None:
             fast_path.host.answered(<object>turn.owner)
     turn.last = fast_path.size
     return 0

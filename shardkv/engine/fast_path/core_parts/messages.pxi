@@ -1,4 +1,4 @@
-# Sends messages to subscribers, as ``Messages.publish`` and ``notice`` do; part of core.pyx.
+# Sends messages to subscribers, as ``Messages.publish`` and ``publish_event`` do; part of core.pyx.
 
 cdef DictField BY_NAME = dict_field(Channels, b"exact", b"dict[bytes, dict[S, None]]")
 cdef DictField BY_PATTERN = dict_field(Channels, b"by_pattern", b"dict[bytes, dict[S, None]]")
@@ -25,23 +25,23 @@ cdef inline bint begins_alike(Word pattern, Word channel) noexcept:
 
 
 cdef long publish(FastPath fast_path, bytes channel, Word payload) except -1:
-    """Returns the number of subscribers."""
+    """Send a message to the subscribers of a channel and of matching patterns. Return their number."""
     cdef Word[4] items
     cdef long count = 0
     cdef PyObject *sessions = PyDict_GetItemWithError(channel_table(fast_path, BY_NAME), <PyObject *>channel)
     if sessions != NULL:
         items[0], items[1], items[2] = word(b"message", 7), word_of(channel), payload
-        count = spread(fast_path, sessions, items, 3)
+        count = send_message(fast_path, sessions, items, 3)
     for pattern, matches in (<dict>channel_table(fast_path, MATCHERS)).items():
         if begins_alike(word_of(<bytes>pattern), word_of(channel)) and matches(channel):
             items[0], items[1], items[2], items[3] = word(b"pmessage", 8), word_of(pattern), word_of(channel), payload
-            count += spread(
+            count += send_message(
                 fast_path, PyDict_GetItemWithError(channel_table(fast_path, BY_PATTERN), <PyObject *>pattern), items, 4
             )
     return count
 
 
-cdef long spread(FastPath fast_path, PyObject *sessions, Word *items, int count) except -1:
+cdef long send_message(FastPath fast_path, PyObject *sessions, Word *items, int count) except -1:
     cdef PyObject *session
     cdef Py_ssize_t place = 0
     cdef list out
@@ -51,12 +51,12 @@ cdef long spread(FastPath fast_path, PyObject *sessions, Word *items, int count)
             data = as_push = as_push or encode_message(c">", items, count)
         else:
             data = as_array = as_array or encode_message(c"*", items, count)
-        if session == fast_path.session:  # its own message follows the reply
+        if session == fast_path.session:  # The publisher gets its own message after the reply.
             field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>session)
             fast_path.messages.push(<object>session, data)
         elif not field_bool(session, SESSION.ends):
             out = field_list(session, SESSION.out)
-            if not out:  # otherwise it is due to be sent already
+            if not out:  # A session that has output is already due to be sent.
                 fast_path.wake(<object>session)
             out.append(data)
     return PyDict_GET_SIZE(sessions)
@@ -67,14 +67,14 @@ cdef bytes encode_message(char sign, Word *items, int count):
     cdef Py_ssize_t size = 4
     cdef int i
     for i in range(count):
-        size += digits(text, items[i].size) - text + items[i].size + 5
+        size += write_digits(text, items[i].size) - text + items[i].size + 5
     cdef bytes data = PyBytes_FromStringAndSize(NULL, size)
     cdef char *at = PyBytes_AS_STRING(<PyObject *>data)
     at[0], at[1] = sign, c"0" + count
     at += 2
     for i in range(count):
         memcpy(at, b"\r\n$", 3)
-        at = digits(at + 3, items[i].size)
+        at = write_digits(at + 3, items[i].size)
         memcpy(at, b"\r\n", 2)
         memcpy(at + 2, items[i].text, items[i].size)
         at += 2 + items[i].size
@@ -83,10 +83,10 @@ cdef bytes encode_message(char sign, Word *items, int count):
 
 
 cdef bytes event_channel(FastPath fast_path, const char *kind, Word name):
-    """``kind`` is ``__keyspace@`` or ``__keyevent@``."""
+    """Return the channel of a keyspace event. ``kind`` is ``__keyspace@`` or ``__keyevent@``."""
     cdef char[40] start
     memcpy(start, kind, 11)
-    cdef char *end = digits(start + 11, (<object>fast_path.db).index)
+    cdef char *end = write_digits(start + 11, (<object>fast_path.db).index)
     memcpy(end, b"__:", 3)
     cdef Py_ssize_t size = end + 3 - start
     cdef bytes channel = PyBytes_FromStringAndSize(NULL, size + name.size)
@@ -95,7 +95,7 @@ cdef bytes event_channel(FastPath fast_path, const char *kind, Word name):
     return channel
 
 
-cdef int notice(FastPath fast_path, bytes key, str event) except -1:
+cdef int publish_event(FastPath fast_path, bytes key, str event) except -1:
     """Publish a keyspace event, if its class is enabled."""
     wanted = <object>field_get(<PyObject *>fast_path.messages, MESSAGES.wanted)
     if not PyDict_GET_SIZE(channel_table(fast_path, BY_NAME)) and not PyDict_GET_SIZE(
@@ -113,7 +113,7 @@ cdef int notice(FastPath fast_path, bytes key, str event) except -1:
 
 
 cdef int wake(FastPath fast_path, object session) except -1:
-    """``World.wake``."""
+    """The compiled version of ``World.wake``."""
     if fast_path.woken is None:
         fast_path.engine.world.wake(session)
     else:
@@ -122,7 +122,7 @@ cdef int wake(FastPath fast_path, object session) except -1:
 
 
 cdef int end_messages(FastPath fast_path) except -1:
-    """``Messages.end_round``, which seldom has anything to do."""
+    """Call ``Messages.end_round`` if it has anything to do."""
     cdef PyObject *messages = <PyObject *>fast_path.messages
     if field_get(messages, MESSAGES.held) != Py_None or field_bool(messages, MESSAGES.round_open):
         fast_path.messages.end_round()

@@ -12,15 +12,16 @@ cdef BoolField BROADCAST = bool_field(Tracking, b"broadcast", b"bool")
 cdef BoolField OPTIN = bool_field(Tracking, b"optin", b"bool")
 
 
-cdef int remember_read(FastPath fast_path, CommandEntry known, Request *request) except -1:
-    """``Messages.remember_read``. A client of the fast path has no CLIENT CACHING in effect."""
+cdef int remember_read(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
+    """Remember the keys of a read for client-side caching, as ``Messages.remember_read`` does. A client of the fast
+    path has no CLIENT CACHING in effect."""
     cdef PyObject *tracking = field_get(fast_path.session, SESSION.tracking)
     cdef PyObject *table = field_get(<PyObject *>fast_path.messages, MESSAGES.tracking)
     if field_bool(tracking, BROADCAST) or field_bool(tracking, OPTIN):
         return 0
     field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>fast_path.session)
-    if not known.single or request.key == NULL:
-        fast_path.messages.remember_read(<object>fast_path.session, known.command, words_of(fast_path, request))
+    if not cmd.single or request.key == NULL:
+        fast_path.messages.remember_read(<object>fast_path.session, cmd.command, words_of(fast_path, request))
         return 0
     readers, client = <object>field_get(table, READERS), field_int_object(fast_path.session, SESSION.id)
     cdef PyObject *held = PyDict_GetItemWithError(<PyObject *>readers, request.key)
@@ -45,7 +46,8 @@ cdef int remember_read(FastPath fast_path, CommandEntry known, Request *request)
 
 
 cdef bint join_broadcasts(FastPath fast_path, PyObject *table, bytes key) except -1:
-    """Add a changed key to this round's broadcasts. False if it is the first of one, which Python has to begin."""
+    """Add a changed key to this round's broadcasts. Return False if a broadcast has no key yet, because Python must
+    begin it."""
     cdef bytes prefix
     cdef dict changed
     for prefix, state in field_dict(table, PREFIXES).items():
@@ -57,13 +59,13 @@ cdef bint join_broadcasts(FastPath fast_path, PyObject *table, bytes key) except
     return True
 
 
-cdef int run_reported(FastPath fast_path, CommandEntry known, Request *request) except -1:
+cdef int run_reported(FastPath fast_path, CommandEntry cmd, Request *request) except -1:
     """Run a write handler, then do what ``Observers.signal_modified`` does for other clients; see ``events.py``."""
     cdef long long dirty = field_int(fast_path.db, DIRTY)
     fast_path.next_event = None
-    if not run_handler(fast_path, known, request):
+    if not run_handler(fast_path, cmd, request):
         return FALLBACK
-    if known.event is False or field_int(fast_path.db, DIRTY) == dirty:
+    if cmd.event is False or field_int(fast_path.db, DIRTY) == dirty:
         return DONE
     cdef bytes key = <bytes>request.key
     cdef PyObject *table = field_get(<PyObject *>fast_path.messages, MESSAGES.tracking)
@@ -71,7 +73,7 @@ cdef int run_reported(FastPath fast_path, CommandEntry known, Request *request) 
         place = (field_int_object(fast_path.db, DB_INDEX), key)
         if place in field_dict(<PyObject *>fast_path.watches, WATCHED):
             fast_path.watches.touched(<object>fast_path.db, key)
-        if place in field_dict(<PyObject *>fast_path.waiting, AWAITED):  # ``BlockedClients.touched``
+        if place in field_dict(<PyObject *>fast_path.waiting, AWAITED):  # Compare ``BlockedClients.touched``.
             field_dict(<PyObject *>fast_path.waiting, READY)[place] = None
     if not fast_path.reports_changes:
         return DONE
@@ -80,26 +82,26 @@ cdef int run_reported(FastPath fast_path, CommandEntry known, Request *request) 
         fast_path.messages.changed(key)
     if field_get(<PyObject *>fast_path.messages, MESSAGES.wanted) == Py_None:
         return DONE
-    notice(fast_path, key, known.event)
-    if fast_path.next_event is not None and fast_path.next_event != known.event:
-        notice(fast_path, key, fast_path.next_event)
+    publish_event(fast_path, key, cmd.event)
+    if fast_path.next_event is not None and fast_path.next_event != cmd.event:
+        publish_event(fast_path, key, fast_path.next_event)
     fast_path.locate(request)
-    if request.value == NULL and known.event != "del":
-        notice(fast_path, key, "del")
+    if request.value == NULL and cmd.event != "del":
+        publish_event(fast_path, key, "del")
     return DONE
 
 
-cdef inline bint has_consequences(FastPath fast_path) noexcept:
+cdef inline bint has_observers_to_serve(FastPath fast_path) noexcept:
     return (
         field_dict_size(<PyObject *>fast_path.waiting, READY)
         or field_get(<PyObject *>fast_path.messages, MESSAGES.held) != Py_None
     )
 
 
-cdef int deliver(FastPath fast_path, Turn *turn) except -1:
+cdef int serve_observers(FastPath fast_path, Turn *turn) except -1:
     """After a handler's reply: serve the clients that it has unblocked, and send the client its own messages."""
     hand_over(fast_path, turn)
-    close_run(fast_path)
+    flush_streak(fast_path)
     if field_dict_size(<PyObject *>fast_path.waiting, READY):
         fast_path.stale = True
         field_set(<PyObject *>fast_path.context, CONTEXT.client, <object>turn.session)

@@ -1,15 +1,15 @@
-# Admits the requests of restricted sessions; part of core.pyx. What is not admitted here goes through the gates, so
-# every refusal, with its error and its entry in the ACL log, is theirs.
+# Admits the requests of restricted sessions; part of core.pyx. All other requests go through the gates, which produce
+# every error and every entry of the ACL log.
 
 cdef BoolField UNRESTRICTED = bool_field(User, b"unrestricted", b"bool")
 cdef DictField GRANTS = dict_field(User, b"grants", b"dict[object, object]")
 
 
-cdef inline bint is_permitted(FastPath fast_path, PyObject *session, CommandEntry known, Request *request) except -1:
+cdef inline bint is_permitted(FastPath fast_path, PyObject *session, CommandEntry cmd, Request *request) except -1:
     """Whether no ACL rule or subscription forbids a request that has the right number of words."""
     if not field_bool(session, SESSION.restricted):
         return True
-    return (known.for_subscribers or not in_subscriber_mode(session)) and is_granted(fast_path, session, known, request)
+    return (cmd.for_subscribers or not in_subscriber_mode(session)) and is_granted(fast_path, session, cmd, request)
 
 
 cdef inline bint in_subscriber_mode(PyObject *session) noexcept:
@@ -20,32 +20,32 @@ cdef inline bint in_subscriber_mode(PyObject *session) noexcept:
     )
 
 
-cdef bint is_granted(FastPath fast_path, PyObject *session, CommandEntry known, Request *request) except -1:
+cdef bint is_granted(FastPath fast_path, PyObject *session, CommandEntry cmd, Request *request) except -1:
     cdef PyObject *user = field_get(session, SESSION.user)
     if user == Py_None or field_bool(user, UNRESTRICTED):
         return True
-    cdef PyObject *groups = PyDict_GetItemWithError(borrow_dict(user, GRANTS), <PyObject *>known.command)
+    cdef PyObject *groups = PyDict_GetItemWithError(borrow_dict(user, GRANTS), <PyObject *>cmd.command)
     if groups == NULL:
-        found = field_dict(user, GRANTS).setdefault(known.command, patterns_for(<object>user, known.command))
+        found = field_dict(user, GRANTS).setdefault(cmd.command, patterns_for(<object>user, cmd.command))
         groups = <PyObject *>found
     if groups == Py_None:
         return True
     for patterns in <tuple>groups:
-        if keys_match(known, request, <tuple>patterns):
+        if keys_match(cmd, request, <tuple>patterns):
             return True
     link = (<object>session).knows_cluster
     return (
-        fast_path.engine.clients.access.refusal(<object>user, known.command, words_of(fast_path, request), link=link)
+        fast_path.engine.clients.access.refusal(<object>user, cmd.command, words_of(fast_path, request), link=link)
         is None
     )
 
 
-cdef bint keys_match(CommandEntry known, Request *request, tuple patterns) except -1:
+cdef bint keys_match(CommandEntry cmd, Request *request, tuple patterns) except -1:
     """Whether each key matches a pattern. False if only Python can find the keys."""
     cdef long long count
-    cdef int at = known.first, step = known.step, last = known.last if known.last >= 0 else request.count + known.last
+    cdef int at = cmd.first, step = cmd.step, last = cmd.last if cmd.last >= 0 else request.count + cmd.last
     if not at:
-        if not known.scripted or not integer(&request.word[2], &count) or not 0 <= count <= request.count - 3:
+        if not cmd.scripted or not parse_integer(&request.word[2], &count) or not 0 <= count <= request.count - 3:
             return False
         at, last, step = 3, 2 + count, 1
     while at <= last:
@@ -70,26 +70,26 @@ cdef inline bint matches_any(Word *key, tuple patterns) except -1:
 # ---- logging in
 
 cdef enum:
-    LOGIN_WORDS = 10  #: with LOGIN_BYTES, within the parser's limits for a client that has not logged in
+    LOGIN_WORDS = 10  #: LOGIN_WORDS and LOGIN_BYTES are within the parser's limits for a client that has not logged in.
     LOGIN_BYTES = 1024
 
 cdef object AUTH = TABLE["auth"], HELLO = TABLE["hello"]
 
 
-cdef bint is_new(FastPath fast_path, PyObject *session) noexcept:
+cdef bint is_new_client(FastPath fast_path, PyObject *session) noexcept:
     """Whether a client has to log in, and has sent nothing yet. No gate stops its AUTH or HELLO on a node that skips
     checks."""
-    if not fast_path.skips_checks or fast_path.timed or field_int(session, SESSION.commands):
+    if not fast_path.skips_checks or fast_path.times_each_call or field_int(session, SESSION.commands):
         return False
     client = <object>session
     return not (client.authenticated or client.close_after_reply or client.closed) and client.last_command == "NULL"
 
 
-cdef bint logs_in(FastPath fast_path, PyObject *session, Request *request) noexcept:
+cdef bint is_first_login(FastPath fast_path, PyObject *session, Request *request) noexcept:
     """Whether this is the AUTH or HELLO of a new client."""
-    if request.known == NULL or request.count > LOGIN_WORDS or request.end - request.start > LOGIN_BYTES:
+    if request.cmd == NULL or request.count > LOGIN_WORDS or request.end - request.start > LOGIN_BYTES:
         return False
-    cdef CommandEntry known = <CommandEntry>request.known
-    if known.command is not AUTH and known.command is not HELLO:
+    cdef CommandEntry cmd = <CommandEntry>request.cmd
+    if cmd.command is not AUTH and cmd.command is not HELLO:
         return False
-    return known.fewest <= request.count <= known.most and is_new(fast_path, session)
+    return cmd.fewest <= request.count <= cmd.most and is_new_client(fast_path, session)

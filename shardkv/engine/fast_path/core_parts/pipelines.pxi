@@ -17,7 +17,8 @@ cdef inline bint is_blocked(FastPath fast_path, PyObject *session) noexcept:
 
 
 cdef int hold_back(FastPath fast_path, Turn *turn, Request *request) except -1:
-    """``Engine.hold_back``. The client's limit is checked in steps of 4 KB."""
+    """Queue a request of a blocked client, as ``Engine.hold_back`` does. The client's input limit is checked in steps
+    of 4 KB."""
     cdef long long before = field_int(turn.session, WAITING_BYTES), size = EACH_REQUEST
     cdef int i
     for i in range(request.count):

@@ -2,16 +2,16 @@
 #
 # Nesting is limited by Lua's stack, of which each level takes as many slots as in Redis. The buffer takes one more.
 
-cdef enum:  # upvalues
+cdef enum:  # The upvalues of cjson.encode and cjson.decode.
     SETTINGS = UPVALUE_2
     JSON_NULL = UPVALUE_3
 
 cdef struct Json:
     lua_State *L
     Shared *shared
-    const unsigned char *text  #: the input
+    const unsigned char *text  #: The input.
     const unsigned char *at
-    int64_t stamp  #: for ``spend_time``
+    int64_t stamp  #: The time of the last ``spend_time``.
     int depth, depth_most, precision
     bint marks_arrays
     Buffer out
@@ -32,7 +32,7 @@ cdef int compile_json(lua_State *L) noexcept nogil:
     return 0
 
 
-cdef int setting(lua_State *L, const char *name) noexcept nogil:
+cdef int read_setting(lua_State *L, const char *name) noexcept nogil:
     lua_getfield(L, SETTINGS, name)
     cdef int value = <int>lua_tonumber(L, -1) if lua_type(L, -1) == LUA_NUMBER else lua_toboolean(L, -1)
     lua_settop(L, -2)
@@ -42,7 +42,7 @@ cdef int setting(lua_State *L, const char *name) noexcept nogil:
 cdef inline void begin_json(Json *json, lua_State *L, const char *depth_setting) noexcept nogil:
     if lua_gettop(L) != 1:
         luaL_argerror(L, 1, b"expected 1 argument")
-    json.L, json.shared, json.depth, json.depth_most = L, shared_of(L), 0, setting(L, depth_setting)
+    json.L, json.shared, json.depth, json.depth_most = L, shared_of(L), 0, read_setting(L, depth_setting)
     open_buffer(&json.out, L)
 
 
@@ -59,19 +59,19 @@ cdef inline int place_in(const char *letters, unsigned char letter) noexcept nog
 cdef int json_encode(lua_State *L) noexcept nogil:
     cdef Json json
     begin_json(&json, L, b"encode_depth")
-    json.precision, json.stamp = setting(L, b"precision"), nanoseconds_now()
+    json.precision, json.stamp = read_setting(L, b"precision"), nanoseconds_now()
     lua_insert(L, 1)
     json.out.slot = 1
     write_value(&json)
     return push_buffer(&json.out)
 
 
-cdef void cannot_write(lua_State *L, int kind, const char *why) noexcept nogil:
+cdef void raise_unserialisable(lua_State *L, int kind, const char *why) noexcept nogil:
     luaL_error(L, b"Cannot serialise %s: %s", lua_typename(L, kind), why)
 
 
 cdef void write_value(Json *json) noexcept nogil:
-    """The value on top of the stack."""
+    """Encode the value on top of the stack."""
     cdef lua_State *L = json.L
     cdef int kind = lua_type(L, -1)
     spend(L, json.shared, 16)
@@ -89,7 +89,7 @@ cdef void write_value(Json *json) noexcept nogil:
     elif kind == LUA_NIL or lua_rawequal(L, -1, JSON_NULL):
         put(&json.out, b"null", 4)
     else:
-        cannot_write(L, kind, b"type not supported")
+        raise_unserialisable(L, kind, b"type not supported")
 
 
 cdef void write_string(Json *json, int index) noexcept nogil:
@@ -125,15 +125,15 @@ cdef void write_number(Json *json, double number) noexcept nogil:
     cdef const char *invalid
     if not isfinite(number):
         lua_getfield(json.L, SETTINGS, b"encode_invalid")
-        invalid = lua_tolstring(json.L, -1, NULL)  # the settings keep it alive
+        invalid = lua_tolstring(json.L, -1, NULL)  # The settings keep this string alive.
         lua_settop(json.L, -2)
         if not strncmp(invalid, b"off", 3):
-            cannot_write(json.L, LUA_NUMBER, b"must not be NaN or Inf")
+            raise_unserialisable(json.L, LUA_NUMBER, b"must not be NaN or Inf")
         if invalid[0] == c"o":
             invalid = b"nan" if isnan(number) else b"inf" if number > 0 else b"-inf"
         put(&json.out, invalid, strlen(invalid))
     elif json.precision == 14 and not signbit(number) and number < 1e14 and floor(number) == number:
-        json.out.free = digits(out, <unsigned long long>number)
+        json.out.free = write_digits(out, <unsigned long long>number)
     else:
         json.out.free += snprintf(out, 32, b"%.*g", json.precision, number)
 
@@ -155,9 +155,11 @@ cdef int64_t array_length(Json *json) noexcept nogil:
     spend_time(L, json.shared, &json.stamp)
     if largest <= 0:
         return -1
-    if largest > count and 0 < <double>count * setting(L, b"sparse_ratio") < largest > setting(L, b"sparse_safe"):
-        if not setting(L, b"sparse_convert"):
-            cannot_write(L, LUA_TABLE, b"excessively sparse array")
+    if largest > count and 0 < <double>count * read_setting(L, b"sparse_ratio") < largest > read_setting(
+        L, b"sparse_safe"
+    ):
+        if not read_setting(L, b"sparse_convert"):
+            raise_unserialisable(L, LUA_TABLE, b"excessively sparse array")
         return -1
     return <int64_t>largest
 
@@ -199,7 +201,7 @@ cdef inline void write_name(Json *json) noexcept nogil:
         write_number(json, lua_tonumber(json.L, -2))
         put_byte(&json.out, c'"')
     else:
-        cannot_write(json.L, kind, b"table key must be a number or string")
+        raise_unserialisable(json.L, kind, b"table key must be a number or string")
     put_byte(&json.out, c":")
 
 
@@ -209,20 +211,20 @@ cdef int json_decode(lua_State *L) noexcept nogil:
     cdef Json json
     cdef size_t size
     begin_json(&json, L, b"decode_depth")
-    json.marks_arrays = setting(L, b"mark_arrays")
+    json.marks_arrays = read_setting(L, b"mark_arrays")
     json.text = json.at = <const unsigned char *>luaL_checklstring(L, 1, &size)
     if size >= 2 and not (json.text[0] and json.text[1]):
         luaL_error(L, b"JSON parser does not support UTF-16 or UTF-32")
     spend(L, json.shared, size >> 2)
     read_value(&json)
-    if next_letter(&json):
-        expected(&json, b"the end")
+    if skip_space(&json):
+        raise_expected(&json, b"the end")
     return 1
 
 
-cdef void expected(Json *json, const char *what) noexcept nogil:
+cdef void raise_expected(Json *json, const char *what) noexcept nogil:
     """Raise the error for the next token."""
-    cdef unsigned char letter = next_letter(json)
+    cdef unsigned char letter = skip_space(json)
     cdef const unsigned char *start = json.at
     cdef const char *found = read_scalar(json)
     if found == NULL:
@@ -236,15 +238,15 @@ cdef void expected(Json *json, const char *what) noexcept nogil:
     luaL_error(json.L, b"Expected %s but found %s at character %d", what, found, <int>(json.at - json.text + 1))
 
 
-cdef inline unsigned char next_letter(Json *json) noexcept nogil:
-    """Skip white space."""
+cdef inline unsigned char skip_space(Json *json) noexcept nogil:
+    """Skip white space, and return the next character."""
     while json.at[0] == c" " or json.at[0] == c"\n" or json.at[0] == c"\r" or json.at[0] == c"\t":
         json.at += 1
     return json.at[0]
 
 
 cdef inline bint skip_letter(Json *json, unsigned char letter) noexcept nogil:
-    cdef bint found = next_letter(json) == letter
+    cdef bint found = skip_space(json) == letter
     json.at += found
     return found
 
@@ -257,18 +259,23 @@ cdef inline bint skip_word(Json *json, const char *word, int size) noexcept nogi
 
 cdef void read_value(Json *json) noexcept nogil:
     """Push the next value."""
-    cdef unsigned char letter = next_letter(json)
+    cdef unsigned char letter = skip_space(json)
     cdef const unsigned char *start = json.at
     spend(json.L, json.shared, VALUE)
     if letter != c"{" and letter != c"[":
         if read_scalar(json) != NULL:
             json.at = start
-            expected(json, b"value")
+            raise_expected(json, b"value")
         return
     json.at += 1
     json.depth += 1
     if json.depth > json.depth_most or not lua_checkstack(json.L, 2 if letter == c"{" else 1):
-        luaL_error(json.L, b"Found too many nested data structures (%d) at character %d", json.depth, <int>(json.at - json.text))
+        luaL_error(
+            json.L,
+            b"Found too many nested data structures (%d) at character %d",
+            json.depth,
+            <int>(json.at - json.text),
+        )
     lua_createtable(json.L, 0, 0)
     if letter == c"{":
         read_object(json)
@@ -286,7 +293,7 @@ cdef void read_array(Json *json) noexcept nogil:
         lua_setmetatable(json.L, -2)
     while not skip_letter(json, c"]"):
         if count and not skip_letter(json, c","):
-            expected(json, b"comma or array end")
+            raise_expected(json, b"comma or array end")
         read_value(json)
         count += 1
         lua_rawseti(json.L, -2, count)
@@ -297,15 +304,15 @@ cdef void read_object(Json *json) noexcept nogil:
     cdef const unsigned char *start
     while not skip_letter(json, c"}"):
         if not is_first and not skip_letter(json, c","):
-            expected(json, b"comma or object end")
+            raise_expected(json, b"comma or object end")
         is_first = False
-        next_letter(json)
+        skip_space(json)
         start = json.at
         if start[0] != c'"' or read_string(json) != NULL:
             json.at = start
-            expected(json, b"object key string")
+            raise_expected(json, b"object key string")
         if not skip_letter(json, c":"):
-            expected(json, b"colon")
+            raise_expected(json, b"colon")
         read_value(json)
         lua_rawset(json.L, -3)
 
@@ -316,7 +323,7 @@ cdef const char *read_scalar(Json *json) noexcept nogil:
     if letter == c'"':
         return read_string(json)
     if letter == c"-" or c"0" <= letter <= c"9":
-        if is_lax(json.at) and not setting(json.L, b"decode_invalid"):
+        if is_lax(json.at) and not read_setting(json.L, b"decode_invalid"):
             return b"invalid number"
         return read_number(json)
     if skip_word(json, b"null", 4):
@@ -325,7 +332,7 @@ cdef const char *read_scalar(Json *json) noexcept nogil:
     if skip_word(json, b"true", 4) or skip_word(json, b"false", 5):
         lua_pushboolean(json.L, letter == c"t")
         return NULL
-    if is_lax(json.at) and setting(json.L, b"decode_invalid"):
+    if is_lax(json.at) and read_setting(json.L, b"decode_invalid"):
         return read_number(json)
     return (
         b"T_OBJ_BEGIN" if letter == c"{" else b"T_OBJ_END" if letter == c"}"
@@ -363,7 +370,7 @@ cdef const char *read_number(Json *json) noexcept nogil:
 
 
 cdef const char *read_string(Json *json) noexcept nogil:
-    """After a fault, ``json.at`` is its position."""
+    """Push a string and return NULL. If it is invalid, return the reason, and leave ``json.at`` at the error."""
     cdef const unsigned char *start = json.at + 1
     cdef const unsigned char *at = start
     cdef int place

@@ -1,12 +1,12 @@
 # cmsgpack (``scripting/cmsgpack.lua``); part of lua_libraries.pyx.
 
 cdef enum:
-    NESTING = 16  #: deeper tables are packed as nil
+    NESTING = 16  #: Deeper tables are packed as nil.
 
 cdef struct Packing:
     lua_State *L
     Shared *shared
-    int64_t stamp  #: for ``spend_time``
+    int64_t stamp  #: The time of the last ``spend_time``.
     Buffer out
 
 cdef struct Unpacking:
@@ -16,7 +16,7 @@ cdef struct Unpacking:
     const unsigned char *end
 
 
-cdef void need_slots(lua_State *L, int count, const char *why) noexcept nogil:
+cdef void require_slots(lua_State *L, int count, const char *why) noexcept nogil:
     if not lua_checkstack(L, count):
         luaL_error(L, b"stack overflow (%s)", why)
 
@@ -37,7 +37,7 @@ cdef int msgpack_pack(lua_State *L) noexcept nogil:
 
 
 cdef inline void put_coded(Buffer *out, int code, uint64_t number, int size) noexcept nogil:
-    """A format code, and a big-endian number of ``size`` bytes."""
+    """Append a format code, and a big-endian number of ``size`` bytes."""
     cdef int i
     reserve(out, 9)[0] = <char>code
     for i in range(size):
@@ -103,7 +103,7 @@ cdef void pack_number(Buffer *out, double number) noexcept nogil:
 cdef void pack_table(Packing *packing, int level) noexcept nogil:
     cdef lua_State *L = packing.L
     cdef double largest
-    need_slots(L, 3, b"in function table_is_an_array")
+    require_slots(L, 3, b"in function table_is_an_array")
     cdef size_t i, count = count_entries(L, &largest, -1)
     spend_time(L, packing.shared, &packing.stamp)
     if largest == count:
@@ -136,7 +136,7 @@ cdef int msgpack_unpack_limit(lua_State *L) noexcept nogil:
 
 
 cdef int unpack_some(lua_State *L, int64_t limit, int64_t offset) noexcept nogil:
-    """Returns the next offset and the values; if limit and offset are 0, all values and no offset."""
+    """Push the next offset and up to ``limit`` values. If limit and offset are 0, push all values and no offset."""
     cdef size_t size
     cdef const unsigned char *data = <const unsigned char *>luaL_checklstring(L, 1, &size)
     cdef bint wants_all = not limit and not offset
@@ -177,7 +177,7 @@ cdef void unpack_value(Unpacking *unpacking) noexcept nogil:
     """Push the next value."""
     cdef lua_State *L = unpacking.L
     cdef uint64_t length
-    need_slots(L, 1, b"too many return values at once; use unpack_one or unpack_limit instead.")
+    require_slots(L, 1, b"too many return values at once; use unpack_one or unpack_limit instead.")
     spend(L, unpacking.shared, VALUE)
     cdef int code = take(unpacking, 1)[0]
     if code < 0x80 or code >= 0xE0:
@@ -205,15 +205,16 @@ cdef double number_of(int code, uint64_t bits) noexcept nogil:
         return real_of(bits, code == 0xCA)
     if 0xD0 <= code <= 0xD2:
         return <int8_t>bits if code == 0xD0 else <int16_t>bits if code == 0xD1 else <int32_t>bits
-    return <int64_t>bits  # as in Redis, also an unsigned one
+    return <int64_t>bits  # Redis also reads an unsigned 64-bit integer as signed.
 
 
 cdef void unpack_table(Unpacking *unpacking, uint64_t count, bint is_map) noexcept nogil:
-    """The table is not sized in advance, which would change the length of an array with a nil in it."""
+    """Push an array or a map. The table is not sized in advance, which would change the length of an array with a nil
+    in it."""
     cdef lua_State *L = unpacking.L
     cdef uint64_t i
     if not is_map:
-        need_slots(L, 2, b"in function mp_decode_to_lua_array")
+        require_slots(L, 2, b"in function mp_decode_to_lua_array")
     lua_createtable(L, 0, 0)
     for i in range(count):
         if is_map:

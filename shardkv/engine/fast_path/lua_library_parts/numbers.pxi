@@ -1,6 +1,6 @@
 # The bit library and math.random (``scripting/bit_library.py``, ``math_library.py``); part of lua_libraries.pyx.
 
-cdef enum:  # with one argument; with any number; with two
+cdef enum:  # The operations of the first line take one argument, those of the second any number, and the others two.
     TOBIT, BNOT, BSWAP
     BAND, BOR, BXOR
     LSHIFT, RSHIFT, ARSHIFT, ROL, ROR
@@ -10,7 +10,8 @@ cdef uint64_t UNSEEDED = 0x1234ABCD330EULL, SEEDED = 0x330E, FACTOR = 0x5DEECE66
 
 
 cdef inline uint32_t bits_argument(lua_State *L, int index) noexcept nogil:
-    cdef double shifted = luaL_checknumber(L, index) + 6755399441055744.0  # 2^52 + 2^51
+    # Adding 2^52 + 2^51 moves the integer part into the lowest bits.
+    cdef double shifted = luaL_checknumber(L, index) + 6755399441055744.0
     cdef uint64_t bits
     memcpy(&bits, &shifted, 8)
     return <uint32_t>bits
@@ -33,7 +34,13 @@ cdef int bit_operation(lua_State *L) noexcept nogil:
             other = other if operation == ROL else -other & 31
             bits = bits << other | bits >> (-other & 31)
         else:
-            bits = bits << other if operation == LSHIFT else bits >> other if operation == RSHIFT else <uint32_t>(<int32_t>bits >> other)
+            bits = (
+                bits << other
+                if operation == LSHIFT
+                else bits >> other
+                if operation == RSHIFT
+                else <uint32_t>(<int32_t>bits >> other)
+            )
     lua_pushnumber(L, <int32_t>bits)
     return 1
 

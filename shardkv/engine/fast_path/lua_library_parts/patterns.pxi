@@ -4,8 +4,9 @@
 
 cdef enum:
     CAPTURES_MOST = 32
-    CHOICES_MOST = 5000  #: repetitions and captures that may have to be undone; each takes a frame of the C stack
-    UNCLOSED = -1  #: in place of a capture's length
+    #: The most repetitions and captures that may have to be undone; each takes a frame of the C stack.
+    CHOICES_MOST = 5000
+    UNCLOSED = -1  #: UNCLOSED and POSITION stand in place of a capture's length.
     POSITION = -2
 
 ctypedef const unsigned char *Text
@@ -13,7 +14,7 @@ ctypedef const unsigned char *Text
 cdef struct Matcher:
     lua_State *L
     Shared *shared
-    Text start  #: the subject
+    Text start  #: The start of the string that is searched.
     Text end
     int captures
     Text[CAPTURES_MOST] begins
@@ -79,7 +80,7 @@ cdef bint is_in_set(unsigned char byte, Text opening, Text closing) noexcept nog
 
 cdef Text after_set(Matcher *matcher, Text opening) noexcept nogil:
     cdef Text at = opening + 1 + (opening[1] == c"^")
-    while True:  # the first member may be a bracket
+    while True:  # The first member may be a bracket.
         if not at[0]:
             luaL_error(matcher.L, b"malformed pattern (missing ']')")
         at += 2 if at[0] == c"%" and at[1] else 1
@@ -130,11 +131,16 @@ cdef Text match_from(Matcher *matcher, Text at, Text pattern, int choices) noexc
         if after[0] == c"*" or after[0] == c"+":
             return match_longest(matcher, at, pattern, after, choices + 1)
         if after[0] == c"-":
-            while (end := match_from(matcher, at, after + 1, choices + 1)) == NULL and accepts(matcher, at, pattern, after):
+            while (end := match_from(matcher, at, after + 1, choices + 1)) == NULL and accepts(
+                matcher, at, pattern, after
+            ):
                 at += 1
             return end
         if after[0] == c"?":
-            if accepts(matcher, at, pattern, after) and (end := match_from(matcher, at + 1, after + 1, choices + 1)) != NULL:
+            if (
+                accepts(matcher, at, pattern, after)
+                and (end := match_from(matcher, at + 1, after + 1, choices + 1)) != NULL
+            ):
                 return end
             pattern = after + 1
         else:
@@ -180,7 +186,7 @@ cdef Text close_capture(Matcher *matcher, Text at, Text pattern, int choices) no
 
 
 cdef Text match_special(Matcher *matcher, Text at, Text *pattern) noexcept nogil:
-    """``%bxy``, ``%f[set]`` or ``%1``. The pattern is moved past it."""
+    """Match ``%bxy``, ``%f[set]`` or ``%1``, and move the pattern past it."""
     cdef Text item = pattern[0]
     cdef int index = item[1] - c"1"
     cdef Py_ssize_t length
@@ -195,7 +201,7 @@ cdef Text match_special(Matcher *matcher, Text at, Text *pattern) noexcept nogil
         pattern[0] = after_set(matcher, item + 2)
         if is_in_set(0 if at == matcher.start else (at - 1)[0], item + 2, pattern[0] - 1):
             return NULL
-        return at if is_in_set(at[0], item + 2, pattern[0] - 1) else NULL  # Lua ends the subject with a zero
+        return at if is_in_set(at[0], item + 2, pattern[0] - 1) else NULL  # Lua ends the subject with a zero.
     if not 0 <= index < matcher.captures or matcher.lengths[index] == UNCLOSED:
         luaL_error(matcher.L, b"invalid capture index")
     pattern[0] += 2
@@ -219,7 +225,7 @@ cdef Text match_balanced(Matcher *matcher, Text start, unsigned char opening, un
 
 
 cdef Text search(Matcher *matcher, Text *begin, Text pattern, bint anchored) noexcept nogil:
-    """The first match at or after ``begin``, which is moved to its start."""
+    """Find the first match at or after ``begin``. Move ``begin`` to its start, and return its end."""
     cdef Text end
     while begin[0] <= matcher.end:
         matcher.captures = 0
@@ -232,7 +238,7 @@ cdef Text search(Matcher *matcher, Text *begin, Text pattern, bint anchored) noe
 # ---- results
 
 cdef void push_capture(Matcher *matcher, int index, Text begin, Text end) noexcept nogil:
-    """Without captures, the whole match counts as the first."""
+    """Push a capture. Without captures, the whole match counts as the first."""
     if index < matcher.captures:
         if matcher.lengths[index] == UNCLOSED:
             luaL_error(matcher.L, b"unfinished capture")
@@ -249,7 +255,7 @@ cdef void push_capture(Matcher *matcher, int index, Text begin, Text end) noexce
 
 cdef int push_captures(Matcher *matcher, int count, Text begin, Text end) noexcept nogil:
     cdef int index
-    need_slots(matcher.L, count + 2, b"too many captures")
+    require_slots(matcher.L, count + 2, b"too many captures")
     for index in range(count):
         push_capture(matcher, index, begin, end)
     return count
@@ -323,7 +329,8 @@ cdef void put_top(Buffer *out) noexcept nogil:
 
 
 cdef void put_template(Matcher *matcher, Buffer *out, Text begin, Text end) noexcept nogil:
-    """The replacement string. A percent sign at its end escapes the zero that follows, as in Lua 5.1."""
+    """Append the replacement string with its captures. A percent sign at its end escapes the zero that follows, as in
+    Lua 5.1."""
     cdef size_t size, i = 0
     cdef const char *template = lua_tolstring(matcher.L, 3, &size)
     spend(matcher.L, matcher.shared, size)
@@ -372,7 +379,7 @@ cdef int string_gsub(lua_State *L) noexcept nogil:
     cdef Text pattern = <Text>luaL_checklstring(L, 2, NULL)
     cdef int count = 0, most = <int>optional_integer(L, 4, matcher.end - matcher.start + 1)
     cdef bint anchored = pattern[0] == c"^"
-    cdef Text copied = matcher.start  # up to here the subject is in the result
+    cdef Text copied = matcher.start  # Up to here the subject is in the result.
     cdef Text begin = matcher.start
     cdef Text end
     if not LUA_NUMBER <= lua_type(L, 3) <= LUA_FUNCTION:

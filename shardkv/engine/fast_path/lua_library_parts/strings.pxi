@@ -6,21 +6,21 @@
 # is known to be new, and its chain is set aside while Lua creates it.
 
 cdef enum:
-    SAMPLED_FROM = 32  #: bytes of a string
+    SAMPLED_FROM = 32  #: Lua hashes only a part of a string that has at least this many bytes.
     LONG_CHAIN = 64
 
-cdef struct LuaString:  #: the start of a TString, which its text follows
+cdef struct LuaString:  #: The first fields of Lua's TString. The text follows them.
     LuaString *next
     unsigned char kind, marked, reserved
     unsigned int hash
     size_t size
 
-cdef struct StringTable:  #: the start of the global_State
+cdef struct StringTable:  #: The first fields of Lua's global_State.
     LuaString **chains
     uint32_t count
     int size
 
-cdef struct LuaThread:  #: the start of a lua_State
+cdef struct LuaThread:  #: The first fields of a lua_State.
     void *next
     unsigned char kind, marked, status
     void *top
@@ -30,9 +30,9 @@ cdef struct LuaThread:  #: the start of a lua_State
 cdef struct Batch:
     Word *words
     int count
-    uint64_t *known  #: the set of complete hashes, once a long chain was met; 0 is a free place
+    uint64_t *hashes  #: The set of complete hashes, once a long chain was met; 0 is a free place.
     size_t mask
-    LuaString **emptied  #: the chain that is set aside, or NULL
+    LuaString **emptied  #: The chain that is set aside, or NULL.
     LuaString *aside
 
 
@@ -68,7 +68,7 @@ cdef bint is_long(LuaString *string) noexcept nogil:
     return True
 
 
-cdef bint learn(Batch *batch, const char *text, size_t size) noexcept nogil:
+cdef bint add_hash(Batch *batch, const char *text, size_t size) noexcept nogil:
     """Add a string's complete hash to the set. False if it was there."""
     cdef uint64_t hash = 14695981039346656037ULL
     cdef size_t i
@@ -76,16 +76,17 @@ cdef bint learn(Batch *batch, const char *text, size_t size) noexcept nogil:
         hash = (hash ^ <unsigned char>text[i]) * 1099511628211ULL
     hash |= 1ULL << 63
     i = (hash ^ hash >> 32) & batch.mask
-    while batch.known[i] and batch.known[i] != hash:
+    while batch.hashes[i] and batch.hashes[i] != hash:
         i = (i + 1) & batch.mask
-    if batch.known[i]:
+    if batch.hashes[i]:
         return False
-    batch.known[i] = hash
+    batch.hashes[i] = hash
     return True
 
 
-cdef void learn_all(lua_State *L, Batch *batch) noexcept nogil:
-    """Make the set, from the strings in use. The collector must not meet an emptied chain, so it stops."""
+cdef void hash_all_strings(lua_State *L, Batch *batch) noexcept nogil:
+    """Build the set of complete hashes from the strings in use. Stop the collector, which must not meet an emptied
+    chain."""
     cdef StringTable *strings = (<LuaThread *>L).strings
     cdef LuaString *string
     cdef int i
@@ -93,19 +94,19 @@ cdef void learn_all(lua_State *L, Batch *batch) noexcept nogil:
     batch.mask = 1
     while batch.mask < 2 * (<size_t>strings.count + batch.count):
         batch.mask = 2 * batch.mask + 1
-    batch.known = <uint64_t *>calloc(batch.mask + 1, sizeof(uint64_t))
-    if batch.known == NULL:
+    batch.hashes = <uint64_t *>calloc(batch.mask + 1, sizeof(uint64_t))
+    if batch.hashes == NULL:
         luaL_error(L, b"not enough memory")
     lua_gc(L, GC_STOP, 0)
     for i in range(strings.size):
         string = strings.chains[i]
         while string != NULL:
             if string.size >= SAMPLED_FROM:
-                learn(batch, <const char *>(string + 1), string.size)
+                add_hash(batch, <const char *>(string + 1), string.size)
             string = string.next
 
 
-cdef void put_back(Batch *batch) noexcept nogil:
+cdef void restore_chain(Batch *batch) noexcept nogil:
     cdef LuaString **end = batch.emptied
     if end != NULL:
         while end[0] != NULL:
@@ -122,34 +123,38 @@ cdef int fill_table(lua_State *L) noexcept nogil:
     for i in range(batch.count):
         word = &batch.words[i]
         if word.size >= SAMPLED_FROM:
-            if batch.known == NULL and is_long(chain_of(L, word.text, word.size)[0]):
-                learn_all(L, batch)
+            if batch.hashes == NULL and is_long(chain_of(L, word.text, word.size)[0]):
+                hash_all_strings(L, batch)
             # The string that makes the table grow needs all chains in place.
-            if batch.known != NULL and learn(batch, word.text, word.size) and strings.count < <uint32_t>strings.size:
+            if (
+                batch.hashes != NULL
+                and add_hash(batch, word.text, word.size)
+                and strings.count < <uint32_t>strings.size
+            ):
                 batch.emptied = chain_of(L, word.text, word.size)
                 batch.aside, batch.emptied[0] = batch.emptied[0], NULL
         lua_pushlstring(L, word.text, word.size)
-        put_back(batch)
+        restore_chain(batch)
         lua_rawseti(L, -2, i + 1)
     return 1
 
 
 cdef int make_table(lua_State *L) noexcept nogil:
-    """The argument is a string with the address of a ``Batch``. No script can reach this function."""
+    """Make the table for a ``Batch``, whose address is passed as a string. No script can reach this function."""
     cdef Batch *batch
     memcpy(&batch, lua_tolstring(L, 1, NULL), sizeof(batch))
     lua_pushcclosure(L, fill_table, 0)
     lua_pushlightuserdata(L, batch)
     cdef bint failed = lua_pcall(L, 1, 1, 0)
-    put_back(batch)
-    if batch.known != NULL:
-        free(batch.known)
+    restore_chain(batch)
+    if batch.hashes != NULL:
+        free(batch.hashes)
         lua_gc(L, GC_RESTART, 0)
     return luaL_error(L, b"not enough memory") if failed else 1
 
 
-def string_table(make, list strings):
-    """``LuaRuntime.table_from`` for a list of bytes. ``make`` is the interpreter's ``make_table``."""
+def make_string_table(make, list strings):
+    """Do what ``LuaRuntime.table_from`` does for a list of bytes. ``make`` is the interpreter's ``make_table``."""
     cdef Batch batch = Batch(<Word *>calloc(len(strings) + 1, sizeof(Word)), len(strings), NULL, 0, NULL, NULL)
     cdef Batch *address = &batch
     cdef int i

@@ -8,8 +8,8 @@ cdef struct Format:
     const char *at
     int align
     bint is_big_endian
-    char letter  #: the current one
-    size_t size  #: of its value; 0 if that varies, or the letter has none
+    char letter  #: The current letter of the format.
+    size_t size  #: The bytes of the current letter's value; 0 if they vary, or if the letter has no value.
 
 
 cdef inline Format format_argument(lua_State *L) noexcept nogil:
@@ -43,9 +43,13 @@ cdef bint read_letter(Format *format) noexcept nogil:
     elif letter in b"iI":
         format.size = read_count(format, 4)
         if format.size > INTEGER_BYTES_MOST:
-            luaL_error(format.L, b"integral size %d is larger than limit of %d", <int>format.size, <int>INTEGER_BYTES_MOST)
+            luaL_error(
+                format.L, b"integral size %d is larger than limit of %d", <int>format.size, <int>INTEGER_BYTES_MOST
+            )
     else:
-        format.size = 1 if letter in b"bBx" else 2 if letter in b"hH" else 4 if letter == c"f" else 8 if letter in b"lLTd" else 0
+        format.size = (
+            1 if letter in b"bBx" else 2 if letter in b"hH" else 4 if letter == c"f" else 8 if letter in b"lLTd" else 0
+        )
     return True
 
 
@@ -73,7 +77,7 @@ cdef inline size_t byte_place(Format *format, size_t significance) noexcept nogi
     return format.size - 1 - significance if format.is_big_endian else significance
 
 
-cdef uint64_t wrapped(double number) noexcept nogil:
+cdef uint64_t wrap_to_64_bits(double number) noexcept nogil:
     """A number as 64 bits, like a C cast on x86-64."""
     if not number >= <double>LLONG_MIN:
         return 1ULL << 63
@@ -100,7 +104,7 @@ cdef void put_number(Buffer *out, Format *format, double number) noexcept nogil:
     elif format.letter == c"d":
         memcpy(&bits, &number, 8)
     else:
-        bits = wrapped(number)
+        bits = wrap_to_64_bits(number)
     reserve(out, format.size)
     for i in range(format.size):
         out.free[byte_place(format, i)] = <char>bits
@@ -115,7 +119,7 @@ cdef int struct_pack(lua_State *L) noexcept nogil:
     cdef size_t size
     cdef int place = 2
     open_buffer(&out, L)
-    lua_pushnil(L)  # the first missing argument is nil
+    lua_pushnil(L)  # The first missing argument is nil.
     out.slot += 1
     while read_letter(&format):
         size = padding(&format, out.free - out.start)
@@ -129,7 +133,8 @@ cdef int struct_pack(lua_State *L) noexcept nogil:
             place += 1
             if size < format.size:
                 luaL_argerror(L, place, b"string too short")
-            put(&out, text, (format.size or size) + (format.letter == c"s"))  # with the zero that ends it in Lua
+            # The format ``s`` includes the zero that ends every Lua string.
+            put(&out, text, (format.size or size) + (format.letter == c"s"))
             spend(L, shared_of(L), format.size or size)
         elif format.letter == c"x":
             put_byte(&out, 0)
@@ -150,7 +155,7 @@ cdef double number_at(Format *format, const unsigned char *data) noexcept nogil:
     return <int64_t>(bits | sign if bits & sign else bits)
 
 
-cdef inline void need_bytes(lua_State *L, uint64_t at, uint64_t size, size_t length) noexcept nogil:
+cdef inline void require_bytes(lua_State *L, uint64_t at, uint64_t size, size_t length) noexcept nogil:
     if size > length or at > length - size:
         luaL_argerror(L, 2, b"data string too short")
 
@@ -167,8 +172,8 @@ cdef int struct_unpack(lua_State *L) noexcept nogil:
     at -= 1
     while read_letter(&format):
         size = padding(&format, at)
-        need_bytes(L, at, size + format.size, length)
-        need_slots(L, 2, b"too many results")
+        require_bytes(L, at, size + format.size, length)
+        require_slots(L, 2, b"too many results")
         at, size = at + size, format.size
         if is_number(&format):
             lua_pushnumber(L, number_at(&format, <const unsigned char *>data + at))
@@ -176,9 +181,9 @@ cdef int struct_unpack(lua_State *L) noexcept nogil:
             if not size:
                 if lua_gettop(L) == arguments or not lua_isnumber(L, -1):
                     luaL_error(L, b"format 'c0' needs a previous size")
-                size = wrapped(lua_tonumber(L, -1))
+                size = wrap_to_64_bits(lua_tonumber(L, -1))
                 lua_settop(L, -2)
-                need_bytes(L, at, size, length)
+                require_bytes(L, at, size, length)
             lua_pushlstring(L, data + at, size)
         elif format.letter == c"s":
             end = <const char *>memchr(data + at, 0, length - at)

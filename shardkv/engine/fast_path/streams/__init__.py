@@ -1,1 +1,1 @@
-"""Handlers of the fast path for streams."""
+"""Handlers for streams."""

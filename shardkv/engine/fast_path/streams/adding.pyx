@@ -17,24 +17,25 @@ from ....values.stream_producers import content_id
 from ....values.streams import StreamValue
 from ..borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_None, Py_SIZE, type_of
 from ..core cimport FastPath
-from ..keyspace cimport used
-from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer, digits
-from ..requests cimport Request, Word, integer, is_word, word
+from ..keyspace cimport record_access
+from ..output cimport FALLBACK, add_reply_bulk, add_reply_integer
+from ..requests cimport Request, Word, is_word, parse_integer, word, write_digits
 from .entries cimport (
-    ADDED, FIRST_ID, HELD, Id, LAST_ID, LENGTH, NODE, NODES, PRODUCERS,
-    PyTuple_GET_ITEM, PyType_GenericAlloc, RADIX, STREAM, TOP, cut_entries, find_entry, integer_size, is_later, make_id,
-    next_id, parse_id, read_id, text_of, write_id,
+    ADDED, FIRST_ID, HELD, LAST_ID, LENGTH, NODE, NODES, PRODUCERS, RADIX, STREAM, TOP, Id, PyTuple_GET_ITEM,
+    PyType_GenericAlloc, cut_entries, find_entry, integer_size, is_later, make_id, next_id, parse_id, read_id, text_of,
+    write_id,
 )
 
 
 cdef enum:
-    REWRITTEN_MAX = 64  #: maximum words of an XADD that is rewritten for propagation
-    PACKED_MOST = 1 << 15  #: bytes of an entry that is packed here
+    REWRITTEN_MAX = 64  #: Maximum words of an XADD that is rewritten for propagation.
+    PACKED_MOST = 1 << 15  #: The most bytes of an entry that is packed here.
 
-cdef tuple last_fields = ()  #: of the stream that began last; many small streams with the same fields share them
+#: The fields of the latest new stream. Many small streams with the same fields share this tuple.
+cdef tuple last_fields = ()
 cdef long long LARGEST_ENTRY = ENTRY_BYTES_MAX
 cdef long NAME_BYTES = NAME_OVERHEAD
-cdef long BARE_NODE = Node(0, ()).size - 2  #: the size of a node without its fields and their number
+cdef long BARE_NODE = Node(0, ()).size - 2  #: The size of a node without its fields and their number.
 
 
 cdef inline long text_size(const char *text, Py_ssize_t size) noexcept:
@@ -82,8 +83,8 @@ cdef inline char *write_text(char *at, Word *text) noexcept nogil:
     return at + text.size
 
 
-cdef int begin_node(PyObject *held, object id, Word *words, long width) except -1:
-    """``StreamValue._begin``."""
+cdef int begin_node(PyObject *stream, object id, Word *words, long width) except -1:
+    """Add the first node to a stream, as ``StreamValue._begin`` does."""
     global last_fields
     made = PyType_GenericAlloc(<PyTypeObject *>Node, 0)
     cdef PyObject *node = <PyObject *>made
@@ -101,15 +102,15 @@ cdef int begin_node(PyObject *held, object id, Word *words, long width) except -
     field_set_int(node, NODE.deleted, 0)
     field_set(node, NODE.data, MovableBytes.__new__(MovableBytes))
     field_set_int(node, NODE.size, size)
-    field_list(held, NODES).append(made)
-    field_add(held, HELD, names)
-    field_set_optional_int(held, RADIX, None)
+    field_list(stream, NODES).append(made)
+    field_add(stream, HELD, names)
+    field_set_optional_int(stream, RADIX, None)
     return 0
 
 
-cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int count) except -1:
-    """``StreamValue.append``."""
-    cdef PyObject *nodes = borrow_list(held, NODES)
+cdef int append(FastPath fast_path, PyObject *stream, Id id, Word *words, int count) except -1:
+    """The compiled version of ``StreamValue.append``."""
+    cdef PyObject *nodes = borrow_list(stream, NODES)
     cdef PyObject *node = NULL
     cdef PyObject *data
     cdef PyObject *fields
@@ -122,7 +123,8 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
     cdef char *at
     cdef int i
     cdef object shown = make_id(id)
-    options = fast_path.engine.config.__dict__  # read directly: the option descriptor would cost a call
+    # The options are read directly, because their descriptors would cost a call.
+    options = fast_path.engine.config.__dict__
     most = options["stream_node_max_entries"]
     most_bytes = options["stream_node_max_bytes"]
     if not 0 < most_bytes <= LARGEST_ENTRY:
@@ -140,11 +142,11 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
         ):
             node = NULL
     elif written + count <= PACKED_MOST:
-        begin_node(held, shown, words, width)
+        begin_node(stream, shown, words, width)
         node = PyList_GET_ITEM(nodes, 0)
         data, entries = field_get(node, NODE.data), 0
     if node == NULL or written + count > PACKED_MOST:
-        (<object>held).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
+        (<object>stream).append(shown, [words[i].text[: words[i].size] for i in range(count)], most, most_bytes)
         return 0
     fields = borrow_tuple(node, NODE.fields)
     same = Py_SIZE(fields) == width
@@ -158,7 +160,7 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
     read_id(borrow_int(node, NODE.first), &first)
     size = 2 + integer_size(<long long>(id.ms - first.ms)) + integer_size(<long long>(id.seq - first.seq))
     for i in range(width if same else 0):
-        written -= words[2 * i].size  # the node has the names, and room that stays unused would not be counted
+        written -= words[2 * i].size  # The node has the names, and room that stays unused would not be counted.
     start = (<MovableBytes>data).reserve(written + 3 * (width if same else count) + 24)
     at = write_array(start, 2 + width + (not same))
     at = write_number(at, id.ms - first.ms)
@@ -181,28 +183,31 @@ cdef int append(FastPath fast_path, PyObject *held, Id id, Word *words, int coun
     field_add(node, NODE.count, 1)
     field_add(node, NODE.size, size)
     field_set_int(node, NODE.last, shown)
-    field_add(held, HELD, written)
-    field_add(held, LENGTH, 1)
-    field_add(held, ADDED, 1)
-    field_set_int(held, LAST_ID, shown)
-    field_set_optional_int(held, TOP, shown)
-    if field_int(held, LENGTH) == 1:
-        field_set_int(held, FIRST_ID, shown)
+    field_add(stream, HELD, written)
+    field_add(stream, LENGTH, 1)
+    field_add(stream, ADDED, 1)
+    field_set_int(stream, LAST_ID, shown)
+    field_set_optional_int(stream, TOP, shown)
+    if field_int(stream, LENGTH) == 1:
+        field_set_int(stream, FIRST_ID, shown)
     return 0
 
 
-cdef bint is_duplicate(FastPath fast_path, Request *request, bint named, int data_at, Id *id) except -1:
-    """If an idempotent XADD repeats an entry, ``id`` becomes that entry's. If not, ``id`` is recorded for it."""
+cdef bint deduplicate(FastPath fast_path, Request *request, bint named, int data_at, Id *id) except -1:
+    """Return whether an idempotent XADD repeats an entry. If it does, ``id`` becomes that entry's ID. Otherwise ``id``
+    is recorded for the producer."""
     cdef object producers = <object>field_get(request.value, PRODUCERS), producer = text_of(&request.word[3])
     cdef int at
     cdef char[24] length
     cdef char *end
     if named:
         iid = text_of(&request.word[4])
-    elif request.count == data_at + 2:  # ``content_id`` of one pair
-        end = digits(length, request.word[data_at].size)
+    elif request.count == data_at + 2:  # This computes the ``content_id`` of one pair.
+        end = write_digits(length, request.word[data_at].size)
         end[0] = c":"
-        iid = xxh3_128_digest(length[: end + 1 - length] + text_of(&request.word[data_at]) + text_of(&request.word[data_at + 1]))
+        iid = xxh3_128_digest(
+            length[: end + 1 - length] + text_of(&request.word[data_at]) + text_of(&request.word[data_at + 1])
+        )
     else:
         iid = content_id([text_of(&request.word[at]) for at in range(data_at, request.count)])
     if fast_path.now >= <long long>producers._next_sweep:
@@ -212,7 +217,7 @@ cdef bint is_duplicate(FastPath fast_path, Request *request, bint named, int dat
     if first is None:
         if ids is None or len(ids) < producers.maxsize:
             producers.record(producer, iid, make_id(id[0]))
-        else:  # the same where the oldest makes room, as it does for a busy producer
+        else:  # The new ID replaces the oldest, which is the usual case for a busy producer.
             ids[iid] = make_id(id[0])
             producers._bytes += len(iid) - len(ids.popitem(False)[0])
             producers.added += 1
@@ -222,65 +227,74 @@ cdef bint is_duplicate(FastPath fast_path, Request *request, bint named, int dat
     return True
 
 
-cdef int parse_threshold(Request *request, int at, long long *most, bint *roughly) noexcept:
+cdef int parse_threshold(Request *request, int at, long long *most, bint *approximate) noexcept:
     """Parse ``[~|=] length`` from the word ``at`` on. Returns the word of the length, 0 if Python must parse it."""
     cdef Word *sign = &request.word[at]
-    roughly[0] = sign.size == 1 and sign.text[0] == c"~"
-    at += roughly[0] or (sign.size == 1 and sign.text[0] == c"=")
-    return at if at < request.count and integer(&request.word[at], most) and most[0] >= 0 else 0
+    approximate[0] = sign.size == 1 and sign.text[0] == c"~"
+    at += approximate[0] or (sign.size == 1 and sign.text[0] == c"=")
+    return at if at < request.count and parse_integer(&request.word[at], most) and most[0] >= 0 else 0
 
 
-cdef bint needs_trimming(PyObject *held, long long most, bint roughly) noexcept:
-    cdef long long excess = field_int(held, LENGTH) - most
-    return excess > 0 and (not roughly or excess >= field_int(PyList_GET_ITEM(borrow_list(held, NODES), 0), NODE.count))
+cdef bint needs_trimming(PyObject *stream, long long most, bint approximate) noexcept:
+    cdef long long excess = field_int(stream, LENGTH) - most
+    return excess > 0 and (
+        not approximate or excess >= field_int(PyList_GET_ITEM(borrow_list(stream, NODES), 0), NODE.count)
+    )
 
 
-cdef bint trim_first_node(PyObject *held, long count) except -1:
-    """``StreamValue.trim_length`` that deletes some of the first node's entries. False, with nothing changed, if it
-    has no more than these."""
-    cdef PyObject *node = PyList_GET_ITEM(borrow_list(held, NODES), 0)
+cdef bint trim_first_node(PyObject *stream, long count) except -1:
+    """Delete the first ``count`` entries of the first node. Return False, with nothing changed, if that would empty the
+    node or if it is a listpack."""
+    cdef PyObject *node = PyList_GET_ITEM(borrow_list(stream, NODES), 0)
     cdef Id first
     cdef Py_ssize_t size = find_entry(node, count, &first) if count < field_int(node, NODE.count) else -1
     if size < 0:
         return False
-    cut_entries(held, node, 0, size, count)
-    field_set_int(held, FIRST_ID, make_id(first))
+    cut_entries(stream, node, 0, size, count)
+    field_set_int(stream, FIRST_ID, make_id(first))
     return True
 
 
 cdef int xtrim(FastPath fast_path, Request *request) except -1:
-    """XTRIM MAXLEN that deletes nothing, the usual case for a capped stream."""
+    """Handle an XTRIM MAXLEN that deletes nothing, the usual case for a capped stream."""
     cdef long long most
-    cdef bint roughly
-    if not is_word(&request.word[2], b"MAXLEN", 6) or parse_threshold(request, 3, &most, &roughly) != request.count - 1:
+    cdef bint approximate
+    if (
+        not is_word(&request.word[2], b"MAXLEN", 6)
+        or parse_threshold(request, 3, &most, &approximate) != request.count - 1
+    ):
         return FALLBACK
     if request.value != NULL:
-        if type_of(request.value) != STREAM or needs_trimming(request.value, most, roughly):
+        if type_of(request.value) != STREAM or needs_trimming(request.value, most, approximate):
             return FALLBACK
-        used(fast_path, request)
+        record_access(fast_path, request)
     return add_reply_integer(fast_path, 0)
 
 
 cdef int xadd(FastPath fast_path, Request *request) except -1:
-    """XADD with ``*`` or a whole id; before it IDMP or IDMPAUTO, then MAXLEN without LIMIT."""
-    cdef PyObject *held = request.value
+    """Handle XADD with ``*`` or an explicit ID. The options may be IDMP or IDMPAUTO, and then MAXLEN without LIMIT."""
+    cdef PyObject *stream = request.value
     cdef Word[REWRITTEN_MAX] rewritten
     cdef char[48] text
     cdef char[24] length
     cdef Id id, last
     cdef long long most = -1
     cdef int at = 2, i, star, threshold = 0, count = request.count
-    cdef bint roughly = False
-    if held != NULL and type_of(held) != STREAM:
+    cdef bint approximate = False
+    if stream != NULL and type_of(stream) != STREAM:
         return FALLBACK
     cdef bint named = is_word(&request.word[2], b"IDMP", 4)
     cdef bint idempotent = named or is_word(&request.word[2], b"IDMPAUTO", 8)
     if idempotent:
         at = 4 + named
-        if held == NULL or field_get(held, PRODUCERS) == Py_None or not (request.word[3].size and request.word[4].size):
+        if (
+            stream == NULL
+            or field_get(stream, PRODUCERS) == Py_None
+            or not (request.word[3].size and request.word[4].size)
+        ):
             return FALLBACK
     if count > at + 3 and is_word(&request.word[at], b"MAXLEN", 6):
-        threshold = parse_threshold(request, at + 1, &most, &roughly)
+        threshold = parse_threshold(request, at + 1, &most, &approximate)
         if not threshold:
             return FALLBACK
         at = threshold + 1
@@ -289,8 +303,8 @@ cdef int xadd(FastPath fast_path, Request *request) except -1:
     if at >= count or (count - at) & 1 or (count > REWRITTEN_MAX and PyList_GET_SIZE(<PyObject *>fast_path.sinks)):
         return FALLBACK
     last.ms = last.seq = 0
-    if held != NULL:
-        read_id(borrow_int(held, LAST_ID), &last)
+    if stream != NULL:
+        read_id(borrow_int(stream, LAST_ID), &last)
     if not (request.word[star].size == 1 and request.word[star].text[0] == c"*"):
         if idempotent or not parse_id(&request.word[star], &id, 0) or not is_later(id, last):
             return FALLBACK
@@ -303,20 +317,20 @@ cdef int xadd(FastPath fast_path, Request *request) except -1:
         id = next_id(last)
         if not id.seq:
             return FALLBACK
-    if idempotent and is_duplicate(fast_path, request, named, at, &id):
-        used(fast_path, request)
+    if idempotent and deduplicate(fast_path, request, named, at, &id):
+        record_access(fast_path, request)
         return add_reply_bulk(fast_path, text, write_id(text, id) - text)
-    if held == NULL:
+    if stream == NULL:
         made = StreamValue()
-        held = <PyObject *>made
+        stream = <PyObject *>made
         fast_path.put(request, made)
-    append(fast_path, held, id, &request.word[at], count - at)
-    if threshold and needs_trimming(held, most, roughly):
-        if trim_first_node(held, field_int(held, LENGTH) - most) or (<object>held).trim_length(
-            most, approximately=roughly, limit=limit_of(fast_path.engine.config) if roughly else 0
+    append(fast_path, stream, id, &request.word[at], count - at)
+    if threshold and needs_trimming(stream, most, approximate):
+        if trim_first_node(stream, field_int(stream, LENGTH) - most) or (<object>stream).trim_length(
+            most, approximately=approximate, limit=limit_of(fast_path.engine.config) if approximate else 0
         ):
             fast_path.next_event = "xtrim"
-    used(fast_path, request)
+    record_access(fast_path, request)
     fast_path.add_dirty(1)
     at = write_id(text, id) - text
     if PyList_GET_SIZE(<PyObject *>fast_path.sinks):
@@ -324,9 +338,9 @@ cdef int xadd(FastPath fast_path, Request *request) except -1:
             rewritten[i] = request.word[i]
         if request.word[star].text[0] == c"*":
             rewritten[star] = word(text, at)
-        if roughly:
+        if approximate:
             rewritten[threshold - 1] = word(b"=", 1)
-            rewritten[threshold] = word(length, digits(length, field_int(held, LENGTH)) - length)
+            rewritten[threshold] = word(length, write_digits(length, field_int(stream, LENGTH)) - length)
         fast_path.propagate_words(rewritten, count)
     return add_reply_bulk(fast_path, text, at)
 

@@ -5,8 +5,8 @@ from cpython.object cimport PyObject, PyTypeObject
 from ....values.fields cimport DictField, IntField, ListField, ObjectField, OptionalIntField, TupleField
 from ....values.pack_format cimport Encoded, encode_integer
 from ..core cimport FastPath
-from ..output cimport add_reply_bulk, digits
-from ..requests cimport Word
+from ..output cimport add_reply_bulk
+from ..requests cimport Word, write_digits
 
 
 cdef extern from *:
@@ -46,30 +46,30 @@ cdef extern from "Python.h":
     PyObject *PyTuple_GET_ITEM(PyObject *, Py_ssize_t) noexcept
 
 cdef enum:
-    MANY = 4096  #: entries whose IDs or places have room on the C stack
+    STACK_ENTRIES = 4096  #: The number of entries whose IDs or places have room on the C stack.
 
-cdef PyObject *STREAM  #: the class
-#: its fields
+cdef PyObject *STREAM  #: The class StreamValue.
+#: The offsets of the fields of a StreamValue.
 cdef DictField GROUPS
 cdef IntField HELD, LENGTH, LAST_ID, FIRST_ID, MAX_DELETED, ADDED
 cdef ListField NODES
 cdef ObjectField PRODUCERS
 cdef OptionalIntField TOP, RADIX
 
-cdef struct NodeSlots:
+cdef struct NodeFields:
     IntField first, last, count, deleted, size
     ObjectField data
     TupleField fields
-cdef NodeSlots NODE
+cdef NodeFields NODE
 
-cdef enum:  #: an entry; UNREADABLE: its node is kept in Redis's form
+cdef enum:  #: The results of ``look_up``. UNREADABLE means that the entry's node is still a listpack, as it was loaded.
     ABSENT, PRESENT, UNREADABLE
 
-cdef struct Found:  #: where an entry is
+cdef struct Found:  #: The position of an entry: the index of its node, and its range of bytes there.
     Py_ssize_t node, begin, end
 
 
-cdef inline bint below(Id one, Id other) noexcept:
+cdef inline bint is_before(Id one, Id other) noexcept:
     return one.ms < other.ms or (one.ms == other.ms and one.seq < other.seq)
 
 
@@ -92,9 +92,9 @@ cdef inline long integer_size(long long number) noexcept:
 
 
 cdef inline char *write_id(char *at, Id id) noexcept:
-    at = digits(at, id.ms)
+    at = write_digits(at, id.ms)
     at[0] = c"-"
-    return digits(at + 1, id.seq)
+    return write_digits(at + 1, id.seq)
 
 
 cdef inline int add_reply_id(FastPath fast_path, Id id) except -1:
@@ -106,16 +106,16 @@ cdef inline object text_of(Word *text):
     return text.text[: text.size]
 
 
-cdef object shown_id(Id id)
+cdef object format_id(Id id)
 cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept
-cdef bint parse_end(Word *text, Id *id, bint last) noexcept
+cdef bint parse_range_bound(Word *text, Id *id, bint last) noexcept
 cdef long add_reply_forwards(
-    FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found, bint as_claim=*
+    FastPath fast_path, PyObject *stream, Id start, Id end, long most, Id *found, bint as_claim=*
 ) except -2
-cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id end, long most) except -2
+cdef long add_reply_backwards(FastPath fast_path, PyObject *stream, Id start, Id end, long most) except -2
 cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2
-cdef int read_top(PyObject *held, Id *id) except -1
-cdef int look_up(PyObject *held, Id id, Found *found) except -1
-cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1
-cdef int delete_found(PyObject *held, Id id, Found *found) except -1
-cdef int lead(FastPath fast_path, size_t before, char sign, long count) except -1
+cdef int read_top(PyObject *stream, Id *id) except -1
+cdef int look_up(PyObject *stream, Id id, Found *found) except -1
+cdef int cut_entries(PyObject *stream, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1
+cdef int delete_found(PyObject *stream, Id id, Found *found) except -1
+cdef int insert_header(FastPath fast_path, size_t before, char sign, long count) except -1

@@ -13,8 +13,8 @@ from ....values.stream_nodes import Node
 from ....values.streams import StreamValue
 from ..borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_None
 from ..core cimport FastPath
-from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, digits, room
-from ..requests cimport Word, integer, word
+from ..output cimport DONE, add_reply, add_reply_bulk, add_reply_number, reserve_output
+from ..requests cimport Word, parse_integer, word, write_digits
 
 
 STREAM = <PyObject *>StreamValue
@@ -42,34 +42,35 @@ NODE.size = int_field(Node, b"size", b"int")
 # ---- ids
 
 
-cdef object shown_id(Id id):
+cdef object format_id(Id id):
     cdef char[48] text
     return text[: write_id(text, id) - text]
 
 
 cdef bint parse_id(Word *text, Id *id, unsigned long long sequence) noexcept:
-    """Reads an id in its canonical form; ``sequence`` completes one of milliseconds only. Others are for Python."""
+    """Parse a canonical ID. If it has only milliseconds, ``sequence`` completes it. Return False if Python must parse
+    it."""
     cdef Word part
     cdef long long number
     cdef Py_ssize_t i = 0
     while i < text.size and text.text[i] != c"-":
         i += 1
     part = word(text.text, i)
-    if not i or not integer(&part, &number):
+    if not i or not parse_integer(&part, &number):
         return False
     id.ms = number
     id.seq = sequence
     if i == text.size:
         return True
     part = word(text.text + i + 1, text.size - i - 1)
-    if not integer(&part, &number) or number < 0:
+    if not parse_integer(&part, &number) or number < 0:
         return False
     id.seq = number
     return True
 
 
-cdef bint parse_end(Word *text, Id *id, bint last) noexcept:
-    """Reads one end of an interval: an id, ``-`` or ``+``."""
+cdef bint parse_range_bound(Word *text, Id *id, bint last) noexcept:
+    """Read one end of an interval: an id, ``-`` or ``+``."""
     if text.size == 1 and (text.text[0] == c"-" or text.text[0] == c"+"):
         id.ms = id.seq = 0 if text.text[0] == c"-" else <unsigned long long>-1
         return True
@@ -81,9 +82,9 @@ cdef bint parse_end(Word *text, Id *id, bint last) noexcept:
 
 cdef struct Entry:
     Id id
-    const unsigned char *own  #: its own fields, NULL: the node's
+    const unsigned char *own  #: The entry's own field names, or NULL if it has those of its node.
     const unsigned char *values
-    long count  #: of fields, and of values
+    long count  #: The number of fields.
 
 
 cdef inline const unsigned char *read_number(const unsigned char *at, unsigned long long *number) noexcept nogil:
@@ -128,7 +129,7 @@ cdef inline const unsigned char *read_array(const unsigned char *at, long *count
 
 
 cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *entry) noexcept nogil:
-    """Reads an entry of a node that begins with ``first``, and returns the position after it."""
+    """Read an entry of a node whose first ID is ``first``, and return the position after it."""
     cdef Word text
     cdef long i, own
     cdef const unsigned char *fields
@@ -153,8 +154,8 @@ cdef const unsigned char *read_entry(const unsigned char *at, Id first, Entry *e
 
 
 cdef int add_reply_entry(FastPath fast_path, PyObject *fields, Entry *entry, bint as_claim) except -1:
-    """``[id, [field, value, ...]]``; ``fields`` are the node's. ``as_claim`` adds an idle time and a delivery count of
-    0, as XREADGROUP with CLAIM does for a new entry."""
+    """Append an entry as ``[id, [field, value, ...]]``; ``fields`` are the node's. ``as_claim`` adds an idle time and a
+    delivery count of 0, as XREADGROUP with CLAIM does for a new entry."""
     cdef const unsigned char *own = entry.own
     cdef const unsigned char *at = entry.values
     cdef Word text
@@ -175,15 +176,16 @@ cdef int add_reply_entry(FastPath fast_path, PyObject *fields, Entry *entry, bin
     return add_reply(fast_path, b":0\r\n:0\r\n", 8) if as_claim else DONE
 
 
-cdef inline const unsigned char *packed(PyObject *node) noexcept:
-    """The entries of a node, NULL while it is kept in Redis's form."""
+cdef inline const unsigned char *packed_entries(PyObject *node) noexcept:
+    """Return the packed entries of a node, or NULL while the node is a listpack."""
     cdef PyObject *data = field_get(node, NODE.data)
     return <const unsigned char *>(<MovableBytes>data).block if type(<object>data) is MovableBytes else NULL
 
 
 cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2:
-    """The offset and the ID of an entry that a node has; -1 while that is kept in Redis's form."""
-    cdef const unsigned char *at = packed(node)
+    """Return the offset of a node's entry at this index, and store its ID in ``id``. Return -1 while the node is a
+    listpack."""
+    cdef const unsigned char *at = packed_entries(node)
     cdef Entry entry
     cdef Id first
     if at == NULL:
@@ -193,17 +195,17 @@ cdef Py_ssize_t find_entry(PyObject *node, long index, Id *id) except -2:
         at = read_entry(at, first, &entry)
     read_entry(at, first, &entry)
     id[0] = entry.id
-    return at - packed(node)
+    return at - packed_entries(node)
 
 
 cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
     """The index of the last node that starts at or before an ID; 0 if there is none."""
     cdef Py_ssize_t low = 0, high = PyList_GET_SIZE(nodes), middle
     cdef Id first
-    middle = high - 1  # the newest entries are asked for most
+    middle = high - 1  # The newest entries are asked for most.
     while high - low > 1:
         read_id(borrow_int(PyList_GET_ITEM(nodes, middle), NODE.first), &first)
-        if below(id, first):
+        if is_before(id, first):
             high = middle
         else:
             low = middle
@@ -211,86 +213,91 @@ cdef Py_ssize_t node_of(PyObject *nodes, Id id) except -1:
     return low
 
 
-cdef int read_top(PyObject *held, Id *id) except -1:
-    """``StreamValue.top_id``."""
-    top = field_optional_int(held, TOP) if borrow_optional_int(held, TOP) != Py_None else (<object>held).top_id
+cdef int read_top(PyObject *stream, Id *id) except -1:
+    """Read ``StreamValue.top_id`` into ``id``."""
+    top = field_optional_int(stream, TOP) if borrow_optional_int(stream, TOP) != Py_None else (<object>stream).top_id
     return read_id(<PyObject *>top, id)
 
 
-cdef int look_up(PyObject *held, Id id, Found *found) except -1:
-    cdef PyObject *nodes = borrow_list(held, NODES)
+cdef int look_up(PyObject *stream, Id id, Found *found) except -1:
+    """Find the entry with this ID. Return PRESENT with its position in ``found``, or else ABSENT or UNREADABLE."""
+    cdef PyObject *nodes = borrow_list(stream, NODES)
     cdef Entry entry
     cdef Id first
     if not PyList_GET_SIZE(nodes):
         return ABSENT
     found.node = node_of(nodes, id)
     cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
-    cdef const unsigned char *start = packed(node)
+    cdef const unsigned char *start = packed_entries(node)
     if start == NULL:
         return UNREADABLE
     read_id(borrow_int(node, NODE.first), &first)
     found.end = 0
     for _ in range(field_int(node, NODE.count)):
         found.begin, found.end = found.end, read_entry(start + found.end, first, &entry) - start
-        if not below(entry.id, id):
-            return ABSENT if below(id, entry.id) else PRESENT
+        if not is_before(entry.id, id):
+            return ABSENT if is_before(id, entry.id) else PRESENT
     return ABSENT
 
 
-cdef int cut_entries(PyObject *held, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1:
+cdef int cut_entries(PyObject *stream, PyObject *node, Py_ssize_t begin, Py_ssize_t end, long count) except -1:
     """Delete consecutive entries of a node, which are in these bytes."""
     cdef long left = field_int(node, NODE.count) - count, deleted = field_int(node, NODE.deleted)
     (<MovableBytes?><object>field_get(node, NODE.data)).cut(begin, end)
     field_set_int(node, NODE.count, left)
     field_set_int(node, NODE.deleted, deleted + count)
-    field_add(node, NODE.size, integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted))
-    field_add(held, HELD, begin - end)
-    return field_add(held, LENGTH, -count)
+    field_add(
+        node,
+        NODE.size,
+        integer_size(left) + integer_size(deleted + count) - integer_size(left + count) - integer_size(deleted),
+    )
+    field_add(stream, HELD, begin - end)
+    return field_add(stream, LENGTH, -count)
 
 
-cdef int delete_found(PyObject *held, Id id, Found *found) except -1:
-    """``StreamValue.delete`` of one entry, after ``look_up``. Returns 1."""
-    cdef PyObject *nodes = borrow_list(held, NODES)
+cdef int delete_found(PyObject *stream, Id id, Found *found) except -1:
+    """Delete the entry that ``look_up`` has found, as ``StreamValue.delete`` does. Return 1."""
+    cdef PyObject *nodes = borrow_list(stream, NODES)
     cdef PyObject *node = PyList_GET_ITEM(nodes, found.node)
     cdef Id other
-    cut_entries(held, node, found.begin, found.end, 1)
+    cut_entries(stream, node, found.begin, found.end, 1)
     if not field_int(node, NODE.count):
         if PyList_GET_SIZE(nodes) > 1:
-            (<object>held).replace_nodes(found.node, found.node + 1)
-        else:  # a queue that is kept empty comes here for every entry
+            (<object>stream).replace_nodes(found.node, found.node + 1)
+        else:  # A queue that is kept empty comes here for every entry.
             del (<list>nodes)[0]
-            field_set_int(held, HELD, 0)
-            field_set_optional_int(held, RADIX, None)
-    read_id(borrow_int(held, MAX_DELETED), &other)
-    if below(other, id):
-        field_set_int(held, MAX_DELETED, make_id(id))
-    if not field_int(held, LENGTH):
-        field_set_optional_int(held, TOP, 0)
-        field_set_int(held, FIRST_ID, 0)
+            field_set_int(stream, HELD, 0)
+            field_set_optional_int(stream, RADIX, None)
+    read_id(borrow_int(stream, MAX_DELETED), &other)
+    if is_before(other, id):
+        field_set_int(stream, MAX_DELETED, make_id(id))
+    if not field_int(stream, LENGTH):
+        field_set_optional_int(stream, TOP, 0)
+        field_set_int(stream, FIRST_ID, 0)
         return 1
-    if borrow_optional_int(held, TOP) != Py_None:
-        read_id(borrow_optional_int(held, TOP), &other)
-        if not below(id, other):
-            field_set_optional_int(held, TOP, None)
-    read_id(borrow_int(held, FIRST_ID), &other)
-    if not below(other, id):
+    if borrow_optional_int(stream, TOP) != Py_None:
+        read_id(borrow_optional_int(stream, TOP), &other)
+        if not is_before(id, other):
+            field_set_optional_int(stream, TOP, None)
+    read_id(borrow_int(stream, FIRST_ID), &other)
+    if not is_before(other, id):
         node = PyList_GET_ITEM(nodes, 0)
         if field_int(node, NODE.count) and find_entry(node, 0, &other) >= 0:
-            field_set_int(held, FIRST_ID, make_id(other))
+            field_set_int(stream, FIRST_ID, make_id(other))
         else:
-            (<object>held)._settle()
+            (<object>stream)._settle()
     return 1
 
 
 cdef long add_reply_forwards(
-    FastPath fast_path, PyObject *held, Id start, Id end, long most, Id *found, bint as_claim=False
+    FastPath fast_path, PyObject *stream, Id start, Id end, long most, Id *found, bint as_claim=False
 ) except -2:
     """Write up to ``most`` entries from ``start`` to ``end``, without a header.
 
     Returns their number, or -1 (with partial output) if Python must handle it. ``found`` receives their IDs unless it
     is NULL, and must have room for ``most``.
     """
-    cdef PyObject *nodes = borrow_list(held, NODES)
+    cdef PyObject *nodes = borrow_list(stream, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place
     cdef long i, count = 0
@@ -302,16 +309,16 @@ cdef long add_reply_forwards(
     for place in range(node_of(nodes, start), PyList_GET_SIZE(nodes)):
         node = PyList_GET_ITEM(nodes, place)
         read_id(borrow_int(node, NODE.first), &first)
-        if below(end, first):
+        if is_before(end, first):
             break
-        at = packed(node)
+        at = packed_entries(node)
         if at == NULL:
             return -1
         for i in range(field_int(node, NODE.count)):
             at = read_entry(at, first, &entry)
-            if below(entry.id, start):
+            if is_before(entry.id, start):
                 continue
-            if below(end, entry.id):
+            if is_before(end, entry.id):
                 return count
             add_reply_entry(fast_path, borrow_tuple(node, NODE.fields), &entry, as_claim)
             if found != NULL:
@@ -322,37 +329,38 @@ cdef long add_reply_forwards(
     return count
 
 
-cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id end, long most) except -2:
-    """The same, the last ones first."""
-    cdef PyObject *nodes = borrow_list(held, NODES)
+cdef long add_reply_backwards(FastPath fast_path, PyObject *stream, Id start, Id end, long most) except -2:
+    """Write up to ``most`` entries from ``end`` down to ``start``, without a header. Return their number, or -1 (with
+    partial output) if Python must handle the request."""
+    cdef PyObject *nodes = borrow_list(stream, NODES)
     cdef PyObject *node
     cdef Py_ssize_t place
     cdef long i, size, count = 0
     cdef Entry entry
     cdef Id first
     cdef const unsigned char *at
-    cdef const unsigned char *places[MANY]
+    cdef const unsigned char *places[STACK_ENTRIES]
     if not PyList_GET_SIZE(nodes) or not most:
         return 0
     place = node_of(nodes, end)
     while place >= 0:
         node = PyList_GET_ITEM(nodes, place)
         read_id(borrow_int(node, NODE.last), &first)
-        if below(first, start):
+        if is_before(first, start):
             break
         read_id(borrow_int(node, NODE.first), &first)
-        at = packed(node)
+        at = packed_entries(node)
         size = field_int(node, NODE.count)
-        if at == NULL or size > MANY:
+        if at == NULL or size > STACK_ENTRIES:
             return -1
         for i in range(size):
             places[i] = at
             at = read_entry(at, first, &entry)
         for i in range(size - 1, -1, -1):
             read_entry(places[i], first, &entry)
-            if below(end, entry.id):
+            if is_before(end, entry.id):
                 continue
-            if below(entry.id, start):
+            if is_before(entry.id, start):
                 return count
             add_reply_entry(fast_path, borrow_tuple(node, NODE.fields), &entry, False)
             count += 1
@@ -362,16 +370,16 @@ cdef long add_reply_backwards(FastPath fast_path, PyObject *held, Id start, Id e
     return count
 
 
-cdef int lead(FastPath fast_path, size_t before, char sign, long count) except -1:
+cdef int insert_header(FastPath fast_path, size_t before, char sign, long count) except -1:
     """Put a header in front of what was written since ``before``."""
     cdef char[32] text
     cdef size_t size, written = fast_path.size - before
     text[0] = sign
-    size = digits(text + 1, count) - text
+    size = write_digits(text + 1, count) - text
     text[size] = c"\r"
     text[size + 1] = c"\n"
     size += 2
-    room(fast_path, size)
+    reserve_output(fast_path, size)
     memmove(fast_path.out + before + size, fast_path.out + before, written)
     memcpy(fast_path.out + before, text, size)
     fast_path.size += size

@@ -1,4 +1,4 @@
-"""Fast-path handlers for string ranges and APPEND.
+"""Handlers for string ranges and APPEND.
 
 A partly modified string is a ``bytearray`` and changes in place; the first change is left to Python.
 """
@@ -9,17 +9,17 @@ from libc.string cimport memcpy
 
 from ...keyspace.table.compact cimport AS_TEXT, value_of, value_size_of
 from ...values.kernels import common_subsequence
-from .borrowed cimport Py_XDECREF, PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE
+from .borrowed cimport PyByteArray_AS_STRING, PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, Py_XDECREF
 from .core cimport FastPath
-from .keyspace cimport miss, used
+from .keyspace cimport count_miss, record_access
 from .output cimport FALLBACK, add_reply_bulk, add_reply_integer
-from .requests cimport Request, integer, new_request
+from .requests cimport Request, new_request, parse_integer
 cdef enum:
-    MAX_LCS = 255  #: bytes of each string that LCS compares here
+    MAX_LCS = 255  #: The most bytes of each string that LCS compares here.
 
 
-cdef bint reach(Request *request, char **text, Py_ssize_t *size) except -1:
-    """The bytes of the string at a key that exists; False for integers and other types."""
+cdef bint view_string(Request *request, char **text, Py_ssize_t *size) except -1:
+    """Point ``text`` at the bytes of an existing key's string. Return False for an integer or another type."""
     cdef PyObject *value = request.value
     if request.entry.kind == AS_TEXT:
         text[0], size[0] = value_of(request.entry), value_size_of(request.entry)
@@ -39,14 +39,14 @@ cdef int getrange(FastPath fast_path, Request *request) except -1:
     cdef long long start, end
     cdef char *text
     cdef Py_ssize_t size
-    if not integer(&request.word[2], &start) or not integer(&request.word[3], &end):
+    if not parse_integer(&request.word[2], &start) or not parse_integer(&request.word[3], &end):
         return FALLBACK
     if request.value == NULL:
-        return add_reply_bulk(fast_path, b"", 0) if miss(fast_path) else FALLBACK
-    if not reach(request, &text, &size) or size > MOST:
+        return add_reply_bulk(fast_path, b"", 0) if count_miss(fast_path) else FALLBACK
+    if not view_string(request, &text, &size) or size > STRING_MOST:
         return FALLBACK
     fast_path.hits += 1
-    used(fast_path, request)
+    record_access(fast_path, request)
     if start < 0 and end < 0 and start > end:
         return add_reply_bulk(fast_path, b"", 0)
     start = max(0, start + size) if start < 0 else start
@@ -60,15 +60,15 @@ cdef int getrange(FastPath fast_path, Request *request) except -1:
 cdef int setrange(FastPath fast_path, Request *request) except -1:
     cdef long long offset
     cdef Py_ssize_t size
-    if not integer(&request.word[2], &offset) or offset < 0 or request.word[3].size == 0:
+    if not parse_integer(&request.word[2], &offset) or offset < 0 or request.word[3].size == 0:
         return FALLBACK
     if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
         return FALLBACK
     size = PyByteArray_GET_SIZE(<object>request.value)
-    if size > MOST or offset > size - request.word[3].size:
+    if size > STRING_MOST or offset > size - request.word[3].size:
         return FALLBACK
     memcpy(PyByteArray_AS_STRING(request.value) + offset, request.word[3].text, request.word[3].size)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, size)
 
 
@@ -77,11 +77,11 @@ cdef int append(FastPath fast_path, Request *request) except -1:
     if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
         return FALLBACK
     size = PyByteArray_GET_SIZE(<object>request.value)
-    if size + request.word[2].size > MOST:
+    if size + request.word[2].size > STRING_MOST:
         return FALLBACK
     PyByteArray_Resize(<object>request.value, size + request.word[2].size)
     memcpy(PyByteArray_AS_STRING(request.value) + size, request.word[2].text, request.word[2].size)
-    fast_path.changed(request, 1)
+    fast_path.record_write(request, 1)
     return add_reply_integer(fast_path, size + request.word[2].size)
 
 
@@ -90,7 +90,7 @@ cdef inline bint fits_lcs(Request *key) noexcept:
 
 
 cdef int lcs(FastPath fast_path, Request *request) except -1:
-    """Without options."""
+    """Handle LCS without options."""
     cdef Request other = new_request()
     cdef bytes common
     if request.count != 3 or not fits_lcs(request):
@@ -103,8 +103,8 @@ cdef int lcs(FastPath fast_path, Request *request) except -1:
             return FALLBACK
         common = common_subsequence(first, <object>other.value, None)[0]
         fast_path.hits += 2
-        used(fast_path, request)
-        used(fast_path, &other)
+        record_access(fast_path, request)
+        record_access(fast_path, &other)
         return add_reply_bulk(fast_path, common, len(common))
     finally:
         Py_XDECREF(other.key)

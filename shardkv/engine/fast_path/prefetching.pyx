@@ -17,7 +17,7 @@ cdef PyTypeObject *COLLECTION = <PyTypeObject *>Collection
 cdef ObjectField DATA = object_field(Collection, b"_data", b"Any")
 
 cdef enum:
-    WINDOW = 32  #: requests that the fast path parses at once
+    WINDOW = 32  #: The most requests that the fast path parses at once.
 
 #: Which word of a request names an element.
 ELEMENTS = {
@@ -35,7 +35,7 @@ cdef PyObject *buckets_at(Request *request) except? NULL:
     return data if type_of(data) == <PyObject *>CompactBuckets else NULL
 
 
-cdef int fetch_elements(FastPath fast_path, Request *requests, int count) except -1:
+cdef int prefetch_elements(FastPath fast_path, Request *requests, int count) except -1:
     cdef Search[WINDOW] searches
     cdef Request *request
     cdef PyObject *key = NULL
@@ -43,9 +43,9 @@ cdef int fetch_elements(FastPath fast_path, Request *requests, int count) except
     cdef int i, place, seen = 0
     for i in range(count):
         request = &requests[i]
-        if request.known == NULL or request.key == NULL:
+        if request.cmd == NULL or request.key == NULL:
             continue
-        place = (<CommandEntry>request.known).element
+        place = (<CommandEntry>request.cmd).element
         if place == 0 or place >= request.count:
             continue
         if request.key != key:
@@ -64,4 +64,4 @@ def install(FastPath fast_path):
     """Enable element prefetching."""
     for name, place in ELEMENTS.items():
         fast_path.entry_of_command(TABLE[name]).element = place
-    fast_path.ahead = fetch_elements
+    fast_path.prefetch = prefetch_elements

@@ -1,63 +1,63 @@
-"""Fast-path handlers for HyperLogLogs (``values.hyperloglog``). A change of the encoding is left to the Python
-commands."""
+"""Handlers for HyperLogLogs (``values.hyperloglog``). A change of the encoding is left to the Python commands."""
 
 from cpython.bytearray cimport PyByteArray_CheckExact
 from libc.math cimport floor
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport uint64_t, uint8_t
 from libc.string cimport memcmp, memcpy, memmove, memset
 
 from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT
 from ...values.hyperloglog import new_sketch
 from ...values.kernels cimport register_of
 from .core cimport FastPath
-from .keyspace cimport hit, is_reported, miss, used
+from .keyspace cimport count_hit, count_miss, is_reported, record_access
 from .output cimport FALLBACK, add_reply_integer
-from .parts cimport reach
+from .string_ranges cimport view_string
 from .requests cimport Request
 
 cdef enum:
     HEADER = 16
-    COUNT_AT = 8  #: the cached count; its highest bit marks it as stale
+    COUNT_AT = 8  #: The offset of the cached count, whose highest bit marks it as stale.
     REGISTERS = 16384
-    DENSE = HEADER + 12288  #: bytes; a register has six bits, the lowest first
+    DENSE = HEADER + 12288  #: The bytes of a dense HyperLogLog. A register has six bits, the lowest first.
     RANK_BITS = 50
-    VALUE_MAX = 32  #: of a sparse register
-    JOINED = 5  #: opcodes that are checked for merging after a change
-    SPARSE_MAX = 4096  #: bytes that are edited here
-    GROWTH_MAX = 4  #: bytes by which one register can make them grow
+    VALUE_MAX = 32  #: The largest value of a sparse register.
+    JOINED = 5  #: The number of opcodes that are checked for merging after a change.
+    SPARSE_MAX = 4096  #: The most bytes of a sparse HyperLogLog that is edited here.
+    GROWTH_MAX = 4  #: The most bytes that one changed register adds to a sparse HyperLogLog.
 
 cdef bytes EMPTY = bytes(new_sketch())
 
 
-cdef struct Sketch:
+cdef struct HyperLogLog:
     uint8_t *text
     Py_ssize_t size
     bint is_sparse
-    bint is_mutable  #: it is a ``bytearray``
+    bint is_mutable  #: The value is a ``bytearray``.
 
 
-cdef bint open_sketch(Request *request, Sketch *sketch) except -1:
-    sketch.is_mutable = request.entry.kind == AS_OBJECT and PyByteArray_CheckExact(<object>request.value)
-    if not reach(request, <char **>&sketch.text, &sketch.size):
+cdef bint open_hyperloglog(Request *request, HyperLogLog *hll) except -1:
+    hll.is_mutable = request.entry.kind == AS_OBJECT and PyByteArray_CheckExact(<object>request.value)
+    if not view_string(request, <char **>&hll.text, &hll.size):
         return False
-    if sketch.size < HEADER or memcmp(sketch.text, b"HYLL", 4) != 0:
+    if hll.size < HEADER or memcmp(hll.text, b"HYLL", 4) != 0:
         return False
-    sketch.is_sparse = sketch.text[4] == 1
-    return sketch.is_sparse or (sketch.text[4] == 0 and sketch.size == DENSE)
+    hll.is_sparse = hll.text[4] == 1
+    return hll.is_sparse or (hll.text[4] == 0 and hll.size == DENSE)
 
 
-cdef bint make_editable(Sketch *sketch, uint8_t *buffer) noexcept:
-    """A dense one is changed in place, a sparse one in a buffer of SPARSE_MAX bytes."""
-    if not sketch.is_sparse:
-        return sketch.is_mutable
-    if sketch.is_mutable or sketch.size > SPARSE_MAX:
+cdef bint make_editable(HyperLogLog *hll, uint8_t *buffer) noexcept:
+    """Prepare a HyperLogLog for changes, or return False. A dense one is changed in place, a sparse one in ``buffer``,
+    which has SPARSE_MAX bytes."""
+    if not hll.is_sparse:
+        return hll.is_mutable
+    if hll.is_mutable or hll.size > SPARSE_MAX:
         return False
-    sketch.text = <uint8_t *>memcpy(buffer, sketch.text, sketch.size)
+    hll.text = <uint8_t *>memcpy(buffer, hll.text, hll.size)
     return True
 
 
-cdef int store(FastPath fast_path, Request *request, Sketch *sketch) except -1:
-    return fast_path.embed(request, AS_TEXT, sketch.text, sketch.size, 0) if sketch.is_sparse else 0
+cdef int store(FastPath fast_path, Request *request, HyperLogLog *hll) except -1:
+    return fast_path.embed(request, AS_TEXT, hll.text, hll.size, 0) if hll.is_sparse else 0
 
 
 # ---- registers
@@ -65,7 +65,7 @@ cdef int store(FastPath fast_path, Request *request, Sketch *sketch) except -1:
 cdef inline int dense_register(uint8_t *text, int index) noexcept:
     cdef uint8_t *at = text + <int>HEADER + (index * 6 >> 3)
     cdef int shift = index * 6 & 7
-    return (at[0] | at[<int>(shift > 2)] << 8) >> shift & 63  # the last register ends in the last byte
+    return (at[0] | at[<int>(shift > 2)] << 8) >> shift & 63  # The last register ends in the last byte.
 
 
 cdef bint raise_dense(uint8_t *text, int index, int rank) noexcept:
@@ -99,10 +99,11 @@ cdef uint8_t *write_run(uint8_t *at, int value, int length) noexcept:
     return at + 1
 
 
-cdef int raise_sparse(Sketch *sketch, int index, int rank, Py_ssize_t limit) noexcept:
-    """``SparseWriter.raise_to``; -1 if it is corrupt or has to become dense."""
-    cdef uint8_t *at = sketch.text + <int>HEADER
-    cdef uint8_t *end = sketch.text + sketch.size
+cdef int raise_sparse(HyperLogLog *hll, int index, int rank, Py_ssize_t limit) noexcept:
+    """Raise a register as ``SparseWriter.raise_to`` does. Return whether it has changed, or -1 if the HyperLogLog is
+    corrupt or must become dense."""
+    cdef uint8_t *at = hll.text + <int>HEADER
+    cdef uint8_t *end = hll.text + hll.size
     cdef uint8_t *before = at
     cdef uint8_t[GROWTH_MAX + 1] made
     while at < end and at + opcode_size(at) <= end and index >= span_of(at):
@@ -114,7 +115,7 @@ cdef int raise_sparse(Sketch *sketch, int index, int rank, Py_ssize_t limit) noe
     if value >= rank:
         return False
     cdef int size = write_run(write_run(write_run(made, value, index), rank, 1), value, span_of(at) - index - 1) - made
-    if size > old and sketch.size + size - old > limit:
+    if size > old and hll.size + size - old > limit:
         return -1
     memmove(at + size, at + old, end - at - old)
     memcpy(at, made, size)
@@ -129,50 +130,50 @@ cdef int raise_sparse(Sketch *sketch, int index, int rank, Py_ssize_t limit) noe
             memmove(at + 1, at + 2, end - at - 1)
         else:
             at += opcode_size(at)
-    sketch.size = end - sketch.text
+    hll.size = end - hll.text
     return True
 
 
 cdef int pfadd(FastPath fast_path, Request *request) except -1:
     cdef uint8_t[SPARSE_MAX] buffer
-    cdef Sketch sketch = Sketch(EMPTY, len(EMPTY), True, False)
+    cdef HyperLogLog hll = HyperLogLog(EMPTY, len(EMPTY), True, False)
     cdef int i, index, rank, raised, changes = request.value == NULL
-    if request.value != NULL and not open_sketch(request, &sketch):
+    if request.value != NULL and not open_hyperloglog(request, &hll):
         return FALLBACK
-    cdef bint is_editable = make_editable(&sketch, buffer)
-    if sketch.is_sparse and not is_editable:
+    cdef bint is_editable = make_editable(&hll, buffer)
+    if hll.is_sparse and not is_editable:
         return FALLBACK
     for i in range(2, request.count):
         index = register_of(request.word[i].text, request.word[i].size, &rank)
-        if sketch.is_sparse:
-            raised = raise_sparse(&sketch, index, rank, min(fast_path.sparse_most, <long>SPARSE_MAX))
+        if hll.is_sparse:
+            raised = raise_sparse(&hll, index, rank, min(fast_path.sparse_most, <long>SPARSE_MAX))
         elif is_editable:
-            raised = raise_dense(sketch.text, index, rank)
+            raised = raise_dense(hll.text, index, rank)
         else:
-            raised = -<int>(dense_register(sketch.text, index) < rank)
+            raised = -<int>(dense_register(hll.text, index) < rank)
         if raised < 0:
             return FALLBACK
         changes += raised
     if changes:
-        sketch.text[<int>HEADER - 1] |= 0x80
-        store(fast_path, request, &sketch)
-        fast_path.changed(request, changes)
+        hll.text[<int>HEADER - 1] |= 0x80
+        store(fast_path, request, &hll)
+        fast_path.record_write(request, changes)
     else:
-        used(fast_path, request)
+        record_access(fast_path, request)
     return add_reply_integer(fast_path, changes > 0)
 
 
 # ---- counting
 
-cdef bint count_ranks(Sketch *sketch, int *counts) noexcept:
-    """How many registers have each value. False if it is corrupt."""
-    cdef uint8_t *at = sketch.text + <int>HEADER
-    cdef uint8_t *end = sketch.text + sketch.size
+cdef bint count_ranks(HyperLogLog *hll, int *counts) noexcept:
+    """Count how many registers have each value. Return False if the HyperLogLog is corrupt."""
+    cdef uint8_t *at = hll.text + <int>HEADER
+    cdef uint8_t *end = hll.text + hll.size
     cdef int index, left = REGISTERS
     memset(counts, 0, 64 * sizeof(int))
-    if not sketch.is_sparse:
+    if not hll.is_sparse:
         for index in range(REGISTERS):
-            counts[dense_register(sketch.text, index)] += 1
+            counts[dense_register(hll.text, index)] += 1
         return True
     while left > 0 and at < end and at + opcode_size(at) <= end:
         counts[value_in(at)] += span_of(at)
@@ -182,7 +183,7 @@ cdef bint count_ranks(Sketch *sketch, int *counts) noexcept:
 
 
 cdef uint64_t estimate(int *counts) noexcept:
-    """``hyperloglog.cardinality`` where no register is full, operation by operation."""
+    """Estimate the count with the same operations as ``hyperloglog.cardinality``. No register may be full."""
     cdef double total = 0, share = counts[0] / <double>REGISTERS, sigma = share, before = -1, weight = 1
     cdef int rank
     if share == 1:
@@ -199,29 +200,29 @@ cdef uint64_t estimate(int *counts) noexcept:
 
 
 cdef int pfcount(FastPath fast_path, Request *request) except -1:
-    """Of one key. A stale count is written to the string, and that is propagated."""
+    """Handle PFCOUNT of one key. If the cached count is stale, store the new one and propagate the request."""
     cdef uint8_t[SPARSE_MAX] buffer
     cdef int[64] counts
-    cdef Sketch sketch
+    cdef HyperLogLog hll
     cdef uint64_t count
     if request.count != 2:
         return FALLBACK
     if request.value == NULL:
-        return miss(fast_path) and add_reply_integer(fast_path, 0)
-    if not open_sketch(request, &sketch):
+        return count_miss(fast_path) and add_reply_integer(fast_path, 0)
+    if not open_hyperloglog(request, &hll):
         return FALLBACK
-    memcpy(&count, sketch.text + <int>COUNT_AT, 8)
+    memcpy(&count, hll.text + <int>COUNT_AT, 8)
     if count >> 63:
-        if is_reported(fast_path, request) or fast_path.followed or not make_editable(&sketch, buffer):
+        if is_reported(fast_path, request) or fast_path.followed_prefixes or not make_editable(&hll, buffer):
             return FALLBACK
-        if not count_ranks(&sketch, counts) or counts[<int>RANK_BITS + 1] or not counts[0] + counts[1] + counts[2]:
-            return FALLBACK  # the estimate has more cases for very large counts
+        if not count_ranks(&hll, counts) or counts[<int>RANK_BITS + 1] or not counts[0] + counts[1] + counts[2]:
+            return FALLBACK  # The estimate has more cases for very large counts.
         count = estimate(counts)
-        memcpy(sketch.text + <int>COUNT_AT, &count, 8)
-        store(fast_path, request, &sketch)
+        memcpy(hll.text + <int>COUNT_AT, &count, 8)
+        store(fast_path, request, &hll)
         fast_path.add_dirty(1)
         fast_path.propagate(request.start, request.end - request.start)
-    hit(fast_path, request)
+    count_hit(fast_path, request)
     return add_reply_integer(fast_path, count)
 
 

@@ -1,7 +1,7 @@
-# The fast path's description of a command; part of core.pyx.
+# The fast path's entry for each command; part of core.pyx.
 
 cdef class CommandEntry:
-    """The fast path's record of a command."""
+    """What the fast path knows about a command."""
 
     def __init__(self, command, stats):
         self.command = command
@@ -22,7 +22,8 @@ cdef class CommandEntry:
             self.first, self.last, self.step = command.first, command.last, command.step
         self.event = None if command.module else EVENTS.get(command.name)
         self.tracked = not self.keyless and Flags.READONLY in command.flags and command.group != "scripting"
-        self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"  # its reply differs
+        # PING has another reply for a subscriber.
+        self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"
         self.nests = not self.keyless and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING)
         self.handler = NULL
 
@@ -31,14 +32,19 @@ cdef int traits_of(command, bint keyed) except -1:
     cdef int traits = 0
     if not keyed or command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) != Flags.READONLY:
         traits |= NOT_A_READ
-    if command.is_write or command.runs_script or command.flags & Flags.MAY_REPLICATE or command.name in ("exec", "ping"):
-        traits |= MAY_WRITE  # PING shows a disk fault
+    if (
+        command.is_write
+        or command.runs_script
+        or command.flags & Flags.MAY_REPLICATE
+        or command.name in ("exec", "ping")
+    ):
+        traits |= MAY_WRITE  # PING counts, because it fails after a disk error as writes do.
     if command.flags & Flags.DENYOOM or command.runs_script or command.name == "exec":
         traits |= TAKES_MEMORY
     return traits
 
 
-class Nothing:
+class UnknownCommand:
     """A placeholder for commands that are not in the fast path's name table."""
 
     name = "NULL"
@@ -51,11 +57,11 @@ class Nothing:
     is_write = runs_script = simple_range = queueable = False
 
 
-cdef CommandEntry UNKNOWN = CommandEntry(Nothing, CommandStats())
+cdef CommandEntry UNKNOWN = CommandEntry(UnknownCommand, CommandStats())
 
 
-cdef inline object subcommand_of(CommandEntry known, list words):
+cdef inline object subcommand_of(CommandEntry cmd, list words):
     """The subcommand that a request names, if its container cannot have been unloaded; else None."""
-    if known is UNKNOWN or len(words) < 2 or known.command.module:
+    if cmd is UNKNOWN or len(words) < 2 or cmd.command.module:
         return None
-    return known.command.subcommands.get(words[1].lower())
+    return cmd.command.subcommands.get(words[1].lower())

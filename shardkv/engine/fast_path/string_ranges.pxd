@@ -5,7 +5,7 @@ from .requests cimport Request
 
 cdef enum:
     #: Longer strings are left to Python, which checks ``proto-max-bulk-len`` (at least one megabyte).
-    MOST = 1024 * 1024
+    STRING_MOST = 1024 * 1024
 
 
-cdef bint reach(Request *request, char **text, Py_ssize_t *size) except -1
+cdef bint view_string(Request *request, char **text, Py_ssize_t *size) except -1

@@ -1,7 +1,7 @@
 """Runs the commands of scripts and transactions through the fast path's handlers.
 
 Here ``redis.call`` is a Lua C function that reads the arguments in place and pushes the reply, without Python objects.
-Requests that the fast path declines go to the plain function. Lua raises errors with ``longjmp``, which must never
+Requests that the fast path declines go to the Python version. Lua raises errors with ``longjmp``, which must never
 cross a frame that holds the GIL or an object. So only ``nogil`` functions make calls that may raise.
 """
 
@@ -15,8 +15,8 @@ from .borrowed cimport PyBytes_AS_STRING, PyBytes_CheckExact, PyBytes_GET_SIZE, 
 from .core cimport NOT_A_READ, TAKES_MEMORY, CommandEntry, FastPath
 from .doubles cimport write_double
 from .lua cimport *
-from .output cimport DONE, FALLBACK, digits
-from .requests cimport Request, Turn, Word, cut, new_request, new_turn
+from .output cimport DONE, FALLBACK
+from .requests cimport Request, Turn, Word, new_request, new_turn, parse_request, write_digits
 from ...keyspace.hash_slots cimport slot_of
 from ...values.pack_format cimport SCORE_MAX
 
@@ -30,17 +30,17 @@ from ...values.fields cimport (
 )
 
 cdef enum:
-    FEW = 64  #: words that have room on the C stack
-    SMALL = 16 * 1024  #: bytes that Lua always has room for (``scripting.host.RESERVE``)
-    ELEMENT = 64  #: bytes that an element of a reply takes in Lua beside its text
-    SAMPLED = 16  #: one in this many consecutive calls is timed
-    MUCH = 1024 * 1024  #: bytes of replies between checks of the script's time limit
+    STACK_WORDS = 64  #: The number of words that have room on the C stack.
+    RESERVED_BYTES = 16 * 1024  #: Bytes that Lua always has room for (``scripting.host.RESERVE``).
+    ELEMENT_BYTES = 64  #: Bytes that an element of a reply takes in Lua beside its text.
+    SAMPLED = 16  #: One in this many consecutive calls is timed.
+    BYTES_PER_TIME_CHECK = 1024 * 1024  #: Bytes of replies between checks of the script's time limit.
 
 #: Integers below this are formatted without an exponent.
-cdef double PLAIN = 1e18
-cdef double EXACT = EXACT_SECONDS
+cdef double NO_EXPONENT_BELOW = 1e18
+cdef double HANDLER_SECONDS_MOST = EXACT_SECONDS
 
-cdef IntField ASKED = int_field(Session, b"commands", b"int")
+cdef IntField COMMANDS = int_field(Session, b"commands", b"int")
 cdef BoolField RESP3 = bool_field(Session, b"resp3", b"bool")
 cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
 
@@ -51,17 +51,17 @@ cdef list as_list(Word *words, int count):
 
 
 cdef Word *allocate_words(int count, size_t bytes_each) except NULL:
-    """Room for words, followed by so many bytes for each."""
+    """Allocate an array of words, followed by ``bytes_each`` bytes for each word."""
     cdef Word *words = <Word *>PyMem_Malloc(count * (sizeof(Word) + bytes_each))
     if words == NULL:
         raise MemoryError
     return words
 
 
-cdef int answer_queued(FastPathNestedCalls inside, list request, bint resp3) except -1:
-    cdef Word[FEW] few
+cdef int answer_queued(FastPathNestedCalls nested, list request, bint resp3) except -1:
+    cdef Word[STACK_WORDS] few
     cdef int i, count = len(request)
-    cdef Word *words = &few[0] if count <= FEW else allocate_words(count, 0)
+    cdef Word *words = &few[0] if count <= STACK_WORDS else allocate_words(count, 0)
     cdef PyObject *word
     try:
         for i in range(count):
@@ -69,7 +69,7 @@ cdef int answer_queued(FastPathNestedCalls inside, list request, bint resp3) exc
             if not PyBytes_CheckExact(word):
                 return FALLBACK
             words[i].text, words[i].size = PyBytes_AS_STRING(word), PyBytes_GET_SIZE(word)
-        return inside.answer(words, count, resp3)
+        return nested.answer(words, count, resp3)
     finally:
         if words != few:
             PyMem_Free(words)
@@ -81,7 +81,7 @@ cdef class FastPathNestedCalls:
     def __init__(self, FastPath fast_path):
         self.fast_path = fast_path
         self.engine = fast_path.engine
-        self.call.inside = <PyObject *>self
+        self.call.nested = <PyObject *>self
         self.call.ceiling = 0
         self.only_slot = ANY_SLOT
         self.call.stale = True
@@ -98,7 +98,7 @@ cdef class FastPathNestedCalls:
         turn.session = <PyObject *>session
         cdef bint skips_checks = self.fast_path.skips_checks
         if not skips_checks and self.run is not None:
-            self.fast_path.skips_checks = self.engine.readiness.checks_only_for_busy  # BUSY is for the other clients
+            self.fast_path.skips_checks = self.engine.readiness.checks_only_for_busy  # BUSY is for the other clients.
         self.fast_path.keeps_keys = True
         try:
             self.call.stale = not self.fast_path.enter(&turn)
@@ -112,59 +112,61 @@ cdef class FastPathNestedCalls:
         cdef FastPath fast_path = self.fast_path
         cdef PyObject *found = fast_path.names.find(&words[0])
         cdef Request request = new_request()
-        cdef CommandEntry known
+        cdef CommandEntry cmd
         cdef size_t before = fast_path.size
         cdef bint propagated, timed
         cdef double started = 0
         cdef int done
         if found == NULL:
             return FALLBACK
-        known = <CommandEntry>found
+        cmd = <CommandEntry>found
         if (
-            known.handler == NULL
+            cmd.handler == NULL
             and count > 1
-            and (command := known.command.subcommands.get(words[1].text[: words[1].size].lower()))
+            and (command := cmd.command.subcommands.get(words[1].text[: words[1].size].lower()))
         ):
-            known = fast_path.entry_of_command(command)
-            found = <PyObject *>known
-        if not known.nests or known.handler == NULL or known.traits & self.gated:
+            cmd = fast_path.entry_of_command(command)
+            found = <PyObject *>cmd
+        if not cmd.nests or cmd.handler == NULL or cmd.traits & self.gated:
             return FALLBACK
-        if self.journal is not None and not known.keyed:  # its keeper has to know of SELECT and PUBLISH
+        # The Python code that keeps the journal must see SELECT and PUBLISH.
+        if self.journal is not None and not cmd.keyed:
             return FALLBACK
         if (self.call.stale or fast_path.stale) and not self.enter():
             return FALLBACK
-        if known.traits & fast_path.gated or (fast_path.timed and fast_path.slow < EXACT):
+        if cmd.traits & fast_path.gated or (fast_path.times_each_call and fast_path.slow < HANDLER_SECONDS_MOST):
             return FALLBACK
-        if known is not self.last:
+        if cmd is not self.last:
             self.flush_count()
-            self.last = known
+            self.last = cmd
         timed = self.count % SAMPLED == 0
         fast_path.resp3 = resp3
-        request.known = found
+        request.cmd = found
         request.word = words
         request.count = count
-        request.start = request.end = words[0].text  # propagated from its words, if at all
-        if not known.fewest <= count <= known.most:
+        # The request has no bytes, so a write is propagated from its words.
+        request.start = request.end = words[0].text
+        if not cmd.fewest <= count <= cmd.most:
             return FALLBACK
-        if known.keyed:
+        if cmd.keyed:
             key = PyBytes_FromStringAndSize(words[1].text, words[1].size)
             request.key, request.slot = <PyObject *>key, slot_of(words[1].text, words[1].size)
-        if self.only_slot != ANY_SLOT and not known.keyless and (not known.keyed or request.slot != self.only_slot):
+        if self.only_slot != ANY_SLOT and not cmd.keyless and (not cmd.keyed or request.slot != self.only_slot):
             return FALLBACK
-        if not fast_path.permits(fast_path.session, known, &request):
+        if not fast_path.permits(fast_path.session, cmd, &request):
             return FALLBACK
         propagated = fast_path.propagated
         fast_path.propagated = False
         if timed:
-            started = fast_path.time()
+            started = fast_path.read_clock()
         try:
-            done = fast_path.take(&request)
+            done = fast_path.try_handler(&request)
             if done:
                 if timed:
-                    self.seconds += fast_path.time() - started
+                    self.seconds += fast_path.read_clock() - started
                     self.samples += 1
                 self.count += 1
-                if known.writes and not self.wrote:
+                if cmd.writes and not self.wrote:
                     self.wrote = True
                     if self.run is not None:
                         self.run.wrote = True
@@ -185,7 +187,7 @@ cdef class FastPathNestedCalls:
     cdef int propagate_words(self, Word *words, int count) except -1:
         """Queue a write for propagation with the enclosing script or transaction."""
         cdef FastPath fast_path = self.fast_path
-        cdef Word[FEW] rewritten
+        cdef Word[STACK_WORDS] rewritten
         cdef Request effect = new_request()
         cdef Turn turn = new_turn()
         if not fast_path.propagation_size:
@@ -193,7 +195,7 @@ cdef class FastPathNestedCalls:
             return 0
         turn.at, turn.end = fast_path.propagation_buffer, fast_path.propagation_buffer + fast_path.propagation_size
         effect.word = rewritten
-        while turn.at < turn.end and cut(&turn, &effect, FEW):
+        while turn.at < turn.end and parse_request(&turn, &effect, STACK_WORDS):
             fast_path.propagation.add(<object>fast_path.db, as_list(rewritten, effect.count))
         if turn.at < turn.end:
             reader = Reader()
@@ -202,25 +204,25 @@ cdef class FastPathNestedCalls:
                 fast_path.propagation.add(<object>fast_path.db, longer)
         return 0
 
-    cdef int record_call(self) except -1:
+    cdef int flush_statistics(self) except -1:
         """Count the last command's calls before another command runs or reads the statistics. Their time is sampled."""
         self.flush_count()
-        return self.fast_path.book_calls() if self.fast_path.counted else 0
+        return self.fast_path.flush_calls() if self.fast_path.unflushed_count else 0
 
     cdef int flush_count(self) except -1:
-        """Like ``record_call``, but the fast path reports the counts at the end of its round."""
+        """Pass the last command's calls to the fast path, which adds them to the statistics at the end of its round."""
         if not self.count:
             return 0
         self.fast_path.count_calls(self.last, self.count, self.seconds * 1e6 / self.samples * self.count)
-        field_add(self.fast_path.session, ASKED, self.count)
+        field_add(self.fast_path.session, COMMANDS, self.count)
         self.count = self.samples = 0
         self.seconds = 0
         return 0
 
     # ---- EXEC
 
-    cpdef list execute(self, session, list queue, plain):
-        """Run the queued commands and return their encoded replies. ``plain`` runs those that the fast path
+    cpdef list execute(self, session, list queue, in_python):
+        """Run the queued commands and return their encoded replies. ``in_python`` runs those that the fast path
         declines."""
         cdef list replies = []
         self.call.stale = True
@@ -230,36 +232,36 @@ cdef class FastPathNestedCalls:
                 if answer_queued(self, request, field_bool(<PyObject *>session, RESP3)):
                     replies.append(PyBytes_FromStringAndSize(self.call.reply, self.call.size))
                 else:
-                    self.record_call()
+                    self.flush_statistics()
                     launcher = self.launcher_of(command)
                     self.call.stale = True
-                    self.fast_path.called_python |= launcher is None  # a launcher says so itself
-                    replies.append(plain(session, command, request, launcher))
+                    self.fast_path.called_python |= launcher is None  # A launcher sets this flag itself.
+                    replies.append(in_python(session, command, request, launcher))
         finally:
-            self.record_call()
+            self.flush_statistics()
             self.fast_path.stale = True
         return replies
 
-    def apply(self, session, list queue, plain):
-        """``execute`` as on a replica: all slots count as served, and nothing is refused."""
+    def apply(self, session, list queue, in_python):
+        """Run queued commands as a replica does: all slots count as served, and nothing is refused."""
         cdef bint before = self.fast_path.applying_stream
         self.fast_path.applying_stream = True
         try:
-            return self.execute(session, queue, plain)
+            return self.execute(session, queue, in_python)
         finally:
             self.fast_path.applying_stream = before
 
     cdef object launcher_of(self, command):
         """The compiled function of a script command, if the fast path would use it outside a transaction; else None."""
-        cdef CommandEntry known = self.fast_path.entry_of_command(command)
-        if not known.scripted or self.fast_path.applying_stream or not self.enter() or self.fast_path.gated:
+        cdef CommandEntry cmd = self.fast_path.entry_of_command(command)
+        if not cmd.scripted or self.fast_path.applying_stream or not self.enter() or self.fast_path.gated:
             return None
-        return known.run
+        return cmd.run
 
     # ---- scripts
 
     cpdef begin(self, run, bint free, bint reads_only, bint starved):
-        """Start a script. ``free``: its calls need no checks."""
+        """Start a script. If ``free`` is set, its calls need no checks."""
         self.run = run
         self.call.open = free
         self.gated = (NOT_A_READ if reads_only else 0) | (TAKES_MEMORY if starved else 0)
@@ -267,15 +269,15 @@ cdef class FastPathNestedCalls:
         self.wrote = False
         self.work = 0
 
-    def speak(self, bint free):
-        """Set the script's protocol. The fast path supports only RESP2."""
+    def allow_handlers(self, bint free):
+        """Say whether handlers may answer the script's calls. They must not while it uses RESP3."""
         self.call.open = free
 
     cpdef end(self):
         """End the script."""
         self.flush_count()
         if self.fast_path.turns == NULL:
-            self.record_call()
+            self.flush_statistics()
         self.call.open = False
         self.run = None
         self.only_slot = ANY_SLOT
@@ -289,7 +291,7 @@ cdef class FastPathNestedCalls:
         """Set the Lua memory usage below which small values need no check."""
         self.call.ceiling = ceiling
 
-    def quickener(self, runtime, library):
+    def make_call_wrapper(self, runtime, library):
         """A Lua C function that wraps redis.call with this object's fast path when next called; None if unavailable.
 
         ``library`` is the interpreter's shared library.
@@ -305,26 +307,28 @@ cdef class FastPathNestedCalls:
         next_call = &self.call
         return opened
 
-    def libraries(self, runtime):
-        """After ``quickener``: see ``CompiledCalls.libraries``."""
-        from .lua_libraries import libraries
+    def load_libraries(self, runtime):
+        """Load the compiled Lua libraries (see ``CompiledCalls``). Call ``make_call_wrapper`` first."""
+        from .lua_libraries import load_libraries
 
-        return libraries(runtime, self.library)
+        return load_libraries(runtime, self.library)
 
-    def string_table(self, make, strings):
-        """See ``CompiledCalls.string_table``."""
-        from .lua_libraries import string_table
+    def make_string_table(self, make, strings):
+        """Make a Lua table of strings (see ``CompiledCalls``)."""
+        from .lua_libraries import make_string_table
 
-        return string_table(make, strings)
+        return make_string_table(make, strings)
 
 
 # ---- Lua's side
 
+#: ``make_call_wrapper`` leaves the state here that ``wrap_call`` puts into its closure.
 cdef ScriptCall *next_call = NULL
 
 
 cdef bint read_words(lua_State *L, Word *words, int count, char *numbers) except -1:
-    """The arguments of redis.call, with numbers written out in ``numbers``. Lua raises no error in these calls."""
+    """Read the arguments of redis.call, and write numbers as text into ``numbers``. Lua raises no error in these
+    calls."""
     cdef double number
     cdef size_t size
     cdef int i, kind
@@ -337,48 +341,48 @@ cdef bint read_words(lua_State *L, Word *words, int count, char *numbers) except
         if kind != LUA_NUMBER or isnan(number := lua_tonumber(L, i + 1)):
             return False
         words[i].text = numbers
-        if 0 <= number < PLAIN and number == <double>(<long long>number):
-            numbers = digits(numbers, <unsigned long long>number)
+        if 0 <= number < NO_EXPONENT_BELOW and number == <double>(<long long>number):
+            numbers = write_digits(numbers, <unsigned long long>number)
         else:
             numbers = write_double(numbers, number)
         words[i].size = numbers - words[i].text
     return True
 
 
-cdef int take(ScriptCall *call, lua_State *L, int count) noexcept with gil:
+cdef int try_call(ScriptCall *call, lua_State *L, int count) noexcept with gil:
     """Try to serve a script's call in the fast path."""
-    cdef FastPathNestedCalls inside = <FastPathNestedCalls>call.inside
-    cdef Word[FEW] few
-    cdef char[FEW * SCORE_MAX] numbers
+    cdef FastPathNestedCalls nested = <FastPathNestedCalls>call.nested
+    cdef Word[STACK_WORDS] few
+    cdef char[STACK_WORDS * SCORE_MAX] numbers
     cdef Word *words = few
     try:
-        if count > FEW:
+        if count > STACK_WORDS:
             words = allocate_words(count, SCORE_MAX)
-        if not read_words(L, words, count, &numbers[0] if count <= FEW else <char *>(words + count)):
+        if not read_words(L, words, count, &numbers[0] if count <= STACK_WORDS else <char *>(words + count)):
             return FALLBACK
-        if not inside.answer(words, count, False):
+        if not nested.answer(words, count, False):
             return FALLBACK
-    except Exception:  # a corrupt value: the plain function reports the error
+    except Exception:  # A value is corrupt, and the Python command will report that.
         return FALLBACK
     finally:
         if words != few:
             PyMem_Free(words)
-    inside.work += call.size + count * ELEMENT
-    if inside.work > MUCH:
-        inside.work = 0
-        call.long_since = True
+    nested.work += call.size + count * ELEMENT_BYTES
+    if nested.work > BYTES_PER_TIME_CHECK:
+        nested.work = 0
+        call.time_check_due = True
     return DONE
 
 
 cdef void fall_back(ScriptCall *call) noexcept with gil:
-    """Prepare for the plain function, which may change any state or read the statistics."""
-    call.stale = (<FastPathNestedCalls>call.inside).fast_path.called_python = True
-    (<FastPathNestedCalls>call.inside).flush_count()
-    (<FastPathNestedCalls>call.inside).fast_path.close_run()
+    """Prepare for the Python version of redis.call, which may change any state or read the statistics."""
+    call.stale = (<FastPathNestedCalls>call.nested).fast_path.called_python = True
+    (<FastPathNestedCalls>call.nested).flush_count()
+    (<FastPathNestedCalls>call.nested).fast_path.flush_streak()
 
 
-cdef const char *number_at(const char *at, long long *number) noexcept nogil:
-    """Reads a number and its line's end."""
+cdef const char *read_number(const char *at, long long *number) noexcept nogil:
+    """Read a number, and return the position after its line."""
     cdef bint minus = at[0] == c"-"
     cdef long long value = 0
     at += minus
@@ -390,13 +394,13 @@ cdef const char *number_at(const char *at, long long *number) noexcept nogil:
 
 
 cdef const char *weigh(const char *at, double *weight) noexcept nogil:
-    """Measures a reply's size in Lua and returns the position after it."""
+    """Add the size that a reply will have in Lua to ``weight``, and return the position after the reply."""
     cdef long long number, i
     cdef char sign = at[0]
-    weight[0] += ELEMENT
+    weight[0] += ELEMENT_BYTES
     if sign == c"+":
         return <const char *>memchr(at, c"\n", 1 << 20) + 1
-    at = number_at(at + 1, &number)
+    at = read_number(at + 1, &number)
     if sign == c"$" and number >= 0:
         weight[0] += number
         return at + number + 2
@@ -407,7 +411,7 @@ cdef const char *weigh(const char *at, double *weight) noexcept nogil:
 
 
 cdef const char *push(lua_State *L, const char *at) noexcept nogil:
-    """Pushes a reply to Lua and returns the position after it."""
+    """Push a reply onto Lua's stack, and return the position after it."""
     cdef long long number, i
     cdef const char *start = at + 1
     cdef char sign = at[0]
@@ -418,7 +422,7 @@ cdef const char *push(lua_State *L, const char *at) noexcept nogil:
         lua_pushlstring(L, start, at - start)
         lua_setfield(L, -2, b"ok")
         return at + 2
-    at = number_at(start, &number)
+    at = read_number(start, &number)
     if sign == c":":
         lua_pushnumber(L, <double>number)
     elif number < 0:
@@ -445,19 +449,20 @@ cdef bint has_room(lua_State *L, ScriptCall *call) noexcept nogil:
 
 
 cdef int call(lua_State *L) noexcept nogil:
-    """redis.call and redis.pcall.
+    """Run redis.call or redis.pcall.
 
-    Upvalues: the call; the plain function; the time limit check; the out-of-memory error.
+    The upvalues are the ``ScriptCall``, the Python version of this function, a function that checks the time limit, and
+    one that raises the out-of-memory error.
     """
     cdef ScriptCall *call = <ScriptCall *>lua_touserdata(L, UPVALUE_1)
     cdef int count = lua_gettop(L)
-    if call.open and count and lua_gc(L, GC_COUNT, 0) * 1024.0 < call.ceiling and take(call, L, count):
-        if call.size > SMALL and not has_room(L, call):
+    if call.open and count and lua_gc(L, GC_COUNT, 0) * 1024.0 < call.ceiling and try_call(call, L, count):
+        if call.size > RESERVED_BYTES and not has_room(L, call):
             lua_pushvalue(L, UPVALUE_4)
             lua_call(L, 0, 0)
         push(L, call.reply)
-        if call.long_since:
-            call.long_since = False
+        if call.time_check_due:
+            call.time_check_due = False
             lua_pushvalue(L, UPVALUE_3)
             lua_call(L, 0, 0)
         return 1
@@ -468,8 +473,8 @@ cdef int call(lua_State *L) noexcept nogil:
     return lua_gettop(L)
 
 
-cdef int quicken(lua_State *L) noexcept nogil:
-    """Build the ``call`` closure from the plain function and its two helpers."""
+cdef int wrap_call(lua_State *L) noexcept nogil:
+    """Build the closure of ``call`` from the three functions on Lua's stack, which become its upvalues."""
     next_call.state = L
     lua_settop(L, 3)
     lua_pushlightuserdata(L, next_call)
@@ -478,4 +483,4 @@ cdef int quicken(lua_State *L) noexcept nogil:
     return 1
 
 
-opener = quicken
+opener = wrap_call
