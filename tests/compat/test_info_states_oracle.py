@@ -14,7 +14,7 @@ import pytest
 
 from tests.compat.versions import NEW_IN_INFO, holds
 from tests.support.oracle import Redis, Valkey
-from tests.support.processes import Node, OptionValue, Server, wait_for, wait_for_data
+from tests.support.processes import Node, OptionValue, Server, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
@@ -207,7 +207,7 @@ def told(make: Make) -> tuple[dict[str, str], list[str], dict[str, str]]:
         for words in REQUESTS:
             client(*words)
         client.must("SET", "short", 1, "PX", 1)
-        wait_for_data(lambda: client("EXISTS", "short") == 0)
+        wait_for(lambda: client("EXISTS", "short") == 0)
         client.must("CONFIG", "RESETSTAT")
         for words in REQUESTS:
             client(*words)
@@ -232,7 +232,7 @@ def told(make: Make) -> tuple[dict[str, str], list[str], dict[str, str]]:
         fourth.must("CLIENT", "TRACKING", "ON")
         fourth.must("GET", "a")
         wait_for(lambda: info(client)["Clients"]["blocked_clients"] == "2")
-        wait_for_data(lambda: client("DBSIZE") == 6)  # without the one that is gone
+        wait_for(lambda: client("DBSIZE") == 6)  # without the one that is gone
         client.must("CONFIG", "RESETSTAT")
         client.must("GET", "a")
         client.must("DEL", "b", "none")

@@ -14,7 +14,7 @@ import pytest
 
 from tests.compat.versions import NEW_IN_INFO, holds
 from tests.support.oracle import SETTINGS, Redis
-from tests.support.processes import Node, Server, wait_for, wait_for_data
+from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import replication
 from tests.support.wire import Client, request
 
@@ -288,7 +288,7 @@ def test_a_writable_replica_keeps_its_own_times(both: tuple[Server, Server]) -> 
             client.must("SET", "own", "value", "EX", 1000)
             assert replication(client, "stats")["slave_expires_tracked_keys"] == "1"
             client.must("PEXPIRE", "own", 50)
-            wait_for_data(lambda client=client: client("DBSIZE") == 0, 10)  # type: ignore[misc]  # mypy cannot infer it
+            wait_for(lambda client=client: client("DBSIZE") == 0, 10)  # type: ignore[misc]  # mypy cannot infer it
             client.must("CONFIG", "SET", "replica-read-only", "yes")
             client.must("REPLICAOF", "NO", "ONE")
 

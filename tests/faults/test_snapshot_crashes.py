@@ -15,7 +15,7 @@ from shardkv_node.disk.loading import load_aside
 from shardkv.config import Config
 from shardkv.persist.snapshots import MISCONF
 from tests.support import dying_node
-from tests.support.processes import Node, OptionValue, wait_for, wait_for_data
+from tests.support.processes import Node, OptionValue, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal, Verbatim
 from tests.support.writers import Writer
@@ -68,7 +68,7 @@ def die_at(step: int, seed: int, way: str, folder: Path, started: list[Node]) ->
     started.append(node)
     node.start()
     with node.client() as client:
-        wait_for_data(lambda: client("DBSIZE") == KEYS)
+        wait_for(lambda: client("DBSIZE") == KEYS)
         fill(client, "new")
         try:
             client.must(way)

@@ -16,7 +16,7 @@ from shardkv_cli.admin import main
 
 from shardkv.persist.rdb.payload import dump
 from tests.properties.test_rdb_round_trip import CONFIG, VALUE, WORD
-from tests.support.processes import Node, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -37,7 +37,7 @@ def lone_cluster(databases: int = DATABASES) -> Iterator[Node]:
     with Node(cluster_enabled="yes", cluster_databases=databases, save="") as node:
         with node.client() as client:
             client.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
-            wait_for_data(lambda: client("GET", "k") is None, 20)
+            wait_for(lambda: client("GET", "k") is None, 20)
         yield node
 
 

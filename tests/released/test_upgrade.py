@@ -15,7 +15,7 @@ from tests.released.content import READS, WRITES
 from tests.released.module_content import MODULE_READS, MODULE_WRITES
 from tests.released.released import EACH_RELEASE, FourthReleasedNode, ThirdReleasedNode
 from tests.released.routing import answered_by
-from tests.support.processes import Node, Server, wait_for, wait_for_data
+from tests.support.processes import Node, Server, wait_for
 from tests.wire.test_cluster import admin, redis_cli
 from tests.wire.test_slot_moves import all_there, fill
 
@@ -59,7 +59,7 @@ def fail_over(world: World, tag: str, *, kill: bool) -> None:
     wait_for(lambda: world.is_primary(replica), 30, "the replica takes over")
     if kill:
         primary.start()
-    wait_for_data(lambda: agree(world), 60, "the old primary follows")
+    wait_for(lambda: agree(world), 60, "the old primary follows")
 
 
 def write_all(servers: Iterable[Server]) -> None:
@@ -80,7 +80,7 @@ def upgrade(world: World, server: Server) -> None:
     """Start a node anew as today's."""
     server.program = Node.program
     server.restart()
-    wait_for_data(lambda: agree(world), 60, "it is back")
+    wait_for(lambda: agree(world), 60, "it is back")
 
 
 def versions_in_status(world: World) -> set[str]:
@@ -116,7 +116,7 @@ def test_old_and_new_nodes_replicate_vote_and_move_slots_together(release: type[
             admin("reshard", places[0], "--from", places[giver], "--to", places[taker], "--slots", 1000, "--yes")
             ends = ["--cluster-from", ids[giver], "--cluster-to", ids[taker], "--cluster-slots", 50]
             redis_cli("--cluster", "reshard", places[0], *ends, "--cluster-yes")
-            wait_for_data(lambda: agree(world), 60, "all know who has the slots")
+            wait_for(lambda: agree(world), 60, "all know who has the slots")
             assert wrong_reads(world.servers) == []
             assert all_there(world.servers[0], KEYS)
 
@@ -134,7 +134,7 @@ def test_a_cluster_is_upgraded_node_by_node_and_no_write_is_lost(release: type[N
             server.program = Node.program  # from its next start on
         with Load(world.addresses, TAGS) as load:
             restart_one_by_one(world, load)
-        wait_for_data(lambda: agree(world), 60)
+        wait_for(lambda: agree(world), 60)
         assert sum(load.lost().values()) == 0
         assert wrong_reads(world.servers) == []
         assert {words: answered_by(world.servers, words) for words, _ in module_reads} == dict(module_reads)

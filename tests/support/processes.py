@@ -61,16 +61,6 @@ def wait_for(condition: Callable[[], object], timeout: float = 10.0, what: str =
         pause = min(pause * 1.5, 0.1)
 
 
-def wait_for_data(comparison: Callable[[], object], timeout: float = 10.0, what: str = "") -> None:
-    """``wait_for`` data to arrive. If they do not, they may be lost: that is a failed comparison, not a timeout."""
-
-    def compared() -> bool:
-        assert comparison(), "the data differ"
-        return True
-
-    wait_for(compared, timeout, what or "the comparison")
-
-
 class Server(ServerProcess):
     """A ``program`` that takes options like redis-server, with connections that show the replies as they are sent.
 

@@ -11,7 +11,7 @@ from click.testing import CliRunner, Result
 from shardkv_cli.admin import main
 
 from tests.support.oracle import Redis, Valkey
-from tests.support.processes import Node, Server, wait_for_data
+from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -118,7 +118,7 @@ def test_all_nodes_of_a_cluster_are_walked_and_one_that_is_gone_is_named(cluster
     assert {key["key"]: key["node"] for key in found["keys"]} == owner
     assert len(found["nodes"]) == 3
     with nodes[3].client() as replica:
-        wait_for_data(lambda: replica("DBSIZE") == 1)
+        wait_for(lambda: replica("DBSIZE") == 1)
     alone = told("bigkeys", addresses[3], "--alone")
     assert [(key["key"], key["node"]) for key in alone["keys"]] == [("{b}large", addresses[3])]
 

@@ -11,7 +11,7 @@ import pytest
 from shardkv_testing import ServerFault
 
 from tests.support.oracle import SETTINGS, Redis
-from tests.support.processes import Node, OptionValue, Server, wait_for, wait_for_data
+from tests.support.processes import Node, OptionValue, Server, wait_for
 from tests.support.wire import Client, request
 from tests.support.wire_replies import Refusal
 
@@ -360,13 +360,13 @@ def test_a_replica_logs_what_it_was_given_and_what_comes_after(start_node: Start
         client.must("SET", "of its own", 1)
         fill(primary)
         client.must("REPLICAOF", oracle.host, oracle.port)
-        wait_for_data(lambda: client("DEBUG", "DIGEST") == primary("DEBUG", "DIGEST"))
+        wait_for(lambda: client("DEBUG", "DIGEST") == primary("DEBUG", "DIGEST"))
         # DEBUG is answered during loading too, and the rewrite is scheduled only after that.
         wait_for(lambda: info(client, "loading") == "0")
         rewritten(client)
         primary.must("SET", "later", 1)
         digest = primary.must("DEBUG", "DIGEST")
-        wait_for_data(lambda: client("DEBUG", "DIGEST") == digest)
+        wait_for(lambda: client("DEBUG", "DIGEST") == digest)
         client.must("CONFIG", "SET", "appendfsync", "always")  # this also fsyncs pending data
     replica.kill()
     replica.start()

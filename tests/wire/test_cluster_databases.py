@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.wire.test_cluster import Start, id_of
 from tests.wire.test_slot_moves import OPTIONS, make
 
@@ -43,11 +43,11 @@ def test_slots_move_with_the_keys_of_all_databases(cluster_nodes: Start) -> None
     put(owner, 3)
     expected = [b"0", b"1", b"2"]
     replicas = nodes[3:]
-    wait_for_data(lambda: [read(node, 3) for node in replicas].count(expected) == 1, 20, "the owner's replica has all")
+    wait_for(lambda: [read(node, 3) for node in replicas].count(expected) == 1, 20, "the owner's replica has all")
 
     with owner.client() as client:
         client.must("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", SLOT, SLOT, "NODE", id_of(target))
-    wait_for_data(lambda: read(target, 3) == expected, 20, "the slot has moved as a whole")
+    wait_for(lambda: read(target, 3) == expected, 20, "the slot has moved as a whole")
 
     with target.client() as client, owner.client() as other:
         order = ("CLUSTER", "SETSLOT", SLOT, "IMPORTING", id_of(target))
@@ -64,4 +64,4 @@ def test_slots_move_with_the_keys_of_all_databases(cluster_nodes: Start) -> None
 
     owner.kill()
     owner.start()
-    wait_for_data(lambda: read(owner, 3) == expected or expected in [read(node, 3) for node in replicas], 30)
+    wait_for(lambda: read(owner, 3) == expected or expected in [read(node, 3) for node in replicas], 30)

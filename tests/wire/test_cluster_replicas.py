@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up, replication
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
@@ -58,7 +58,7 @@ def test_a_replica_serves_reads_and_takes_over_with_everything(cluster_nodes: St
     primary.kill()
     wait_for(lambda: _promoted(replica), 20)
     with replica.client() as two:
-        wait_for_data(lambda: two("GET", "{foo}99") == b"99", 10)
+        wait_for(lambda: two("GET", "{foo}99") == b"99", 10)
         assert two("MGET", *(f"{{foo}}{number}" for number in range(100))) == [b"%d" % n for n in range(100)]
         assert two("SET", "{foo}new", "value") == "OK"
         primary.start()
@@ -110,7 +110,7 @@ def test_a_replica_that_comes_back_from_its_snapshot_goes_on_from_there(cluster_
     replica.start()
     with primary.client() as one, replica.client() as two:
         two.must("READONLY")
-        wait_for_data(lambda: two("GET", "foo") == b"2", 20)
+        wait_for(lambda: two("GET", "foo") == b"2", 20)
         stats = replication(one, "stats")
         assert (stats["sync_full"], stats["sync_partial_ok"]) == ("1", "1")
 

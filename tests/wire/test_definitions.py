@@ -10,7 +10,7 @@ from shardkv_testing.cluster import Cluster
 from shardkv_testing.server import Server
 
 from shardkv.cluster.definitions import Definitions
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.types.search.shop import at
 from tests.unit.test_definitions import CHANGED, CREATED, library
 
@@ -44,7 +44,7 @@ def test_shards_agree_after_restarts_from_older_snapshots_and_flushes():
         expected = held(first)
         second.kill()
         second.restart()
-        wait_for_data(lambda: held(second) == expected, 30)
+        wait_for(lambda: held(second) == expected, 30)
         cluster.wait_until_ok()
 
         run(second, [["CLIENT", "CAPA", "cluster"], ["FLUSHALL"]])

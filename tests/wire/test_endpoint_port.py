@@ -21,7 +21,7 @@ from shardkv.cluster import front
 from tests.support.certificates import Authority
 from tests.support.endpoints import endpoint_of, front_of, info_of
 from tests.support.ports import free_port
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client, request
 
 pytestmark = pytest.mark.wire
@@ -211,7 +211,7 @@ def test_a_relay_keeps_no_local_port_for_a_client_that_has_left(shard, clients, 
         with endpoint_of(shard.nodes[1]) as client:
             client.must("PING")
             (client.must if reads else client.send)("INCR", "pages")
-    wait_for_data(lambda: clients[0]("GET", "pages") == b"30" and len(to_the_front() - before) < 10)
+    wait_for(lambda: clients[0]("GET", "pages") == b"30" and len(to_the_front() - before) < 10)
 
 
 def test_a_client_that_leaves_without_a_request_gets_no_error(shard):
@@ -257,7 +257,7 @@ def test_after_kill_a_new_connection_waits_for_the_next_front_unless_it_leaves(d
         cluster.wait_until_ok()
         with endpoint_of(first) as client:
             assert client("INCR", "a") == 3
-        wait_for_data(lambda: same_data(cluster))
+        wait_for(lambda: same_data(cluster))
 
 
 def test_a_planned_failover_closes_all_connections_and_loses_no_write():

@@ -12,7 +12,7 @@ from random import Random
 
 import pytest
 
-from tests.support.processes import Node, Server, wait_for, wait_for_data
+from tests.support.processes import Node, Server, wait_for
 from tests.support.wire import Client, Word, request
 
 pytestmark = pytest.mark.wire
@@ -95,7 +95,7 @@ def test_a_client_that_reads_late_gets_every_reply(clients: list[Client]) -> Non
     other.must("SET", "value", b"v" * 60_000)
     for count in range(1, 61):
         slow.send_bytes(request("GET", "value") * 3 + request("INCR", "count"))
-        wait_for_data(lambda count=count: other("GET", "count") == b"%d" % count)  # type: ignore[misc]  # a default argument
+        wait_for(lambda count=count: other("GET", "count") == b"%d" % count)  # type: ignore[misc]  # a default argument
     for count in range(1, 61):
         assert [slow.reply() for _ in range(4)] == [*[b"v" * 60_000] * 3, count]
 

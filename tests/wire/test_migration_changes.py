@@ -7,7 +7,7 @@ import pytest
 import shardkv
 from shardkv.errors import ReplyError
 from shardkv.keyspace.slots import key_slot
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -83,7 +83,7 @@ def test_the_targets_replicas_have_the_keys_before_it_takes_the_slot(cluster):
     ask(replica, "CLIENT UNPAUSE")
     finish(source)
     assert ask(replica, f"CLUSTER COUNTKEYSINSLOT {slot}") == 1
-    wait_for_data(lambda: ask(replica, "KEYS {w}*") == ["{w}key"])
+    wait_for(lambda: ask(replica, "KEYS {w}*") == ["{w}key"])
 
 
 @pytest.mark.parametrize("first", ["s", "d"])
@@ -108,7 +108,7 @@ def test_a_rule_is_complete_as_soon_as_migrate_has_moved_both_keys(cluster, firs
         ask(node, f"CLUSTER SETSLOT {slot} NODE {target.id}")
     assert ask(target, f"TS.RANGE {sums} - +") == [[0, "11"], [10, "2"], [20, "3"], [30, "4"]]
     [replica] = cluster.replicas_of(target)
-    wait_for_data(lambda: ask(replica, "DEBUG DIGEST") == ask(target, "DEBUG DIGEST"))
+    wait_for(lambda: ask(replica, "DEBUG DIGEST") == ask(target, "DEBUG DIGEST"))
 
 
 def test_asking_holds_for_the_commands_of_a_script(cluster):
@@ -125,7 +125,7 @@ def test_writes_that_may_reach_a_slot_wait_for_its_handover(cluster):
     begin(source, target, "held")
     with Client(source.host, source.port) as writer:
         [replica] = cluster.replicas_of(target)
-        wait_for_data(lambda: ask(replica, f"CLUSTER COUNTKEYSINSLOT {key_slot(b'held')}") == 1)
+        wait_for(lambda: ask(replica, f"CLUSTER COUNTKEYSINSLOT {key_slot(b'held')}") == 1)
         ask(source, "CLIENT PAUSE 60000 WRITE; DEBUG SLOTMIGRATION PREVENT-PAUSE 0")  # the handover waits for its end
         wait_for(lambda: "offered" in (source.folder / "nodes.conf").read_text())
         ask(replica, "CLIENT PAUSE 60000 WRITE")  # it does not confirm the last change
@@ -146,7 +146,7 @@ def test_the_replica_of_a_lost_target_drops_the_import(loss):
         [successor] = cluster.replicas_of(target)
         ask(source, "MSET {b}1 old {b}2 old")
         slot = begin(source, target, "b")
-        wait_for_data(lambda: ask(successor, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2 and ask(successor, "DBSIZE") == 0)
+        wait_for(lambda: ask(successor, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2 and ask(successor, "DBSIZE") == 0)
         if loss == "crash":
             target.kill()
         else:

@@ -19,7 +19,7 @@ from shardkv_cli.keeping.planner import Goal
 import shardkv
 from shardkv.keyspace.slots import key_slot
 from tests.support.forks import run_admin
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.writers import Writer
 from tests.wire.test_migration_changes import ask, begin, finish, sides, state
@@ -57,13 +57,13 @@ def test_the_source_decides_when_a_key_has_expired(cluster):
     source, target = sides(cluster, "timed")
     slot, other = begin(source, target, "timed"), next(key for key in "abcd" if cluster.primary_of(key) is target)
     ask(source, "DEBUG SET-ACTIVE-EXPIRE 0; SET timed 1 PX 1; HSETEX {timed}hash PX 1 FIELDS 1 f 1")
-    wait_for_data(lambda: ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2)
+    wait_for(lambda: ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2)
     ask(target, f"SET {other} 1 PX 1")
     wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {key_slot(other.encode())}"))
     assert ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2
     finish(source)
     ask(source, "DEBUG SET-ACTIVE-EXPIRE 1")
-    wait_for_data(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
+    wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
 
 
 def test_slots_move_to_a_node_that_is_at_maxclients(cluster):
@@ -94,7 +94,7 @@ def test_a_migration_that_cannot_keep_up_fails_and_changes_nothing(cluster):
     assert "faster than they can be sent" in message(source)
     ask(target, "CLIENT UNPAUSE")
     finish(source, "failed")
-    wait_for_data(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
+    wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
     assert ask(source, "LLEN fast") == 13
     ask(source, "DEL fast")
 
@@ -126,7 +126,7 @@ def test_keys_that_do_not_fit_are_refused_by_the_tools_and_by_the_target(cluster
     wait_for(lambda: -1 not in ask(target, f"CLUSTER MIGRATION STATUS ID {task}")[0])  # it has an end time
     assert "failed" in ask(target, f"CLUSTER MIGRATION STATUS ID {task}")[0]
     wait_for(lambda: all("do not fit" in message(node) for node in (source, target)))
-    wait_for_data(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
+    wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
     ask(target, "CONFIG SET maxmemory 0")
     assert f"{taker} uses" in trio.run(_let_the_keeper_move, slot, source, target, 1)
     assert ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 200

@@ -13,7 +13,7 @@ import pytest
 import shardkv
 from shardkv.keyspace.slots import key_slot
 from tests.repository.sources import ROOT
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -44,10 +44,10 @@ def test_values_and_services_reach_replicas_and_survive_a_kill(
         assert client("WAITAOF", 1, 0, 0) == [1, 0]
     assert 'raise KeyError("halfway")' in primary.log
     expected = ([b"a1", b"a2", b"a3"], [b"x", b"y", b"z"])
-    wait_for_data(lambda: contents(replica) == expected)
+    wait_for(lambda: contents(replica) == expected)
     primary.kill()
     primary.start()
-    wait_for_data(lambda: contents(primary) == expected)
+    wait_for(lambda: contents(primary) == expected)
 
 
 def test_a_loaded_module_is_kept_by_config_rewrite_and_needed_by_its_snapshot(tmp_path: Path) -> None:
@@ -88,7 +88,7 @@ def test_a_spread_command_stays_complete_through_reshards_and_a_failover() -> No
         assert [writer.execute_command("LIMIT.TAKE", "b", 1, 3600)[0] for _ in range(2)] == [1, 0]
         with Client("127.0.0.1", first.port) as client, ThreadPoolExecutor(1) as background:
             assert client("SAMPLE.INDEX", "a") == 3
-            wait_for_data(lambda: client("SAMPLE.NAMES") == keys)
+            wait_for(lambda: client("SAMPLE.NAMES") == keys)
             moved = [key for key in keys if cluster.primary_of(key) is not second][:8]
             moves = [background.submit(cluster.reshard, key, second) for key in moved]
             while not moves[-1].done():

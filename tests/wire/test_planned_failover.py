@@ -9,7 +9,7 @@ import pytest
 
 import shardkv
 from shardkv.errors import ReplyError
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -108,5 +108,5 @@ def test_a_forced_failover_ends_with_a_full_sync(pair):
     wait_for(lambda: new.request("ROLE")[0] == "master")
     new.request("CLIENT", "UNPAUSE")
     new.request("SET", "kept", 1)
-    wait_for_data(lambda: old.request.pipeline([("KEYS", "*")]) == [["kept"]])
+    wait_for(lambda: old.request.pipeline([("KEYS", "*")]) == [["kept"]])
     assert "master_failover_state:no-failover" in old.request("INFO", "replication")

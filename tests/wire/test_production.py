@@ -16,7 +16,7 @@ from tests.bench import restarts
 from tests.released.released import FIFTH_COMMIT, source
 from tests.support.manual import blocks
 from tests.support.oracle import Redis88
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.production import APP, Production
 from tests.support.replication import link_is_up
 from tests.support.writers import Writer
@@ -100,7 +100,7 @@ def test_every_secret_changes_without_a_failed_write_although_a_node_crashes():
                 assert "when it returns" in cluster.admin("config", cluster.primary().place, "set", "maxmemory", "1gb")
                 crashed.start()
                 cluster.wait_until_healthy()
-        wait_for_data(lambda: crashed.ask("CONFIG", "GET", "maxmemory")[1] == b"%d" % 2**30)
+        wait_for(lambda: crashed.ask("CONFIG", "GET", "maxmemory")[1] == b"%d" % 2**30)
         assert "requirepass is not in force" in crashed.log
 
 

@@ -19,7 +19,7 @@ from shardkv.cluster.proxy.remote_requests import LOCKED
 from shardkv.resp.request_bytes import pack_request
 from tests.support.differential import requests_of
 from tests.support.oracle import SETTINGS, Redis, RedisOfWheel
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import NULL_ARRAY, Map, Refusal, Reply
 
@@ -474,7 +474,7 @@ def test_an_element_of_a_client_that_is_gone_is_in_one_list_and_not_in_both(clus
             with socket.create_connection((node.host, node.port)) as hasty:
                 hasty.sendall(pack_request((b"LMOVE", C.encode(), A.encode(), b"LEFT", b"RIGHT")))
                 time.sleep(number % 15 * 0.0001)
-        wait_for_data(lambda: client.must("LLEN", A) + client.must("LLEN", C) == 200, 5, "the end of every move")
+        wait_for(lambda: client.must("LLEN", A) + client.must("LLEN", C) == 200, 5, "the end of every move")
     finally:
         node.request("CONFIG", "SET", "cluster-proxy-cross-slot", "no")
 

@@ -9,7 +9,7 @@ import pytest
 from shardkv_testing.cluster import Cluster
 
 from tests.support.endpoints import endpoint_of, front_of, info_of
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.production import APP, Production
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
@@ -148,7 +148,7 @@ def test_readers_are_disconnected_when_their_replica_is_promoted_or_a_slot_leave
         cluster.wait_until_ok()
         assert front_of(cluster) is new
         with reader_at(old) as reader:
-            wait_for_data(lambda: reader("MGET", "a", "b") == [b"1", b"2"])
+            wait_for(lambda: reader("MGET", "a", "b") == [b"1", b"2"])
             cluster.reshard("b", second)
             assert reader.hung_up(20)
         with reader_at(old) as relayed:

@@ -11,7 +11,7 @@ from redis.cluster import LoadBalancingStrategy
 from shardkv_testing.cluster import Cluster, ClusterServer
 from shardkv_testing.keys import slot_of
 
-from tests.support.processes import wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
@@ -35,7 +35,7 @@ def reader(replica: ClusterServer) -> Client:
 
 def wait_for_answer(client: Client, key: str, value: bytes | None) -> None:
     """Until the replica answers by itself."""
-    wait_for_data(lambda: client("GET", key) == value, 20, f"{key} at the replica")
+    wait_for(lambda: client("GET", key) == value, 20, f"{key} at the replica")
 
 
 def test_readers_are_sent_to_the_primary_while_the_copy_is_older(cluster: Cluster) -> None:

@@ -17,7 +17,7 @@ from tests.support.engine_client import BEGIN, EngineClient
 from tests.support.fake_primary import FakePrimary, greet, until_closed
 from tests.support.old_rdb import make_file, make_key
 from tests.support.oracle import SETTINGS
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.replication import link_is_up, link_to, replication
 from tests.support.wire_replies import Refusal
 
@@ -104,9 +104,9 @@ def test_a_primary_that_lies_costs_nothing_but_a_line(fault: str, load: str) -> 
         saved = (node.folder / "dump.rdb").read_bytes()
         client.must("REPLICAOF", "127.0.0.1", fake.port)
         wait_for(lambda: fake.connections >= 1, 10)
-        wait_for_data(lambda: client("GET", "old") == b"data", 5)
+        wait_for(lambda: client("GET", "old") == b"data", 5)
         assert (node.folder / "dump.rdb").read_bytes() == saved
-        wait_for_data(lambda: client("GET", "new199") == b"v" * 199, 20)
+        wait_for(lambda: client("GET", "new199") == b"v" * 199, 20)
         assert client("EXISTS", "old") == 0
         assert reason in node.log
         assert "Traceback" not in node.log
@@ -290,7 +290,7 @@ def test_a_restarted_replica_and_a_restarted_primary_go_on_from_their_snapshots(
             one.must("SET", "k2", "v2")
             wait_for(lambda: link_is_up(two), 20)
             two.must("SELECT", 7)
-            wait_for_data(lambda: two("GET", "k2") == b"v2", 5)
+            wait_for(lambda: two("GET", "k2") == b"v2", 5)
             assert two("DBSIZE") == 3  # only its primary expires keys
             stats = replication(one, "stats")
             assert (stats["sync_full"], stats["sync_partial_ok"]) == ("1", "1")
@@ -301,7 +301,7 @@ def test_a_restarted_replica_and_a_restarted_primary_go_on_from_their_snapshots(
         with primary.client() as one, replica.client() as two:
             wait_for(lambda: link_is_up(two), 20)
             one.must("SET", "after", "restart")
-            wait_for_data(lambda: two("GET", "after") == b"restart", 5)
+            wait_for(lambda: two("GET", "after") == b"restart", 5)
             stats = replication(one, "stats")
             assert (stats["sync_full"], stats["sync_partial_ok"]) == ("0", "1")
             # The keys that had expired when the primary came back were replicated like any other deletion.
@@ -326,7 +326,7 @@ def test_waitaof_counts_logs_here_and_there() -> None:
         replica.kill()
         replica.start()
         with replica.client() as two:
-            wait_for_data(lambda: two("GET", "k") == b"w", 10)
+            wait_for(lambda: two("GET", "k") == b"w", 10)
             assert two("EXISTS", "gone") == 0
 
 

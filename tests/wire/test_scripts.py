@@ -7,7 +7,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
 
@@ -166,7 +166,7 @@ def test_functions_and_what_scripts_did_reach_a_replica() -> None:
         here.must("FUNCTION", "DELETE", "lasting")
         here.must("EVAL", "redis.set_repl(redis.REPL_AOF) return redis.call('set', 'mine', 1)", 0)
         here.must("EVAL", "redis.set_repl(redis.REPL_REPLICA) return redis.call('set', 'theirs', 1)", 0)
-        wait_for_data(lambda: there.must("GET", "theirs") == b"1", what="the last write arrives")
+        wait_for(lambda: there.must("GET", "theirs") == b"1", what="the last write arrives")
         assert there.must("MGET", "a", "n", "mine") == [b"v", b"1", None]
         assert there.must("FUNCTION", "LIST") == []
         refusal = there("EVAL", "return redis.call('set', 'a', 1)", 0)

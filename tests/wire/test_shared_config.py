@@ -9,7 +9,7 @@ import pytest
 
 from tests.support.endpoints import Front
 from tests.support.forks import run_admin
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.replication import link_is_up
 from tests.support.wire import Client
 
@@ -60,7 +60,7 @@ def test_changes_on_the_endpoint_reach_every_node_and_survive_restarts():
         assert "new" not in file.read_text()
 
         away.start()  # it knows neither the password nor that there is one
-        wait_for_data(lambda: has_all(away))
+        wait_for(lambda: has_all(away))
         with Client(away.host, away.port) as client:
             client.must("AUTH", "new")
             wait_for(lambda: link_is_up(client))
@@ -89,8 +89,8 @@ def test_the_admin_changes_the_cluster_and_check_names_what_differs():
         assert own(nodes[0], "PING", password="old") == "PONG"
 
         assert "takes over durability" in said("add-node", place(new), first, "--replica", "--yes", *login)
-        wait_for_data(lambda: b"app" in own(new, "ACL", "USERS", password="old"))
-        wait_for_data(lambda: "durability quorum user app" in said("config", *login, first))
+        wait_for(lambda: b"app" in own(new, "ACL", "USERS", password="old"))
+        wait_for(lambda: "durability quorum user app" in said("config", *login, first))
 
         own(new, "ACL", "DELUSER", "app", password="old")
         own(new, "CONFIG", "SET", "durability", "local", password="old")
@@ -135,7 +135,7 @@ def test_a_node_that_was_away_loads_its_users_and_brings_back_no_old_password(cl
     file.write_text("user app on >old ~* +get\nuser other on >its\n")
     change(away.start(), "ACL", "LOAD")
     here.start()
-    wait_for_data(lambda: own(here, "CLUSTER", "SHARED") == own(away, "CLUSTER", "SHARED"), 30)
+    wait_for(lambda: own(here, "CLUSTER", "SHARED") == own(away, "CLUSTER", "SHARED"), 30)
     for node in (here, away):
         assert [own(node, "AUTH", "app", password) == "OK" for password in ("old", "new")] == [False, True]
         assert b"other" in own(node, "ACL", "USERS")

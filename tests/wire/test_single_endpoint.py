@@ -12,7 +12,7 @@ import redis
 from shardkv_testing.cluster import Cluster
 
 from tests.support.forks import run_admin
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.support.wire import Client, request
 from tests.support.wire_replies import NULL_ARRAY, Push, Refusal
 
@@ -156,7 +156,7 @@ def test_the_requests_of_a_client_that_leaves_at_once_are_run(connect: Connect) 
     client, other = connect(0), connect(1)
     client.send_bytes(b"".join(request(*words) for words in LAST_WORDS))
     client.close()
-    wait_for_data(lambda: other("MGET", A, B, C) == [b"3", b"2", b"2"])
+    wait_for(lambda: other("MGET", A, B, C) == [b"3", b"2", b"2"])
 
 
 def test_a_client_that_leaves_does_not_wait_long_for_a_shard(cluster: Cluster, connect: Connect) -> None:

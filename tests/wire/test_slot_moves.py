@@ -29,7 +29,7 @@ from shardkv_cli.render import Progress
 
 from shardkv.keyspace.slots import key_slot
 from tests.support.oracle import Redis, Valkey
-from tests.support.processes import Node, Server, wait_for, wait_for_data
+from tests.support.processes import Node, Server, wait_for
 from tests.support.wire_replies import Refusal
 from tests.wire.test_cluster import Start, addresses, admin, id_of, redis_cli, state_of
 
@@ -352,7 +352,7 @@ def test_a_reshard_by_shardkv_admin_may_be_killed_at_any_moment(cluster_nodes: S
     for victim in [None, nodes[0], nodes[1]] * rounds:
         reshard_killed(nodes, dice, victim)
         wait_for(lambda: "Healthy:" in admin("check", places[2]), 40)
-        wait_for_data(lambda: sum(keys_held(node) for node in nodes) == keys, 20)
+        wait_for(lambda: sum(keys_held(node) for node in nodes) == keys, 20)
     assert all_there(nodes[1], keys)
     left = slots_of(nodes[2], id_of(nodes[0]))
     out = admin("reshard", places[2], "--from", places[0], "--to", places[1], "--slots", 100, "--yes")
@@ -405,7 +405,7 @@ def test_after_a_long_load_only_what_others_have_is_deleted(cluster_nodes: Start
     source.options |= {"key-load-delay": 2000, "loading-process-events-interval-bytes": 1024}
     source.start()
     with source.client() as client:
-        wait_for_data(lambda: client("DBSIZE") == client("CLUSTER", "COUNTKEYSINSLOT", 1) == 200, 20)
+        wait_for(lambda: client("DBSIZE") == client("CLUSTER", "COUNTKEYSINSLOT", 1) == 200, 20)
         told = str(client.must("CLUSTER", "NODES"))
     assert f"[1-<-{id_of(target)}]" in told
     assert "[2-" not in told
@@ -581,4 +581,4 @@ def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(clu
     with beside(resume_the_others):
         assert trio.run(move) == len(keys) > 0
     with target.client() as client:
-        wait_for_data(lambda: all(client("GET", key) == b"value" for key in keys))
+        wait_for(lambda: all(client("GET", key) == b"value" for key in keys))

@@ -17,7 +17,7 @@ from shardkv.values.listpack import encode as make_listpack
 from tests.support.forks import run_node
 from tests.support.old_rdb import make_file, make_key
 from tests.support.ports import free_port
-from tests.support.processes import Node, OptionValue, wait_for, wait_for_data
+from tests.support.processes import Node, OptionValue, wait_for
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal, Verbatim
 
@@ -105,7 +105,7 @@ def test_a_restart_loads_the_last_snapshot(start: Start, way: str) -> None:
     assert node.process.returncode == (-signal.SIGKILL if way in ("SAVE", "BGSAVE") else 0)
     node.start()
     with node.client() as client:
-        wait_for_data(lambda: digest(client) == before)
+        wait_for(lambda: digest(client) == before)
         assert int(info(client)["rdb_last_load_keys_loaded"]) == 511
         assert info(client)["rdb_changes_since_last_save"] == "0"
         assert client.must("DBSIZE") == 510
@@ -281,7 +281,7 @@ def test_clients_see_the_loading_state_and_its_progress(start: Start) -> None:
     node.options |= {"key-load-delay": 0}
     node.start()
     with node.client() as client:
-        wait_for_data(lambda: client("DBSIZE") == 3000)
+        wait_for(lambda: client("DBSIZE") == 3000)
         fields = info(client)
         assert (fields["rdb_last_load_keys_loaded"], fields["rdb_last_load_keys_expired"]) == ("3000", "1")
         assert fields["loading"] == "0"
@@ -366,7 +366,7 @@ def test_a_cluster_node_takes_the_slots_of_keys_that_it_finds(start: Start) -> N
     node.start()
     with node.client() as client:
         wait_for(lambda: b"myself,master - 0 0 0 connected 12182" in nodes_of(client))
-        wait_for_data(lambda: client("CLUSTER", "COUNTKEYSINSLOT", 12182) == 1)
+        wait_for(lambda: client("CLUSTER", "COUNTKEYSINSLOT", 12182) == 1)
     assert "I have keys for unassigned slot 12182. Taking responsibility for it." in node.log
 
 

@@ -12,7 +12,7 @@ from shardkv.cluster.busy import MAGIC, VALUE_SIZE
 from shardkv.extensions import is_compiled
 from tests.support.forks import run_admin
 from tests.support.namespaces import Network, why_not
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.production import Production
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
@@ -74,7 +74,7 @@ def test_a_slow_write_gets_its_reply_and_deposes_nobody(cluster):
         assert slow("RPUSH", "jobs", "next") == 1
         assert blocked.reply() == [b"jobs", b"next"]
     assert cluster.primary() is primary
-    wait_for_data(lambda: "has kept this node busy" in primary.log)
+    wait_for(lambda: "has kept this node busy" in primary.log)
 
 
 @needs_hints
@@ -83,10 +83,10 @@ def test_a_script_that_never_ends_leads_to_a_failover_and_can_be_killed(cluster)
     with ExitStack() as stack:
         set_option(stack, replicas, "cluster-busy-timeout", 2000)
         stack.enter_context(primary.client()).send("EVAL", "while true do end", 0)
-        wait_for_data(lambda: has_taken_over(replicas), 60)
+        wait_for(lambda: has_taken_over(replicas), 60)
         assert primary.ask("GET", "a").text.startswith("BUSY")
         assert primary.ask("SCRIPT", "KILL") == "OK"
-        wait_for_data(lambda: first(primary.client, "ROLE")[0] == b"slave", 60)
+        wait_for(lambda: first(primary.client, "ROLE")[0] == b"slave", 60)
 
 
 def test_a_read_that_began_within_the_lease_is_answered_after_a_failover(cluster):
@@ -96,7 +96,7 @@ def test_a_read_that_began_within_the_lease_is_answered_after_a_failover(cluster
         client = stack.enter_context(primary.client())
         client.must("SET", "read", "old")
         assert client("EVAL_RO", SPIN, 1, "read", 1.75 * NODE_TIMEOUT, "GET") == b"old"
-        wait_for_data(lambda: has_taken_over(replicas), 60)
+        wait_for(lambda: has_taken_over(replicas), 60)
 
 
 def test_a_forged_hint_does_not_keep_a_frozen_primary(cluster):
@@ -113,7 +113,7 @@ def test_a_forged_hint_does_not_keep_a_frozen_primary(cluster):
         set_option(stack, replicas, "cluster-busy-timeout", 600_000)
         stack.callback(primary.resume)
         primary.pause()
-        wait_for_data(send_hints, 60)
+        wait_for(send_hints, 60)
 
 
 # ---- too few replicas
@@ -124,7 +124,7 @@ def test_a_primary_without_enough_replicas_answers_the_reads_that_are_safe(clust
     with ExitStack() as stack:
         set_option(stack, [primary], "min-replicas-to-write", 2)
         assert first(primary.client, "MSET", "{a}safe", 1, "{a}doubtful", 1) == "OK"
-        wait_for_data(lambda: info(primary, "replication")["durability_copies_in_sync"] == "3")
+        wait_for(lambda: info(primary, "replication")["durability_copies_in_sync"] == "3")
         stack.callback(replica.resume)
         replica.pause()
         with pytest.raises(OSError, match=r"hung up|reset"):
@@ -167,8 +167,8 @@ def test_a_clone_is_ignored_and_both_sides_say_so(cluster, role):
     cluster.hosts.remove(clone)
     shutil.copy(before[role].folder / "nodes.conf", clone.folder)
     with clone:
-        wait_for_data(lambda: "another one with the same node ID" in clone.log, 60)
-        wait_for_data(lambda: "Two processes have the node ID" in before[2].log, 60)
+        wait_for(lambda: "another one with the same node ID" in clone.log, 60)
+        wait_for(lambda: "Two processes have the node ID" in before[2].log, 60)
         assert answer(cluster, "SET", "beside", "a clone") == "OK"
         assert roles(cluster) == before
         assert info(before[0], "replication")["connected_slaves"] == "2"

@@ -10,7 +10,7 @@ import pytest
 from tests.support.certificates import Authority
 from tests.support.oracle import Redis
 from tests.support.ports import free_port
-from tests.support.processes import Node, Server, wait_for, wait_for_data
+from tests.support.processes import Node, Server, wait_for
 from tests.support.replication import link_is_up, replication
 
 pytestmark = pytest.mark.wire
@@ -71,14 +71,14 @@ def test_a_replica_follows_a_primary_that_asks_for_a_password(start_node: Callab
         one.must("AUTH", "secret")
         two.must("AUTH", "other")
         one.must("SET", "before", "1")
-        wait_for_data(lambda: two("GET", "before") == b"1", 60.0)
+        wait_for(lambda: two("GET", "before") == b"1", 60.0)
         one.must("ACL", "SETUSER", "default", "resetkeys")
         one.must("ACL", "SETUSER", "ada", "on", "nopass", "+@all", "~*")
         two.must("ACL", "SETUSER", "default", "resetkeys", "~mine")
         one.must("AUTH", "ada", "x")
         one.must("SET", "after", "2")
         two.must("ACL", "SETUSER", "default", "allkeys")
-        wait_for_data(lambda: two("GET", "after") == b"2", 20.0)
+        wait_for(lambda: two("GET", "after") == b"2", 20.0)
 
 
 def test_a_cluster_replica_chooses_the_port_of_its_primary_by_tls_replication(tmp_path: Path, cluster_nodes) -> None:

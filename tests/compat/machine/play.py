@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from tests.support.oracle import SETTINGS
-from tests.support.processes import Node, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.production import APP, Production, application_rules
 
 from .contest import Contest, Failure
@@ -70,7 +70,7 @@ def contest_in_production(profile: Profile) -> Iterator[Contest]:
             yield Contest(ours, theirs, profile.differences)
             ours.close()
             theirs.close()
-        wait_for_data(lambda: len({host.ask("DEBUG", "DIGEST") for host in cluster.hosts}) == 1)
+        wait_for(lambda: len({host.ask("DEBUG", "DIGEST") for host in cluster.hosts}) == 1)
 
 
 def play(

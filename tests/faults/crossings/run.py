@@ -10,7 +10,7 @@ from shardkv.config import Config, cmdline
 from shardkv.engine.modules.tables import load_config
 from shardkv.keyspace.slots import key_slot
 from tests.support.engine_client import EngineClient, decode
-from tests.support.processes import shows_crash, wait_for, wait_for_data
+from tests.support.processes import shows_crash, wait_for
 from tests.support.replication import replication
 from tests.support.wire import Client
 from tests.support.wire_replies import Refusal
@@ -168,7 +168,7 @@ class Run:
             return sum(map(node.request, *zip(*counts, strict=True))) == len(keys)
 
         counts = [("CLUSTER", "COUNTKEYSINSLOT", key_slot(tag.encode())) for tag in TAGS]
-        wait_for_data(stored, PATIENCE, f"{node} holds {len(keys)} keys")
+        wait_for(stored, PATIENCE, f"{node} holds {len(keys)} keys")
         assert sorted(node.request("KEYS", "*")) == keys, node
         reads = [["DEBUG", "DIGEST-VALUE", key] for key in keys]
         for key in keys:

@@ -15,7 +15,7 @@ from shardkv_testing.server import Server
 
 import shardkv
 from shardkv.keyspace.slots import key_slot
-from tests.support.processes import wait_for, wait_for_data
+from tests.support.processes import wait_for
 from tests.types.search.shop import CREATE, ORDERED_REQUESTS, ask, at, fill, paged, pairs
 
 pytestmark = pytest.mark.wire
@@ -118,7 +118,7 @@ def test_a_temporary_index_lives_while_any_shard_uses_it(cluster: Cluster) -> No
 
     wait_for(write_until_the_other_expires, 60)
     assert at(quiet, "FT.SEARCH used * LIMIT 0 0") == [2]
-    wait_for_data(lambda: not any(has_index(node, b"used") or at(node, "KEYS used:*") for node in nodes), 60)
+    wait_for(lambda: not any(has_index(node, b"used") or at(node, "KEYS used:*") for node in nodes), 60)
 
 
 def test_results_stay_whole_after_a_slot_move_and_a_failover(cluster: Cluster) -> None:
@@ -148,7 +148,7 @@ def test_a_node_that_joins_later_gets_the_definitions() -> None:
 
         at(new, "FT._DROPINDEXIFX shop")  # as if it had missed a change
         at(old, f"CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {identity}")
-        wait_for_data(lambda: at(new, "KEYS item:1") and has_index(new, b"shop"), 60)
+        wait_for(lambda: at(new, "KEYS item:1") and has_index(new, b"shop"), 60)
         assert answers(new) == answers(old) == expected()
 
 

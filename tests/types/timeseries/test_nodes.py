@@ -10,7 +10,7 @@ import pytest
 
 import shardkv
 from tests.support.engine_client import EngineClient
-from tests.support.processes import Node, wait_for, wait_for_data
+from tests.support.processes import Node, wait_for
 from tests.support.wire import Client
 
 pytestmark = pytest.mark.wire
@@ -86,7 +86,7 @@ def test_a_replica_computes_the_same_compactions() -> None:
         add_rule(writer, "a")
         reader.must("TS.CREATE", "replaced", "LABELS", "tag", "a")
         reader.must("REPLICAOF", primary.host, primary.port)
-        wait_for_data(lambda: reader("EXISTS", "{a}s") == 1, 30)
+        wait_for(lambda: reader("EXISTS", "{a}s") == 1, 30)
         writer.must("TS.ADD", "{a}s", 2, 4)
         writer.must("TS.INCRBY", "{a}s", 1)
         assert writer("WAIT", 1, 15_000) == 1
