@@ -16,6 +16,7 @@ from shardkv.values.buckets import Elements
 from shardkv.values.order_pure import PlainOrder
 from shardkv.values.zsets import Order
 from tests.properties import fast_path_comparison as common
+from tests.properties.test_fast_path_handlers import calls_the_python_function
 from tests.support.engine_client import EngineClient, FastPathClient, Stopwatch
 
 LARGE = """SMEMBERS s; HGETALL h; HVALS h; LRANGE l 3 -2; ZRANGE z 0 -1 WITHSCORES; ZREVRANGE z 5 -1; XRANGE x - +;
@@ -55,6 +56,33 @@ def test_requests_on_thousands_of_elements_reply_and_change_the_same(resp3, in_m
     assert common.state(clients[0]) == common.state(clients[1])
     for key in (b"z", b"x"):
         clients[0].db.get(key).check()
+
+
+PLACES = [word for number in range(300) for word in (f"10.{number}", f"40.{number}", number % 290)]
+
+
+@pytest.mark.parametrize(
+    ("before", "words"),
+    [
+        ("PING", ["PFADD", "k", *range(5000)]),
+        ("PFADD k a; EXPIRE k 100", ["PFADD", "k", *range(5000)]),
+        ("CONFIG SET hll-sparse-max-bytes 0", ["PFADD", "k", "a"]),
+        ("PING", ["GEOADD", "k", *PLACES]),
+        ("GEOADD k 10.1 40.1 1", ["GEOADD", "k", *PLACES[:9]]),
+        ("XADD k 1-1 f v; XGROUP CREATE k g 0", ["XREADGROUP", "GROUP", "g", "new", "STREAMS", "k", ">"]),
+        ("XADD k 1-1 f v; XGROUP CREATE k g 0", ["XREADGROUP", "GROUP", "g", "new", "NOACK", "STREAMS", "k", ">"]),
+    ],
+)
+def test_a_handler_takes_a_bulk_request_and_does_what_python_does(before, words):
+    clients = compiled, plain = FastPathClient(), EngineClient()
+    sent = [client.propagated() for client in clients]
+    for client in clients:
+        client.pipeline(*map(str.split, before.split(";")))
+    assert not calls_the_python_function(compiled, words)
+    plain(*words)
+    assert sent[0] == sent[1]
+    assert common.state(compiled) == common.state(plain)
+    assert compiled("TTL", "k") == plain("TTL", "k")
 
 
 @pytest.mark.parametrize("request_", ["LRANGE l 0 -1", "SORT l BY nosort"])

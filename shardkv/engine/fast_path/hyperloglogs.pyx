@@ -1,4 +1,4 @@
-"""Handlers for HyperLogLogs (``values.hyperloglog``). A change of the encoding is left to the Python commands."""
+"""Handlers for HyperLogLogs (``values.hyperloglog``)."""
 
 from cpython.bytearray cimport PyByteArray_CheckExact
 from libc.math cimport floor
@@ -6,7 +6,7 @@ from libc.stdint cimport uint64_t, uint8_t
 from libc.string cimport memcmp, memcpy, memmove, memset
 
 from ...keyspace.table.compact cimport AS_OBJECT, AS_TEXT
-from ...values.hyperloglog import new_sketch
+from ...values.hyperloglog import become_dense, new_sketch
 from ...values.kernels cimport register_of
 from .core cimport FastPath
 from .keyspace cimport count_hit, count_miss, is_reported, record_access
@@ -134,9 +134,21 @@ cdef int raise_sparse(HyperLogLog *hll, int index, int rank, Py_ssize_t limit) n
     return True
 
 
+cdef bytearray make_dense(HyperLogLog *hll):
+    """Point ``hll`` at a dense copy of itself, and return that copy. Return None if it is corrupt."""
+    cdef int[64] counts
+    if not count_ranks(hll, counts):
+        return None
+    cdef bytearray dense = bytearray(hll.text[: hll.size])
+    become_dense(dense)
+    hll[0] = HyperLogLog(dense, len(dense), False, True)
+    return dense
+
+
 cdef int pfadd(FastPath fast_path, Request *request) except -1:
     cdef uint8_t[SPARSE_MAX] buffer
     cdef HyperLogLog hll = HyperLogLog(EMPTY, len(EMPTY), True, False)
+    cdef bytearray converted = None
     cdef int i, index, rank, raised, changes = request.value == NULL
     if request.value != NULL and not open_hyperloglog(request, &hll):
         return FALLBACK
@@ -147,6 +159,8 @@ cdef int pfadd(FastPath fast_path, Request *request) except -1:
         index = register_of(request.word[i].text, request.word[i].size, &rank)
         if hll.is_sparse:
             raised = raise_sparse(&hll, index, rank, min(fast_path.sparse_most, <long>SPARSE_MAX))
+            if raised < 0 and fast_path.sparse_most <= SPARSE_MAX and (converted := make_dense(&hll)) is not None:
+                raised = raise_dense(hll.text, index, rank)
         elif is_editable:
             raised = raise_dense(hll.text, index, rank)
         else:
@@ -156,7 +170,10 @@ cdef int pfadd(FastPath fast_path, Request *request) except -1:
         changes += raised
     if changes:
         hll.text[<int>HEADER - 1] |= 0x80
-        store(fast_path, request, &hll)
+        if converted is None:
+            store(fast_path, request, &hll)
+        else:
+            fast_path.put(request, converted)
         fast_path.record_write(request, changes)
     else:
         record_access(fast_path, request)

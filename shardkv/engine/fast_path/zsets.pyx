@@ -1,5 +1,6 @@
 """Handlers for sorted sets."""
 
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject
 from libc.math cimport INFINITY, NAN, isfinite, isnan, nextafter
 from libc.stdint cimport uint8_t
@@ -373,35 +374,56 @@ cdef int zadd(FastPath fast_path, Request *request) except -1:
     return add_reply_integer(fast_path, changed if options & CH else added)
 
 
+cdef struct GeoScore:
+    double number
+    char[24] text
+
+
 cdef int geoadd(FastPath fast_path, Request *request) except -1:
-    """Handle GEOADD of one member."""
-    cdef Word[4] rewritten
-    cdef char[24] text
+    """Handle GEOADD without options."""
+    cdef int count = (request.count - 2) // 3
+    if (request.count - 2) % 3:
+        return FALLBACK
+    cdef GeoScore *scores = <GeoScore *>PyMem_Malloc(count * sizeof(GeoScore) + (2 + 2 * count) * sizeof(Word))
+    if scores == NULL:
+        return FALLBACK
+    try:
+        return add_places(fast_path, request, count, scores, <Word *>(scores + count))
+    finally:
+        PyMem_Free(scores)
+
+
+cdef int add_places(FastPath fast_path, Request *request, int count, GeoScore *scores, Word *rewritten) except -1:
+    """Add the ``count`` members of a GEOADD. ``rewritten`` has room for the ZADD that is propagated instead."""
     cdef OpenCollection opened
+    cdef Outcome outcome
+    cdef Word *place
+    cdef char *text
     cdef double longitude, latitude
-    if (
-        request.count != 5
-        or not parse_double(&request.word[2], &longitude)
-        or not parse_double(&request.word[3], &latitude)
-    ):
-        return FALLBACK
-    if not (WEST <= longitude <= EAST and SOUTH <= latitude <= NORTH):
-        return FALLBACK
-    cdef double score = hash_of(longitude, latitude)
-    if not open_to_add(fast_path, request, &opened, &request.word[4], 1):
-        return FALLBACK
-    cdef Outcome outcome = set_score(&opened, &request.word[4], score, 0)
-    end_edit(fast_path, request, &opened)
-    record_access(fast_path, request)
-    if outcome == SAME:
-        return add_reply_integer(fast_path, 0)
-    fast_path.add_dirty(1)
+    cdef int i, added = 0, changed = 0
     rewritten[0] = word(b"zadd", 4)
     rewritten[1] = request.word[1]
-    rewritten[2] = word(text, write_digits(text, <unsigned long long>score) - text)
-    rewritten[3] = request.word[4]
-    fast_path.propagate_words(rewritten, 4)
-    return add_reply_integer(fast_path, outcome == NEW)
+    for i in range(count):
+        place, text = &request.word[2 + 3 * i], scores[i].text
+        if not parse_double(&place[0], &longitude) or not parse_double(&place[1], &latitude):
+            return FALLBACK
+        if not (WEST <= longitude <= EAST and SOUTH <= latitude <= NORTH):
+            return FALLBACK
+        scores[i].number = hash_of(longitude, latitude)
+        rewritten[2 + 2 * i] = word(text, write_digits(text, <unsigned long long>scores[i].number) - text)
+        rewritten[3 + 2 * i] = place[2]
+    if not open_to_add(fast_path, request, &opened, &rewritten[3], count):
+        return FALLBACK
+    for i in range(count):
+        outcome = set_score(&opened, &rewritten[3 + 2 * i], scores[i].number, 0)
+        added += outcome == NEW
+        changed += outcome != SAME
+    end_edit(fast_path, request, &opened)
+    record_access(fast_path, request)
+    if changed:
+        fast_path.add_dirty(changed)
+        fast_path.propagate_words(rewritten, 2 + 2 * count)
+    return add_reply_integer(fast_path, added)
 
 
 cdef int zincrby(FastPath fast_path, Request *request) except -1:

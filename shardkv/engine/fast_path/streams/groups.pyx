@@ -103,7 +103,8 @@ cdef bint seek_stream(FastPath fast_path, Request *other, Word *key) except -1:
 
 
 cdef int xreadgroup(FastPath fast_path, Request *request) except -1:
-    """Handle XREADGROUP of one stream for an existing consumer, unless it has to block or may have entries to claim."""
+    """Handle XREADGROUP of one stream, unless it has to block or may have entries to claim. A new consumer is created
+    here only if it gets entries, and if no keyspace event has to announce it."""
     cdef Request other = request[0]
     cdef ReadOptions reading
     cdef double started
@@ -130,13 +131,13 @@ cdef int read_group(FastPath fast_path, Request *request, ReadOptions *reading) 
     cdef PyObject *consumer = NULL if group == NULL else consumer_of(group, reading.consumer)
     cdef Id last, start
     cdef size_t before = fast_path.size
-    if consumer == NULL:
+    if group == NULL or (consumer == NULL and (fast_path.reports_changes or is_retry(request))):
         return FALLBACK
     read_top(stream, &last)
     read_id(borrow_int(group, GROUP.last_id), &start)
     cdef object now = fast_path.now
     if reading.id.size != 1 or reading.id.text[0] != c">":
-        if not parse_id(reading.id, &start, 0):
+        if consumer == NULL or not parse_id(reading.id, &start, 0):
             return FALLBACK
         add_reply_stream_header(fast_path, reading.key)
         if not add_reply_history(fast_path, request, reading, group, consumer, now, next_id(start)):
@@ -150,11 +151,12 @@ cdef int read_group(FastPath fast_path, Request *request, ReadOptions *reading) 
             fast_path.size = before
             return FALLBACK
         fast_path.add_dirty(1)
-    elif reading.waits:
+    elif reading.waits or consumer == NULL:
         return FALLBACK
     else:
         add_reply_null_array(fast_path)
-    field_set_int(consumer, CONSUMER.seen, now)
+    if consumer != NULL:
+        field_set_int(consumer, CONSUMER.seen, now)
     return DONE if is_retry(request) else count_hit(fast_path, request)
 
 
@@ -262,10 +264,16 @@ cdef int deliver(
     FastPath fast_path, Request *request, ReadOptions *reading, PyObject *group, PyObject *consumer,
     object now, Id *ids, long count
 ) except -1:
-    """Advance a group past these entries, and make them pending for a consumer."""
+    """Advance a group past these entries, and make them pending for a consumer, which is created if it is NULL."""
     cdef PyObject *delivery
     cdef list effects = [] if fast_path.sinks else None
     cdef long i
+    if consumer == NULL:
+        created = (<object>group).add_consumer(text_of(reading.consumer), now)
+        consumer = <PyObject *>created
+        fast_path.add_dirty(1)
+        if effects is not None:
+            effects.append([b"XGROUP", b"CREATECONSUMER", text_of(reading.key), text_of(reading.group), created.name])
     for i in range(count):
         id = make_id(ids[i])
         advance(request.value, group, id, ids[i])
