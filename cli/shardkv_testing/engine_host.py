@@ -218,7 +218,7 @@ class EngineHost:
         """``nested``: a finalizer or a signal handler has interrupted another request."""
         self._pass_time()
         session, parser, engine = client.session, client.parser, self.engine
-        if self._until_fast_path <= 0 and not nested and parser.settled and parser.authenticated:
+        if self._until_fast_path <= 0 and not nested and parser.between_requests and parser.authenticated:
             data = self._feed_fast_path(session, data)
         if data and (requests := parser.feed(data)):
             self._until_fast_path -= len(requests)

@@ -226,7 +226,7 @@ class Node:
         seed_hash(secrets.randbits(64))
         self.world = NodeWorld(config, log, config_file, secrets.token_hex(20))
         self.engine = self.world.engine = Engine(config, self.world, self.random, clock.stopwatch)
-        self.world.children.forked = partial(self.engine.statistics.instruments.held_up, "fork")
+        self.world.children.forked = partial(self.engine.statistics.instruments.record_latency, "fork")
         self.snapshots = self.world.snapshots = Snapshots(self.engine, self.world.children, log)
         self.append_only = self.world.append_only = AppendOnly(self.engine, self.snapshots, self.world.children, log)
         self.world.supervised = supervisor.kind

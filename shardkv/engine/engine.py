@@ -184,7 +184,7 @@ class Engine:
                     respond(out, reply, session.resp3)
                     size = len(out[-1]) if len(out) == before + 1 else sum(map(len, out[before:]))
                     if size >= instruments.large_reply:
-                        instruments.answered(session, words, reply, size)
+                        instruments.log_large_reply(session, words, reply, size)
                 if self.observers.messages.held is not None:
                     self.observers.messages.replied()
             elif (

@@ -111,5 +111,5 @@ def reject(ctx: Context, session: Session, command: Command | None, error: Reply
             error = ReplyError(f"EXECABORT Transaction discarded because of: {error.text.removeprefix('ERR ')}")
     elif session.queue is not None:
         session.queue_broken = True
-    ctx.statistics.stats.error(error.code)
+    ctx.statistics.stats.count_error(error.code)
     return error

@@ -40,13 +40,15 @@ class Processor:
             self._replication.downstream.answered(session)
             return
         ran = session.commands != commands_before
-        if ran and (session.bulky or self._statistics.instruments.weighs_each):
-            self._statistics.instruments.asked(session, words)
+        if ran and (session.bulky or self._statistics.instruments.measures_each_request):
+            self._statistics.instruments.log_large_request(session, words)
         if reply is not NO_REPLY and not session.reply_off and not session.reply_skip:
             before = len(session.out)
             respond(session.out, reply, session.resp3)
             if ran:
-                self._statistics.instruments.answered(session, words, reply, sum(map(len, session.out[before:])), queue)
+                self._statistics.instruments.log_large_reply(
+                    session, words, reply, sum(map(len, session.out[before:])), queue
+                )
         if self._observers.messages.held is not None:
             self._observers.messages.replied()
         if session.plain:

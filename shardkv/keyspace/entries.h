@@ -18,7 +18,7 @@ typedef struct {
 enum { LONG_KEY = 255, LONG_TEXT = 4095, KEY_BITS = 40, EMBEDDED_MAX = 64 * 1024, REFERENCE_SIZE = 16 };
 
 /* What the value's bytes are: its text, an int64, a reference with the object's recorded weight, or with a greater kind
-   a collection's listpack encoding. */
+   a collection's compact encoding. */
 enum { AS_TEXT, AS_INTEGER, AS_OBJECT };
 
 static inline int64_t *expiry_of(Entry *entry) { return (int64_t *)(entry + 1); }

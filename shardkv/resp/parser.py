@@ -43,7 +43,7 @@ class RequestParser:
     until those have run: **call** ``feed(b"")`` **after running them**.
     """
 
-    __slots__ = ("_careful", "_probe", "_probe_words", "_reader", "authenticated", "max_bulk", "settled")
+    __slots__ = ("_careful", "_probe", "_probe_words", "_reader", "authenticated", "between_requests", "max_bulk")
 
     def __init__(self, *, max_bulk: int = 512 * 1024 * 1024, probe: bytes = b"a probe for tests") -> None:
         """``probe``: unguessable bytes. A client that guessed them could only confuse its own connection."""
@@ -53,7 +53,7 @@ class RequestParser:
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)
         self._reader: Reader | None = None
-        self.settled: SharedField[bool] = True  #: on a request boundary, with no error
+        self.between_requests: SharedField[bool] = True  #: on a request boundary, with no error
 
     @property
     def fault(self) -> str | None:
@@ -76,7 +76,7 @@ class RequestParser:
 
     def feed(self, data: bytes) -> list[list[bytes]]:
         """The requests that ``data`` completes. Requests of no words are dropped."""
-        if not self.settled or not self.authenticated or len(data) > self.max_bulk:
+        if not self.between_requests or not self.authenticated or len(data) > self.max_bulk:
             return self._feed_carefully(data)
         if len(data) < _SMALL and data[2:3] == b"\r":  # the first request has less than ten words
             words = _single(data)
@@ -124,7 +124,7 @@ class RequestParser:
         careful.max_bulk = self.max_bulk
         careful.authenticated = self.authenticated
         rest = careful.feed(data, requests, once=once)
-        self.settled = not careful.pending and careful.fault is None
+        self.between_requests = not careful.pending and careful.fault is None
         return rest
 
 

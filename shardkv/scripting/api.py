@@ -40,10 +40,10 @@ EVAL_ONLY: Final = (b"replicate_commands", b"breakpoint", b"debug")
 #: Callbacks used only by the sandbox.
 _OWN: Final = (
     b"take", b"poll", b"speaks_resp3", b"format_double", b"memfind", b"keep_frames", b"register_function",
-    b"mind_the_time", b"no_memory",
+    b"check_time_soon", b"no_memory",
 )  # fmt: skip
 #: These callbacks check Lua's memory themselves, or take none of it. All others are called only if there is room.
-_UNCHECKED: Final = (b"call", b"pcall", b"take", b"poll", b"speaks_resp3", b"memfind", b"mind_the_time", b"no_memory")
+_UNCHECKED: Final = (b"call", b"pcall", b"take", b"poll", b"speaks_resp3", b"memfind", b"check_time_soon", b"no_memory")
 
 #: Standard Lua functions that the sandbox reimplements in Lua.
 GUARDED: Final = frozenset(
@@ -195,7 +195,7 @@ class Api:
         if version not in (2, 3):
             self._raise(ReplyError("ERR RESP version must be 2 or 3."))
         self.resp3 = version == 3
-        self.port.speak(self.resp3)
+        self.port.set_protocol(self.resp3)
 
     # ---- the rest
 
@@ -252,13 +252,13 @@ class Api:
 
     # ---- what the sandbox itself needs
 
-    def mind_the_time(self) -> None:
+    def check_time_soon(self) -> None:
         """Check the time limit after the fast path has returned a lot of data."""
-        self.port.mind_the_time()
+        self.port.check_time_soon()
 
     def poll(self) -> bytes | None:
         """Whether the script may go on."""
-        return self.port.look()
+        return self.port.check_interruption()
 
     def speaks_resp3(self) -> bool:
         """Whether the script has chosen RESP3."""

@@ -29,8 +29,9 @@ class Script:
     function: Any
     kept: SharedField[bool]  #: loaded with SCRIPT LOAD
     handle: SharedField[int] = 0  #: see ``Sandbox.give_handle``
-    #: in a cluster that stands for one server: it is expected to stay in the slot of its keys; None while that is open
-    settled: SharedField[bool | None] = None
+    #: Whether the script is expected to keep to the slot of its keys, and so begins without a transaction across
+    #: shards. None until it has run often enough.
+    keeps_to_slot: SharedField[bool | None] = None
 
     name: SharedField[str] = field(init=False)  #: used in errors and the log
     compatible: bool = field(init=False)  #: has no shebang

@@ -29,10 +29,10 @@ class ScriptPort(Protocol):
     def compiled_calls(self) -> CompiledCalls | None:
         """A compiled fast path for a new interpreter, if available."""
 
-    def mind_the_time(self) -> None:
+    def check_time_soon(self) -> None:
         """Check the time limit after the script has received a lot of data."""
 
-    def speak(self, resp3: bool) -> None:
+    def set_protocol(self, resp3: bool) -> None:
         """Set the script's protocol. The fast path supports only RESP2."""
 
     def call(self, words: list[bytes]) -> Any:
@@ -41,7 +41,7 @@ class ScriptPort(Protocol):
     def may_call(self, words: list[bytes]) -> bool:
         """Whether the caller's ACL allows a command. Raises ReplyError for an unknown command."""
 
-    def look(self) -> bytes | None:
+    def check_interruption(self) -> bytes | None:
         """Called periodically while a script runs. Returns None, or an error that ends the script."""
 
     def log(self, level: int, text: bytes) -> None:

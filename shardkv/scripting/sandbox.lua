@@ -48,7 +48,7 @@ for name, fn in native_pairs(functions) do
 end
 if options.quicken then
   for _, name in native_pairs({"call", "pcall"}) do
-    py[name] = options.quicken(py[name], py.mind_the_time, py.no_memory)
+    py[name] = options.quicken(py[name], py.check_time_soon, py.no_memory)
   end
 end
 local take, poll, format_double = py.take, py.poll, py.format_double

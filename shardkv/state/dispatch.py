@@ -124,16 +124,16 @@ class Commands:
         if isinstance(reply, ReplyError):
             stats.failed += 1
             if type(reply) is not ScriptError or not reply.counted:
-                self._stats.error(reply.code)
+                self._stats.count_error(reply.code)
         if session.blocked is None or ctx.inside:
             stats.calls += 1
             self._stats.commands += 1
             microseconds = seconds * 1e6
             stats.microseconds += microseconds
-            if instruments.tracks:
+            if instruments.tracks_durations:
                 stats.durations.add(microseconds)
-            if seconds >= instruments.slow:
-                instruments.took(session, command, words, seconds)
+            if seconds >= instruments.slow_seconds:
+                instruments.record_slow_command(session, command, words, seconds)
         else:
             session.blocked.spent = seconds  # counted when the client is unblocked
         if seconds >= EXACT_SECONDS:

@@ -230,7 +230,7 @@ class Peers(Protocol):
         sent, or None if the connection was lost."""
 
     def end_round_soon(self) -> None:
-        """Have the machine's ``send`` and ``after_round`` called."""
+        """Have the machine's ``send`` and ``on_round_end`` called."""
 
 
 class ModulesPort(Protocol):

@@ -1,4 +1,4 @@
-/* The listpack encodings of collections, in Redis's formats: listpacks (listpack.py has the layout) and intsets.
+/* The compact encodings of collections, in Redis's formats: listpacks (listpack.py has the layout) and intsets.
 
    They are read and edited where they lie: at the end of a key's entry, or in a block of their own. Only is_listpack
    and is_intset take bytes from outside. All else relies on what they check, also that each element has its shortest
@@ -10,7 +10,7 @@
 
 #include "blocks.h"
 
-/* The kinds of listpack encodings, as in packs.py. They continue the kinds of values in entries.h. */
+/* The kinds of compact encodings, as in packs.py. They continue the kinds of values in entries.h. */
 enum { AS_LIST = 3, AS_SET, AS_INTSET, AS_ZSET, AS_HASH, AS_RECORD, AS_TIMED_HASH };
 
 enum { PACK_HEADER = 6, PACK_END = 0xFF, EMPTY_PACK = 7, INTSET_HEADER = 8, DIGITS_MAX = 24 };
@@ -203,7 +203,7 @@ static inline uint8_t *find_row(uint8_t *pack, int width, const Encoded *wanted,
 
 /* ---- Editing */
 
-/* A listpack encoding at the end of a block of pages.pyx. */
+/* A compact encoding at the end of a block of pages.pyx. */
 typedef struct {
     uint8_t *start;
     Py_ssize_t before; /* bytes of the block in front of it */
@@ -303,7 +303,7 @@ static inline void delete_number(Packed *packed, Py_ssize_t index) {
     resize_packed(packed, size, intset_size(set));
 }
 
-/* ---- Any listpack encoding */
+/* ---- Any compact encoding */
 
 static inline Py_ssize_t small_size(int kind, const uint8_t *start) { return kind == AS_INTSET ? intset_size(start) : pack_size(start); }
 

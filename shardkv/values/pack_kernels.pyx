@@ -12,8 +12,8 @@ cdef enum:
     FEW_PLACES = 256  #: of a hash table on the stack
 
 
-cdef int hold(Small small, int kind, const uint8_t *start) except -1:
-    """Replace the contents by a copy of a valid listpack encoding, or with ``start`` NULL by an empty one."""
+cdef int hold(CompactEncoding compact, int kind, const uint8_t *start) except -1:
+    """Replace the contents by a copy of a valid compact encoding, or with ``start`` NULL by an empty one."""
     cdef Py_ssize_t size = small_size(kind, start) if start != NULL else INTSET_HEADER if kind == AS_INTSET else EMPTY_PACK
     cdef uint8_t *block = <uint8_t *>allocate_block(NULL, size)
     if block == NULL:
@@ -22,14 +22,14 @@ cdef int hold(Small small, int kind, const uint8_t *start) except -1:
         write_empty(block, kind)
     else:
         memcpy(block, start, size)
-    free_block(NULL, start_of(small))
-    small.address, small.kind = <uintptr_t>block, kind
+    free_block(NULL, start_of(compact))
+    compact.address, compact.kind = <uintptr_t>block, kind
     return 0
 
 
-cdef Small copy_of(int kind, const uint8_t *start):
-    """An object with a copy of a valid listpack encoding, or with ``start`` NULL an empty one."""
-    cdef Small made = IntSet.__new__(IntSet) if kind == AS_INTSET else Pack.__new__(Pack)
+cdef CompactEncoding copy_of(int kind, const uint8_t *start):
+    """An object with a copy of a valid compact encoding, or with ``start`` NULL an empty one."""
+    cdef CompactEncoding made = IntSet.__new__(IntSet) if kind == AS_INTSET else Pack.__new__(Pack)
     hold(made, kind, start)
     return made
 
@@ -46,12 +46,12 @@ cdef inline int encode(Encoded *made, bytes element) except -1:
     return 0
 
 
-cdef inline Py_ssize_t rows_of(Small small) noexcept:
-    return small_rows(small.kind, start_of(small))
+cdef inline Py_ssize_t rows_of(CompactEncoding compact) noexcept:
+    return small_rows(compact.kind, start_of(compact))
 
 
-cdef int check_rows(Small small, Py_ssize_t start, Py_ssize_t end) except -1:
-    if not 0 <= start <= end <= rows_of(small):
+cdef int check_rows(CompactEncoding compact, Py_ssize_t start, Py_ssize_t end) except -1:
+    if not 0 <= start <= end <= rows_of(compact):
         raise IndexError(f"no rows from {start} to {end}")
     return 0
 
@@ -135,7 +135,7 @@ cdef bint has_valid_times(uint8_t *pack) noexcept:
 
 
 cdef bint is_valid(int kind, uint8_t *start, Py_ssize_t size, Py_ssize_t most, Py_ssize_t longest) except -1:
-    """Whether bytes from outside are a listpack encoding that may be used as it is: one with 1 to ``most`` rows and,
+    """Whether bytes from outside are a compact encoding that may be used as it is: one with 1 to ``most`` rows and,
     unless it is a list or an intset, no member, field or value above ``longest`` bytes."""
     if not (is_intset(start, size) if kind == AS_INTSET else is_listpack(start, size)):
         return False
@@ -157,7 +157,7 @@ def adopt(int kind, bytes blob not None, Py_ssize_t most, Py_ssize_t longest):
 
 # ---- the classes
 
-cdef class Small:
+cdef class CompactEncoding:
     def __dealloc__(self):
         free_block(NULL, start_of(self))
 
@@ -193,7 +193,7 @@ cdef class Small:
         assert self.kind == AS_INTSET or not pack_count(start_of(self)) % width_of(self.kind)
 
 
-cdef class Pack(Small):
+cdef class Pack(CompactEncoding):
     def __init__(self, int kind, elements=()):
         hold(self, kind, NULL)
         if elements:
@@ -343,7 +343,7 @@ cdef int replace(Pack pack, Py_ssize_t start, Py_ssize_t end, elements) except -
     return 0
 
 
-cdef class IntSet(Small):
+cdef class IntSet(CompactEncoding):
     def __init__(self, bytes blob=None):
         if blob is not None and not is_intset(blob, len(blob)):
             raise ValueError("not an intset")

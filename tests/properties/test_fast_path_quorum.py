@@ -128,7 +128,9 @@ class Primary:
 def are_acknowledgements(data):
     parser = RequestParser()
     requests = parser.feed(data)
-    return parser.settled and all(b"COPY" not in words and all(map(bytes.isdigit, words[2::2])) for words in requests)
+    return parser.between_requests and all(
+        b"COPY" not in words and all(map(bytes.isdigit, words[2::2])) for words in requests
+    )
 
 
 @given(st.lists(steps, max_size=40))

@@ -66,7 +66,7 @@ def test_the_compiled_parser_takes_only_whole_requests(engines):
             parser.authenticated = True
             parser.feed(data[: len(data) - len(rest)])
             assert parser.fault is None, data
-            assert parser.settled, data
+            assert parser.between_requests, data
 
 
 def test_a_damaged_payload_is_refused_or_gives_a_usable_value(engines):

@@ -102,31 +102,31 @@ def a_migration_learns_of_a_key_that_a_script_is_replacing(world: TransactionWor
     return world.ask(world.connect(source), f"CLUSTER GETKEYSINSLOT {A} 10") == [b"*1\r\n$1\r\na\r\n"]
 
 
-def start_to_stray(world: TransactionWorld, *, settled: bool) -> list[Any]:
+def start_to_stray(world: TransactionWorld, *, keeps_to_slot: bool) -> list[Any]:
     """Run a script until it has written to another shard, which it has never done before. The result gets its reply.
     One that may draw random numbers does not settle."""
     code = """local n = redis.call('incr', KEYS[1] .. 'n') + #redis.call('object', 'encoding', KEYS[1] .. 'n')
         redis.call('select', 0)
         redis.call('set', KEYS[1] .. 'half', 1)
         for i = 1, 3 do pcall(redis.call, 'rpush', ARGV[1], n) redis.call('incr', KEYS[1] .. 'turns') end
-        return redis.call('del', KEYS[1] .. 'half')""" + ("" if settled else " -- random")
+        return redis.call('del', KEYS[1] .. 'half')""" + ("" if keeps_to_slot else " -- random")
     ask(world, *[("EVAL", code, 1, "{b}", "{b}list")] * 20)
-    assert world.owner(B).engine.scripts.cache.by_body(code.encode()).settled is settled
+    assert world.owner(B).engine.scripts.cache.by_body(code.encode()).keeps_to_slot is keeps_to_slot
     replies = start(world, ("EVAL", code, 1, "{b}", "a"))
     world.run(1000, lambda: size(world, A))
     return replies
 
 
-def a_script_that_strays_is_finished_once(world: TransactionWorld, *, settled: bool) -> bool:
-    start_to_stray(world, settled=settled)
+def a_script_that_strays_is_finished_once(world: TransactionWorld, *, keeps_to_slot: bool) -> bool:
+    start_to_stray(world, keeps_to_slot=keeps_to_slot)
     world.fail_over(0, kill=True)
     world.run(3000)
     found = ask(world, ("MGET", "{b}n", "{b}turns", "{b}half"), ("LRANGE", "a", 0, -1))
     return found == [[b"21", b"63", None], [b"24"] * 3]
 
 
-def a_script_that_strays_is_not_seen_half_done(world: TransactionWorld, *, settled: bool) -> bool:
-    replies = start_to_stray(world, settled=settled)
+def a_script_that_strays_is_not_seen_half_done(world: TransactionWorld, *, keeps_to_slot: bool) -> bool:
+    replies = start_to_stray(world, keeps_to_slot=keeps_to_slot)
     return ask(world, ("GET", "{b}half"), ("GET", "{b}turns")) == [None, b"63"] and replies == [1]
 
 
@@ -158,7 +158,7 @@ def test_a_scenario_holds_only_with_its_rule(
 
 
 @pytest.mark.parametrize("variant", ["python", "fast_path", "mutated"])
-@pytest.mark.parametrize("settled", [False, True], ids=["alone", "settled"])
+@pytest.mark.parametrize("keeps_to_slot", [False, True], ids=["alone", "keeps_to_slot"])
 @pytest.mark.parametrize(
     ("scenario", "mutation"),
     [
@@ -170,7 +170,7 @@ def test_the_journal_becomes_the_locks_and_the_log(
     seed: int,
     scenario: Callable[..., bool],
     mutation: mutations.Mutation,
-    settled: bool,
+    keeps_to_slot: bool,
     variant: str,
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -178,7 +178,7 @@ def test_the_journal_becomes_the_locks_and_the_log(
         mutation(monkeypatch)
     with TransactionWorld(seed, fast_paths=variant == "fast_path") as world:
         world.lag = lambda: 1
-        assert scenario(world, settled=settled) != (variant == "mutated")
+        assert scenario(world, keeps_to_slot=keeps_to_slot) != (variant == "mutated")
 
 
 def test_a_successor_gets_tables_metatables_and_odd_values_of_a_library(seed: int) -> None:

@@ -68,7 +68,7 @@ class Reader:
         if (
             fast_path
             and fast_path.accepts(session)
-            and connection.parser.settled
+            and connection.parser.between_requests
             and self._engine.scripts.running is None
             and (session.commands >= HANDSHAKE_COMMANDS or not self._sender.held.acks.holds)
         ):
@@ -93,7 +93,7 @@ class Reader:
             size = len(data)
         else:
             try:
-                if not connection.parser.settled and not connection.session.secure:
+                if not connection.parser.between_requests and not connection.session.secure:
                     if connection.parser.awaited > RECEIVE and self._read_large(connection):
                         return b""
                     # Stop at the argument's end, so that the fast path gets the next request.
@@ -166,13 +166,13 @@ class Reader:
             self._run(session, requests)
             if not parser.authenticated:
                 self._parse_after_auth(connection)
-        if not parser.settled:
+        if not parser.between_requests:
             self._check_unparsed(connection)
         elif session.query_pending:
             session.query_pending = 0
             self._engine.clients.limits.weigh(session)
             if session.bulky:
-                self._engine.statistics.instruments.came(session)
+                self._engine.statistics.instruments.end_large_request(session)
         self.answered(connection)
 
     def _run(self, session: Session, requests: list[list[bytes]]) -> None:
@@ -197,7 +197,7 @@ class Reader:
                 self._protocol_error(session, parser.fault)
             return
         session.query_pending = parser.pending
-        self._engine.statistics.instruments.expect(session, parser.pending + parser.awaited)
+        self._engine.statistics.instruments.begin_large_request(session, parser.pending + parser.awaited)
         session.last_seen = self._engine.time.now  # a client that sends a large request slowly is not idle
         if not self._engine.clients.limits.bound_input(session) and self._engine.config.maxmemory_clients:
             self._engine.clients.limits.evict()

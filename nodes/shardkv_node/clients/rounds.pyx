@@ -80,7 +80,7 @@ cdef DequeField UNSENT = deque_field(Connection, b"unsent", b"deque[bytes]")
 cdef ObjectField SESSION = object_field(Connection, b"session", b"Session")
 cdef BytesField PARTIAL_REQUEST = bytes_field(Connection, b"partial_request", b"bytes")
 cdef BytesField PREFETCHED = bytes_field(Connection, b"prefetched", b"bytes")
-cdef BoolField SETTLED = bool_field(RequestParser, b"settled", b"bool")
+cdef BoolField BETWEEN_REQUESTS = bool_field(RequestParser, b"between_requests", b"bool")
 cdef IntField BYTES_IN = int_field(Stats, b"bytes_in", b"int")
 cdef IntField BYTES_OUT = int_field(Stats, b"bytes_out", b"int")
 cdef IntField READS = int_field(Stats, b"reads", b"int")
@@ -347,7 +347,7 @@ cdef class Rounds(ClientTable):
             client == NULL
             or client.session != session
             or client.place != MAIN
-            or not field_bool(client.parser, SETTLED)
+            or not field_bool(client.parser, BETWEEN_REQUESTS)
         ):
             return False
         if field_bool(session, ON_FAST_PATH):
@@ -390,7 +390,7 @@ cdef class Rounds(ClientTable):
     cdef inline bint is_drained(self, Client *client) noexcept:
         """Whether Python has none of a client's input or output buffered."""
         return (
-            field_bool(client.parser, SETTLED)
+            field_bool(client.parser, BETWEEN_REQUESTS)
             and not field_deque_size(client.connection, UNSENT)
             and not field_bytes_size(client.connection, PREFETCHED)
             and field_bytes_size(client.connection, PARTIAL_REQUEST) <= KEPT_MOST  # ROOM holds no more.

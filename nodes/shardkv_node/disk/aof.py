@@ -63,9 +63,9 @@ class AppendOnly:
         self._disk = disk or Disk()
         self.state = engine.readiness.aof
         self.reactor: Reactor | None = None  #: its replies wait for the AOF write
-        held_up, synced = engine.statistics.instruments.held_up, engine.replication.propagation.synced
+        record_latency, synced = engine.statistics.instruments.record_latency, engine.replication.propagation.synced
         self.writer = AofWriter(
-            self._config, self.state, synced, self._disk, log, engine.readiness.check_disk, on_fatal, held_up
+            self._config, self.state, synced, self._disk, log, engine.readiness.check_disk, on_fatal, record_latency
         )
         self.writer.child_is_working = lambda: children.running is not None
         if self._config.cluster_enabled:

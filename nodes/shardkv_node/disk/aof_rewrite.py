@@ -64,7 +64,7 @@ class AofRewriter:
         self._engine = engine
         self._config = engine.config
         self._state = engine.readiness.aof
-        self._held_up = engine.statistics.instruments.held_up
+        self._record_latency = engine.statistics.instruments.record_latency
         self._snapshots = snapshots
         self._children = children
         self._writer = writer
@@ -277,7 +277,7 @@ class AofRewriter:
         manifest = manifest.rewritten(preamble=preamble, appending=state.enabled)
         assert manifest.base is not None
         base = folder.path(manifest.base)
-        with clock.measured(self._held_up, "aof-rename"):
+        with clock.measured(self._record_latency, "aof-rename"):
             yield partial(self._disk.rename, temporary, base)
         self._log(
             "notice", f"Successfully renamed the temporary AOF base file {temporary.name} into {manifest.base.name}"
@@ -293,7 +293,7 @@ class AofRewriter:
     def _name_increment(self, manifest: Manifest) -> Steps:
         assert manifest.current is not None
         temporary = manifest.temporary_increment
-        with clock.measured(self._held_up, "aof-rename"):
+        with clock.measured(self._record_latency, "aof-rename"):
             yield partial(self._disk.rename, self.folder.path(temporary), self.folder.path(manifest.current))
         self._log(
             "notice", f"Successfully renamed the temporary AOF incr file {temporary} into {manifest.current.name}"

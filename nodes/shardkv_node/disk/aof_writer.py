@@ -31,12 +31,27 @@ _SYNCS_AHEAD: Final = 3
 
 class AofWriter:
     """Writes one AOF. ``changed`` is called when writes start or stop being refused. ``on_fatal`` exits the process,
-    since under ``always`` no unsynced write may be acknowledged. ``held_up`` receives latency events and their duration
-    in seconds."""
+    since under ``always`` no unsynced write may be acknowledged. ``record_latency`` receives latency events and their
+    duration in seconds."""
 
     __slots__ = (
-        "_changed", "_config", "_disk", "_held_up", "_log", "_on_fatal", "_retired", "checksum", "child_is_working",
-        "descriptor", "flushing", "marks", "position", "recorder", "state", "synced", "unwritten",
+        "_changed",
+        "_config",
+        "_disk",
+        "_log",
+        "_on_fatal",
+        "_record_latency",
+        "_retired",
+        "checksum",
+        "child_is_working",
+        "descriptor",
+        "flushing",
+        "marks",
+        "position",
+        "recorder",
+        "state",
+        "synced",
+        "unwritten",
     )  # fmt: skip
 
     def __init__(
@@ -48,7 +63,7 @@ class AofWriter:
         log: Callable[[str, str], None],
         changed: Callable[[], None],
         on_fatal: Callable[[], None],
-        held_up: Callable[[str, float], None],
+        record_latency: Callable[[str, float], None],
     ) -> None:
         self.recorder = Recorder()
         self.flushing: SharedField[Flushing] = Flushing()
@@ -64,7 +79,7 @@ class AofWriter:
         self._log = log
         self._changed = changed
         self._on_fatal = on_fatal
-        self._held_up = held_up
+        self._record_latency = record_latency
         self.descriptor: SharedField[int | None] = None
         self.unwritten: SharedField[list[bytes]] = []  #: what was recorded in earlier rounds
         self._retired: list[int] = []  #: old files awaiting a final fsync and close
@@ -87,7 +102,7 @@ class AofWriter:
         self.descriptor = descriptor
         self.recorder.begin_file()
         self.marks = MarkWriter()
-        with clock.measured(self._held_up, "aof-fstat"):
+        with clock.measured(self._record_latency, "aof-fstat"):
             size = self._disk.size(descriptor)
         self.flushing.open(size)
         if not size:
@@ -215,12 +230,12 @@ class AofWriter:
     def _wrote(self, seconds: float) -> None:
         """Report a write's latency, both by likely cause and in general."""
         if self.state.syncing:
-            self._held_up("aof-write-pending-fsync", seconds)
+            self._record_latency("aof-write-pending-fsync", seconds)
         elif self.child_is_working():
-            self._held_up("aof-write-active-child", seconds)
+            self._record_latency("aof-write-active-child", seconds)
         else:
-            self._held_up("aof-write-alone", seconds)
-        self._held_up("aof-write", seconds)
+            self._record_latency("aof-write-alone", seconds)
+        self._record_latency("aof-write", seconds)
 
     def _failed(self, error: OSError, written: int, wanted: int, now: float) -> None:
         reason = error.strerror or str(error)
@@ -251,7 +266,7 @@ class AofWriter:
         return self._config.no_appendfsync_on_rewrite and self.child_is_working()
 
     def _sync_before_replies(self, descriptor: int) -> None:
-        with clock.measured(self._held_up, "aof-fsync-always"):
+        with clock.measured(self._record_latency, "aof-fsync-always"):
             fault = self._sync_and_wait(descriptor)
         if fault:
             self._log(

@@ -176,7 +176,7 @@ class Snapshots:
             self._log("notice", f"Fork CoW for RDB: current {copied} MB, peak {copied} MB, average {copied} MB")
             self._log("notice", "Background saving terminated with success")
         else:
-            with clock.measured(self._engine.statistics.instruments.held_up, "rdb-unlink-temp-file"):
+            with clock.measured(self._engine.statistics.instruments.record_latency, "rdb-unlink-temp-file"):
                 discard(temporary_path(path, outcome.pid))
             self._log("warning", f"Background saving error: {outcome.reason}")
         if done is not None:

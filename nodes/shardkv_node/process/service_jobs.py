@@ -74,5 +74,5 @@ class ServiceJobs:
         more = services.step(is_spent)
         if more and engine.config.maxmemory:
             engine.keys.memory.measure()
-        engine.statistics.instruments.held_up("module-job", clock.stopwatch() - started)
+        engine.statistics.instruments.record_latency("module-job", clock.stopwatch() - started)
         return more

@@ -295,7 +295,7 @@ cdef class FastPath(Keyspace):
         self.routing = engine.sharding.routing
         self.clustered = engine.sharding.cluster is not None
         self.whole = engine.sharding.whole or (self.clustered and engine.readiness.is_replica)
-        self.slow = engine.statistics.instruments.slow
+        self.slow = engine.statistics.instruments.slow_seconds
         self.large_reply = engine.statistics.instruments.large_reply
         self.slot_counts = engine.statistics.slot_counts
         self.times_each_call = self.slow < HANDLER_SECONDS_MOST or self.slot_counts is not None
@@ -303,7 +303,7 @@ cdef class FastPath(Keyspace):
         self.reports_details = Interest.DETAILS in engine.observers.interests
         self.followed_prefixes = engine.keys.services.feed.prefixes
         self.long_output = engine.statistics.instruments.long_output
-        self.tracks = engine.statistics.instruments.tracks
+        self.tracks = engine.statistics.instruments.tracks_durations
         config = engine.config
         self.tracked_most = config.tracking_table_max_keys
         self.hash_most = min(config.hash_max_listpack_entries, ROWS_MAX)
@@ -618,7 +618,7 @@ cdef class FastPath(Keyspace):
             self.last = cmd
             self.calls = 1
         if self.size - before >= self.large_reply:
-            self.observer.answered(<object>turn.session, words_of(self, request), None, self.size - before)
+            self.observer.log_large_reply(<object>turn.session, words_of(self, request), None, self.size - before)
         return serve_observers(self, turn) if has_observers_to_serve(self) else 0
 
     # ---- functions of ``core_parts`` that other modules call

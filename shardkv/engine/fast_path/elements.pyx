@@ -17,7 +17,7 @@ from ...values.fields cimport IntField, ObjectField, field_get, field_int, int_f
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.pack_format cimport *
-from ...values.pack_kernels cimport Small, packed_of
+from ...values.pack_kernels cimport CompactEncoding, packed_of
 from ...values.packs import Collection
 from ...values.pages cimport resize_block
 from ...values.quicklist import Quicklist
@@ -49,8 +49,8 @@ cdef long SPARSE = random_picks.SPARSE
 
 cdef void open_object(PyObject *value, OpenCollection *opened) noexcept:
     opened.value, opened.data, opened.kind = value, field_get(value, DATA), AS_OBJECT
-    if type_of(opened.data) != <PyObject *>CompactBuckets and isinstance(<object>opened.data, Small):
-        opened.kind, opened.compact = (<Small>opened.data).kind, packed_of(<Small>opened.data)
+    if type_of(opened.data) != <PyObject *>CompactBuckets and isinstance(<object>opened.data, CompactEncoding):
+        opened.kind, opened.compact = (<CompactEncoding>opened.data).kind, packed_of(<CompactEncoding>opened.data)
 
 
 cdef bint open_collection(Request *request, int family, OpenCollection *opened) noexcept:

@@ -330,7 +330,7 @@ cdef class Forwarding:
         self.unblock(run)
         fast_path.count_calls(run.cmd, 1, 0)
         if len(reply) >= fast_path.large_reply:
-            fast_path.observer.answered(session, run.words, None, len(reply))
+            fast_path.observer.log_large_reply(session, run.words, None, len(reply))
         if out:
             fast_path.wake(session)
         else:

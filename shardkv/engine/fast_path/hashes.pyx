@@ -9,7 +9,7 @@ from ...values.compact_buckets cimport AS_BYTES, CompactBuckets
 from ...values.fields cimport ObjectField, field_get, object_field
 from ...values.hashes import RECORD_BYTES_MAX, RECORD_FIELDS_MAX, HashValue
 from ...values.pack_format cimport *
-from ...values.pack_kernels cimport Small
+from ...values.pack_kernels cimport CompactEncoding
 from .borrowed cimport Py_None, Py_XDECREF
 from .core cimport FastPath
 from .elements cimport (
@@ -188,7 +188,7 @@ cdef bint open_to_add(FastPath fast_path, Request *request, OpenCollection *open
     if opened.value == NULL:
         request.entry.kind = kind
     else:
-        (<Small>opened.data).kind = kind
+        (<CompactEncoding>opened.data).kind = kind
     return True
 
 

@@ -6,7 +6,7 @@ from ...keyspace.table.compact cimport AS_OBJECT
 from ...values import quicklist
 from ...values.fields cimport DequeField, IntField, deque_field, field_add, field_deque, int_field
 from ...values.pack_format cimport *
-from ...values.pack_kernels cimport Small, copy_of, packed_of, start_of
+from ...values.pack_kernels cimport CompactEncoding, copy_of, packed_of, start_of
 from ...values.pages cimport block_room
 from .borrowed cimport Py_XDECREF
 from .core cimport FastPath
@@ -50,7 +50,7 @@ cdef inline object nodes_of(OpenCollection *opened):
 cdef inline int open_end_node(OpenCollection *opened, bint left) except -1:
     """Point ``opened.compact`` at the first or last node of a list that is not empty."""
     if is_large(opened):
-        opened.compact = packed_of(<Small>nodes_of(opened)[0 if left else len(nodes_of(opened)) - 1])
+        opened.compact = packed_of(<CompactEncoding>nodes_of(opened)[0 if left else len(nodes_of(opened)) - 1])
     return 0
 
 
@@ -255,7 +255,7 @@ cdef uint8_t *locate(OpenCollection *opened, Py_ssize_t index, Py_ssize_t *numbe
     number[0] = 0
     if is_large(opened):
         for node in nodes_of(opened) if index < behind else reversed(nodes_of(opened)):
-            opened.compact = packed_of(<Small>node)
+            opened.compact = packed_of(<CompactEncoding>node)
             size = pack_count(opened.compact.start)
             if index < behind:
                 if index < size:
@@ -276,7 +276,7 @@ cdef int add_reply_range(FastPath fast_path, OpenCollection *opened, Py_ssize_t 
     for _ in range(end - start):
         if at[0] == PACK_END:
             number += 1
-            at = pack_first(start_of(<Small>nodes_of(opened)[number]))
+            at = pack_first(start_of(<CompactEncoding>nodes_of(opened)[number]))
         add_reply_element(fast_path, at)
         at = next_element(at)
     return DONE

@@ -22,5 +22,5 @@ cdef inline int end_call(FastPath fast_path, Request *request, double started) e
     fast_path.stale |= seconds >= 0.001  # The engine's time, which counts milliseconds, then catches up.
     if seconds >= fast_path.slow and not fast_path.times_each_call:
         command = (<CommandEntry>request.cmd).command
-        fast_path.observer.took(<object>fast_path.session, command, fast_path.words_of(request), seconds)
+        fast_path.observer.record_slow_command(<object>fast_path.session, command, fast_path.words_of(request), seconds)
     return DONE

@@ -339,8 +339,8 @@ def aof_marks(replication, history, propagation, marks):
     cdef char *end
     cdef bytes data = b""
     upstream, encoder, stream = replication.feed_in, field(history, STREAM), ()
-    is_settled = replication.loaded is None and not field_list(<PyObject *>encoder, PIECES)
-    cdef long long written = field_int_object(<PyObject *>history, WRITTEN) if is_settled else replication.written()
+    is_up_to_date = replication.loaded is None and not field_list(<PyObject *>encoder, PIECES)
+    cdef long long written = field_int_object(<PyObject *>history, WRITTEN) if is_up_to_date else replication.written()
     if not field_bool(<PyObject *>propagation, DIVERGES):
         if upstream is None and field(history, BACKLOG) is not None:
             stream = field_str(<PyObject *>history, HISTORY_ID), max(field_int(<PyObject *>encoder, SELECTED), 0)

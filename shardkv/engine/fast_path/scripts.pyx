@@ -73,7 +73,7 @@ cdef ObjectField SESSION = object_field(Call, b"session", b"Session")
 cdef StrField SCRIPT_DEBUG = str_field(Session, b"script_debug", b"str")
 cdef BoolField KEPT = bool_field(Script, b"kept", b"bool")
 cdef BoolField RESTRICTED = bool_field(Session, b"restricted", b"bool")
-cdef ObjectField SETTLED = object_field(Script, b"settled", b"bool | None")
+cdef ObjectField KEEPS_TO_SLOT = object_field(Script, b"keeps_to_slot", b"bool | None")
 cdef StrField RUN_NAME = str_field(Running, b"name", b"str")
 cdef ListField RUN_WORDS = list_field(Running, b"words", b"list[bytes]")
 cdef ObjectField RUN_SESSION = object_field(Running, b"session", b"Session")
@@ -248,9 +248,9 @@ cdef class Launcher:
         selected = field_int_object(field_get(<PyObject *>ctx, DB), INDEX)
         field_set_optional_list(<PyObject *>ctx, EFFECTS, [])
         field_set(<PyObject *>ctx, SCRIPT_RESP3, False)
-        settled = self.source != BY_NAME and field(script, SETTLED) is True
-        settled = settled and not ctx.inside and self.could_take_over(session, words)
-        run = self.begin(name, words, session, declared, [] if settled else None, &launch)
+        keeps_to_slot = self.source != BY_NAME and field(script, KEEPS_TO_SLOT) is True
+        keeps_to_slot = keeps_to_slot and not ctx.inside and self.could_take_over(session, words)
+        run = self.begin(name, words, session, declared, [] if keeps_to_slot else None, &launch)
         try:
             reply = self.execute(&launch, name, session)
         finally:
@@ -263,7 +263,7 @@ cdef class Launcher:
             self.fast_path.propagation.restore_audience()
             if field_int_object(field_get(<PyObject *>ctx, DB), INDEX) is not selected:
                 ctx.db = session.db = ctx.database(selected)
-        if settled and run.strayed:
+        if keeps_to_slot and run.strayed:
             self.fast_path.called_python = True
             return self.scripts.hand_over(ctx, script, run)
         return self.scripts.encoded_reply(ctx, reply) if type(reply) is tuple else reply

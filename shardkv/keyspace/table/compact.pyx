@@ -26,7 +26,7 @@ from ...values.lists import ListValue
 from ...values.order cimport Order
 from ...values.owned_block cimport OwnedBlock
 from ...values.pack_format cimport AS_LIST, AS_ZSET, small_size
-from ...values.pack_kernels cimport Small, copy_of, start_of
+from ...values.pack_kernels cimport CompactEncoding, copy_of, start_of
 from ...values.packs import OBJECT_BYTES, Collection
 from ...values.pages cimport (
     add_bytes, allocate_block, allocate_zeroed, block_room, free_block, move_block, must_move, resize_block, room_of,
@@ -67,9 +67,9 @@ include "moving.pxi"
 
 
 def key_weight(bytes key not None, value, bint expires, samples, /):
-    cdef Small small = listpack_encoding(value)
-    if small is not None:
-        return block_room(entry_size(len(key), small.kind, small_size(small.kind, start_of(small)), expires))
+    cdef CompactEncoding compact = compact_encoding(value)
+    if compact is not None:
+        return block_room(entry_size(len(key), compact.kind, small_size(compact.kind, start_of(compact)), expires))
     if type(value) is bytes and len(value) <= EMBEDDED_MAX:
         return block_room(entry_size(len(key), AS_TEXT, len(value), expires))
     if type(value) is int and -INT64_MAX - 1 <= value <= INT64_MAX:
@@ -212,7 +212,7 @@ cdef class KeyTable:
         old = self.outline(key)
         if store_value(self, as_key(key), value, NULL).kind == AS_OBJECT and type(value) is not bytes:
             weigh_later(self, <bytes>key)
-            if listpack_encoding(value) is not None:
+            if compact_encoding(value) is not None:
                 self.tally.checked_out.append(key)
         return old
 
@@ -228,7 +228,7 @@ cdef class KeyTable:
     def embed(self, key, /):
         cdef Key name = as_key(key)
         cdef Entry *entry = find_entry(self, name)
-        if entry == NULL or entry.kind != AS_OBJECT or listpack_encoding(<object>object_of(entry)) is None:
+        if entry == NULL or entry.kind != AS_OBJECT or compact_encoding(<object>object_of(entry)) is None:
             return
         if references_to(object_of(entry)) > 1:
             self.tally.checked_out.append(key)

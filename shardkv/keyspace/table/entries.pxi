@@ -96,7 +96,7 @@ cdef Entry *write_entry(
 
 
 cdef Entry *store_bytes(KeyTable table, Key key, int kind, const void *value, Py_ssize_t size, int64_t *expiry) except NULL:
-    """Embed a short string or a listpack encoding. With ``expiry`` NULL the key keeps the one it has."""
+    """Embed a short string or a compact encoding. With ``expiry`` NULL the key keeps the one it has."""
     return write_entry(table, key, kind, value, size, expiry, False)
 
 
@@ -116,10 +116,10 @@ cdef Entry *store_value(KeyTable table, Key key, object value, int64_t *expiry) 
 
 cdef Entry *store_embedded(KeyTable table, Key key, object value, int64_t *expiry) except NULL:
     """Store a value that the caller does not change any more: a small collection is embedded, too."""
-    cdef Small small = listpack_encoding(value)
-    if small is None:
+    cdef CompactEncoding compact = compact_encoding(value)
+    if compact is None:
         return store_value(table, key, value, expiry)
-    return store_bytes(table, key, small.kind, start_of(small), small_size(small.kind, start_of(small)), expiry)
+    return store_bytes(table, key, compact.kind, start_of(compact), small_size(compact.kind, start_of(compact)), expiry)
 
 
 cdef int set_expiry(KeyTable table, Key key, int64_t *expiry) except -2:
@@ -149,10 +149,10 @@ cdef int delete_entry(KeyTable table, Key key) except -1:
 
 # ---- values as objects
 
-cdef Small listpack_encoding(object value):
-    """The listpack encoding of a collection, or None for any other value."""
+cdef CompactEncoding compact_encoding(object value):
+    """The compact encoding of a collection, or None for any other value."""
     cdef PyObject *data = field_get(<PyObject *>value, DATA) if PyObject_TypeCheck(value, <PyTypeObject *>COLLECTION) else NULL
-    return <Small>data if data != NULL and isinstance(<object>data, Small) else None
+    return <CompactEncoding>data if data != NULL and isinstance(<object>data, CompactEncoding) else None
 
 
 cdef object view_value(Entry *entry):
@@ -169,9 +169,9 @@ cdef object view_value(Entry *entry):
 
 cdef object collection_of(int kind, const uint8_t *start):
     value = PyType_GenericAlloc(HASH if kind > AS_ZSET else ZSET if kind == AS_ZSET else LIST if kind == AS_LIST else SET, 0)
-    value._data = small = copy_of(kind, start)
+    value._data = compact = copy_of(kind, start)
     if kind == AS_ZSET:
-        value._order = small
+        value._order = compact
     elif kind > AS_ZSET:
         value._times = None
     return value

@@ -114,12 +114,12 @@ cdef inline void record_weight(KeyTable table, Entry *entry, int64_t weight) noe
 
 
 cdef bint weigh_quickly(KeyTable table, Entry *entry) except -1:
-    """Record the weight of an entry's object, if that takes no call of Python. A listpack encoding counts as
+    """Record the weight of an entry's object, if that takes no call of Python. A compact encoding counts as
     embedded."""
     cdef int64_t weight = quick_weight(object_of(entry))
-    cdef Small small = listpack_encoding(<object>object_of(entry)) if weight < 0 else None
-    if small is not None:
-        weight = block_room(entry_size(key_size_of(entry), small.kind, small_size(small.kind, start_of(small)), entry.expires))
+    cdef CompactEncoding compact = compact_encoding(<object>object_of(entry)) if weight < 0 else None
+    if compact is not None:
+        weight = block_room(entry_size(key_size_of(entry), compact.kind, small_size(compact.kind, start_of(compact)), entry.expires))
         weight -= room_of(entry)
     elif weight < 0:
         return False

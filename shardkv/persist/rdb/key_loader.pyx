@@ -71,7 +71,7 @@ cdef enum:
     UNCOUNTED = 0xFFFF
     #: Only smaller nodes of streams are kept undecoded.
     KEPT_BYTES = 16386
-    #: Bytes of a listpack encoding that is decompressed or assembled here; Python reads larger ones.
+    #: Bytes of a compact encoding that is decompressed or assembled here; Python reads larger ones.
     DRAFT_MAX = 72 * 1024
 
 # ---- small collections
@@ -87,7 +87,7 @@ cdef struct Form:
 
 
 cdef bint read_packed(Source *source, Limits *limits, Form *form, uint8_t *draft) except -1:
-    """Read a string that is a listpack encoding."""
+    """Read a string that is a compact encoding."""
     cdef Text text
     if not read_text(source, &text) or text.at == NULL or (form.kind == AS_LIST and text.size > limits.list_bytes):
         return False
@@ -129,7 +129,7 @@ cdef bint read_strings(Source *source, Limits *limits, Form *form, uint8_t *draf
 
 
 cdef bint read_small(int kind, Source *source, Limits *limits, Form *form, uint8_t *draft) except -1:
-    """Read a value of an RDB type in its listpack encoding. False leaves it to Python."""
+    """Read a value of an RDB type in its compact encoding. False leaves it to Python."""
     if kind == TYPE_SET or kind == TYPE_HASH:
         form.kind = AS_SET if kind == TYPE_SET else AS_HASH
         return read_strings(source, limits, form, draft)

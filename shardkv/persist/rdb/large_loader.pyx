@@ -1,4 +1,4 @@
-"""Compiled loading of hashes, sets, sorted sets and lists from RDB bytes directly into their normal encodings, and
+"""Compiled loading of hashes, sets, sorted sets and lists from RDB bytes directly into their large encodings, and
 validation of the nodes of streams.
 
 A reader here returns None unless the value is complete, valid and large. The Python codec then reads it, and makes all

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 class Transactions:
-    """Each session holds its own queue and watched keys."""
+    """Implements MULTI, EXEC and WATCH on one node. Each session holds its own queue and watched keys."""
 
     __slots__ = ("_access", "_commands", "_databases", "_inside", "_instruments", "_limits", "_sharding", "_watches")
 
@@ -58,9 +58,9 @@ class Transactions:
     def unwatch(self, session: Session) -> None:
         """Remove a session's watches."""
         if session.watching:
-            weighed = session.names_bytes
+            had_counted_bytes = session.names_bytes
             self._watches.remove(session)
-            if weighed:
+            if had_counted_bytes:
                 self._limits.weigh(session)
         session.watch_broken = False
         self._sharding.unwatch(session)
@@ -91,15 +91,16 @@ class Transactions:
         return at
 
     def execute(self, session: Session) -> Any:
-        """EXEC. Returns the replies, or a null array if a watched key has changed. Raises ReplyError."""
+        """Run the queued commands for EXEC. Returns their replies, or a null array if a watched key has changed. Raises
+        ReplyError."""
         queue = session.queue
         if queue is None:
             raise ReplyError("ERR EXEC without MULTI")
-        spoilt, broken = session.queue_broken, self.is_watch_broken(session)
+        had_errors, watch_broken = session.queue_broken, self.is_watch_broken(session)
         self.end(session)
-        if spoilt:
+        if had_errors:
             raise ReplyError("EXECABORT Transaction discarded because of previous errors.")
-        if broken:
+        if watch_broken:
             return NullArray
         if self._inside is None:
             self._inside = self._commands.nested_calls()
@@ -107,7 +108,7 @@ class Transactions:
             replies = self._inside.execute(session, queue, self.run_queued)
         else:
             replies = [self.run_queued(session, command, words) for command, words in queue]
-        if session.is_primary:  # only errors matter: they show that the data have diverged
+        if session.is_primary:  # A primary gets no replies, but errors show that the data have diverged.
             return [ReplyError(reply[1:-2].decode(errors="replace")) for reply in replies if reply.startswith(b"-")]
         if sum(map(len, replies)) >= self._instruments.large_reply:
             return list(map(Encoded, replies))  # COMMANDLOG measures each reply

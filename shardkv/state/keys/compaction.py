@@ -62,7 +62,7 @@ class Compaction:
         after, stats = heap.figures(), self._statistics.stats
         stats.defrag_hits += after.hits - before.hits
         stats.defrag_misses += after.misses - before.misses
-        self._statistics.instruments.held_up("active-defrag-cycle", self._time.stopwatch() - started)
+        self._statistics.instruments.record_latency("active-defrag-cycle", self._time.stopwatch() - started)
         if not more:
             self._stop()
         return more

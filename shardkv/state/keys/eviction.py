@@ -69,7 +69,7 @@ class Evicting:
             fruitless = 0 if self._portion(target) else fruitless + 1
             if stopwatch() >= until:
                 break
-        self._statistics.instruments.held_up("eviction-cycle", stopwatch() - started)
+        self._statistics.instruments.record_latency("eviction-cycle", stopwatch() - started)
         if self._observers.waiting.ready:
             self._observers.waiting.serve()
         return fruitless < FRUITLESS
@@ -106,7 +106,7 @@ class Evicting:
         for key in keys:
             started = self._time.stopwatch()
             gone += delete_keys(database, (key,))
-            observer.held_up("eviction-del", self._time.stopwatch() - started)
+            observer.record_latency("eviction-del", self._time.stopwatch() - started)
         return gone
 
     def _report(self, database: Database, keys: Sequence[bytes]) -> None:

@@ -189,7 +189,7 @@ class Expiring:
         self._propagation.flush(together=False)
         seconds = self._time.stopwatch() - started
         self._statistics.stats.expire_cycle_cpu_ms += seconds * 1000
-        self._statistics.instruments.held_up("expire-cycle", seconds)
+        self._statistics.instruments.record_latency("expire-cycle", seconds)
         if self._observers.waiting.ready:
             self._observers.waiting.serve()
         return more

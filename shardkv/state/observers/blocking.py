@@ -196,20 +196,20 @@ class BlockedClients:
         self.remove(session)
         if blocked is not None and rejected:
             self._statistics.stats.by_command[blocked.command.name].rejected += 1
-            self._statistics.stats.error(reply.code)
+            self._statistics.stats.count_error(reply.code)
         elif blocked is not None:
             if isinstance(reply, ReplyError):
                 self._statistics.stats.by_command[blocked.command.name].failed += 1
-                self._statistics.stats.error(reply.code)
-            self._statistics.instruments.waited(session, blocked)
+                self._statistics.stats.count_error(reply.code)
+            self._statistics.instruments.record_blocked_command(session, blocked)
         if reply is not NO_REPLY and not session.reply_off:
             before = len(session.out)
             respond(session.out, reply, session.resp3)
             if blocked is not None:
                 size = sum(map(len, session.out[before:]))
-                self._statistics.instruments.answered(session, blocked.words, reply, size)
+                self._statistics.instruments.log_large_reply(session, blocked.words, reply, size)
                 if self._statistics.slot_counts is not None:
-                    self._statistics.slot_counts.answered(blocked, size)
+                    self._statistics.slot_counts.count_blocked_reply(blocked, size)
         if blocked is not None and blocked.reading:
             self._messages.replied_in_slices(session, blocked.reading)
         self._world.wake(session)
@@ -324,7 +324,7 @@ class BlockedClients:
         seconds = self._time.stopwatch() - started
         blocked.spent += seconds
         if reply is not None:
-            self._statistics.instruments.held_up("command-unblocking", seconds)
+            self._statistics.instruments.record_latency("command-unblocking", seconds)
             self.end(session, reply, rejected=refusal is not None)
             self._messages.remember_read(session, blocked.command, blocked.words)
         else:

@@ -72,7 +72,7 @@ class ScriptCalls:
         if interpreter.compiled_calls is not None:
             interpreter.compiled_calls.begin(run, run.direct, run.read_only, run.starved)
 
-    def speak(self, resp3: bool) -> None:
+    def set_protocol(self, resp3: bool) -> None:
         """The protocol in which the script is answered; the fast path answers scripts in RESP2 only."""
         self._call.script_resp3 = resp3
         run = self.running
@@ -91,7 +91,7 @@ class ScriptCalls:
         if self.interpreter is not None and self.interpreter.compiled_calls is not None:
             self.interpreter.compiled_calls.mark_stale()
 
-    def mind_the_time(self) -> None:
+    def check_time_soon(self) -> None:
         """Check the time limit after a command, since Lua's instruction hook does not count those."""
         run = self.running
         threshold = self._config.busy_reply_threshold
@@ -126,11 +126,12 @@ class ScriptCalls:
         reply = self._commands.call_inside(command, words)
         if run.journal is not None and command.name != "select":
             run.journal.append((words, encode(reply, bool(self._call.script_resp3))))
-        self.mind_the_time()
+        self.check_time_soon()
         return reply
 
     def stray(self, run: Running) -> None:
-        """Stop a settled script, so that a transaction can take over. It may catch that, but gets no more replies."""
+        """Stop a script that began without a transaction, so that one can take over. The script may catch the error,
+        but gets no more replies."""
         assert self.interpreter is not None
         run.strayed, run.direct = True, False
         if self.interpreter.compiled_calls is not None:
@@ -168,7 +169,7 @@ class ScriptCalls:
         self.last_refusal = refusal
         if command is not None:
             self._stats.by_command[command.name].rejected += 1
-        self._stats.error(refusal.code)
+        self._stats.count_error(refusal.code)
         return refusal
 
 

@@ -38,7 +38,7 @@ def may_publish(code: bytes) -> bool:
     return _PUBLISH.search(code) is not None
 
 
-def can_settle(body: bytes) -> bool:
+def can_be_taken_over(body: bytes) -> bool:
     """Whether a script that is not confined could begin as an ordinary one, and be run again as a transaction."""
     return not (is_confined(body) or _UNREPEATABLE.search(body))
 

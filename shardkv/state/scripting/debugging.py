@@ -87,15 +87,15 @@ class _DebuggedPort:
         self.log = port.log
         self.set_audience = port.set_audience
         self.register = port.register
-        self.mind_the_time = port.mind_the_time
+        self.check_time_soon = port.check_time_soon
 
     def compiled_calls(self) -> None:
         """The fast path would bypass the debugger."""
 
-    def speak(self, resp3: bool) -> None:
+    def set_protocol(self, resp3: bool) -> None:
         """The script has chosen a protocol."""
         self._resp3 = resp3
-        self._port.speak(resp3)
+        self._port.set_protocol(resp3)
 
     def call(self, words: list[bytes]) -> Any:
         """Run a command and report it."""
@@ -105,6 +105,6 @@ class _DebuggedPort:
         self._debugger.answered(reply, self._resp3, refused=refused)
         return reply
 
-    def look(self) -> bytes | None:
+    def check_interruption(self) -> bytes | None:
         """The debugger has its own time limit, and serves no other clients."""
         return None

@@ -32,9 +32,9 @@ class Running:
     killed: SharedField[bool] = False
     library: SharedField[Library | None] = None  #: the one being loaded
     patient: SharedField[bool] = False  #: loading has no time limit
-    #: of a settled script, for the transaction that takes over if it strays
+    #: The calls and replies of a script that is expected to keep to one slot, in case a transaction must take over.
     journal: SharedField[Journal | None] = None
-    strayed: SharedField[bool] = False  #: it has been stopped for that
+    strayed: SharedField[bool] = False  #: the script was stopped, so that a transaction can take over
 
     is_function: ClassVar[bool] = False
 

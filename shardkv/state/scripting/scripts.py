@@ -93,12 +93,12 @@ class Scripts:
         self.checks = checks
         self.overtime = overtime
         self.call = calls.call
-        self.mind_the_time = calls.mind_the_time
-        self.speak = calls.speak
+        self.check_time_soon = calls.check_time_soon
+        self.set_protocol = calls.set_protocol
         self.may_call = calls.may_call
         self.permits = calls.permits
         self.vet = calls.vet
-        self.look = self.overtime.look
+        self.check_interruption = self.overtime.check_interruption
         self.debugging = ScriptDebugging(config, world, time.stopwatch, self, calls, self.run_alone)
         self.cache = store.cache
         self._for_eval: Sandbox | None = None
@@ -192,7 +192,7 @@ class Scripts:
         run = Running(script.name, words, ctx.session, self._time.stopwatch(), script.flags, read_only)
         if not script.compatible or self._readiness.is_replica:
             self._prepare(run)
-        if script.settled and not ctx.inside and self._sharding.could_take_over(ctx.session, words):
+        if script.keeps_to_slot and not ctx.inside and self._sharding.could_take_over(ctx.session, words):
             run.journal = []
         reply = self._run(ctx, run, self._for_eval or self._evaluating, script.function, keys)
         return self.hand_over(ctx, script, run) if run.strayed else reply
@@ -201,7 +201,7 @@ class Scripts:
         """Have a transaction finish a script that has strayed. Returns the reply, which is usually none yet."""
         assert self._sharding.take_over is not None
         assert run.journal is not None
-        script.settled = ctx.in_script = False
+        script.keeps_to_slot = ctx.in_script = False
         return self._sharding.take_over(run.session, ctx.command, run.words, run.journal)
 
     def run_alone(self, ctx: Call, words: list[bytes], sandbox: Sandbox, read_only: bool) -> Any:
@@ -296,7 +296,7 @@ class Scripts:
         self._stats.by_command[command.name].failed += 1
         for code in codes.split(" "):
             if code:
-                self._stats.error(code)
+                self._stats.count_error(code)
 
     def _prepare(self, run: Running) -> None:
         """Check whether a script with these flags may start. Raises ReplyError."""

@@ -1,7 +1,7 @@
 """Scripts that exceed ``busy-reply-threshold``.
 
-The sandbox calls ``look`` every few milliseconds. Past the threshold each call serves other clients, which get BUSY for
-everything but the commands that can stop the script.
+The sandbox calls ``check_interruption`` every few milliseconds. Past the threshold each call serves other clients,
+which get BUSY for everything but the commands that can stop the script.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ class Overtime:
         self._messages = messages
         self._calls = calls
 
-    def look(self) -> bytes | None:
+    def check_interruption(self) -> bytes | None:
         """None to let the script continue, or the error that stops it."""
         run = self._calls.running
         if run is None:

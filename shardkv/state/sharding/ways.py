@@ -113,7 +113,7 @@ def _begins_here(sharding: Sharding, store: ScriptStore, session: Session, comma
     script = _script_of(store, command, words) if command.runs_script else None
     return (
         script is not None
-        and script.settled is True
+        and script.keeps_to_slot is True
         and sharding.skips_checks
         and sharding.could_take_over(session, words)
     )

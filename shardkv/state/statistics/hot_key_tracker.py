@@ -12,13 +12,14 @@ if TYPE_CHECKING:
 
 
 class HotKeyTracker:
-    """While a measurement runs, the engine times every request by itself."""
+    """Holds the latest measurement. ``on_change`` is called when one starts or stops, because the engine must time each
+    request separately while one runs."""
 
-    __slots__ = ("_changed", "_world", "latest")
+    __slots__ = ("_on_change", "_world", "latest")
 
-    def __init__(self, world: World, changed: Callable[[], None]) -> None:
+    def __init__(self, world: World, on_change: Callable[[], None]) -> None:
         self._world = world
-        self._changed = changed
+        self._on_change = on_change
         self.latest: Measurement | None = None
 
     @property
@@ -27,7 +28,7 @@ class HotKeyTracker:
         return self.latest is not None and self.latest.stopped is None
 
     def running(self, now: int) -> Measurement | None:
-        """The running measurement, if any. It is stopped here once its DURATION is over."""
+        """Return the running measurement, if any, after stopping one whose DURATION is over."""
         latest = self.latest
         if latest is not None and latest.stopped is None and latest.until is not None and now >= latest.until:
             self.stop(latest.until)
@@ -36,15 +37,15 @@ class HotKeyTracker:
     def start(self, measurement: Measurement) -> None:
         """Replace the latest measurement with a new one."""
         self.latest = measurement
-        self._changed()
+        self._on_change()
 
     def stop(self, now: int) -> None:
         """Stop the running measurement and keep its results."""
         assert self.latest is not None
         self.latest.stopped, self.latest.cpu_at_stop = now, self.process_cpu()
-        self._changed()
+        self._on_change()
 
     def process_cpu(self) -> tuple[float, float]:
-        """User and system seconds of the process so far."""
+        """The user and system CPU seconds that the process has used so far."""
         facts = self._world.facts()
         return facts["cpu_user"], facts["cpu_sys"]

@@ -1,4 +1,4 @@
-"""Per-slot statistics (``cluster-slot-stats-enabled``). The fast path counts the requests that its paths answer.
+"""Per-slot statistics (``cluster-slot-stats-enabled``). The fast path counts the requests that its handlers answer.
 
 A request adds its CPU time and its bytes in and out to the slot of its keys. A transaction includes MULTI and EXEC, and
 SPUBLISH includes the messages to local subscribers. A write includes what it sends to each replica.
@@ -26,13 +26,13 @@ if TYPE_CHECKING:
     from ..session import Blocked, Session
 
 _SLOTS: Final = 16384
-_MULTI: Final = request_size([b"MULTI"])
+_MULTI_BYTES: Final = request_size([b"MULTI"])
 
 Queue = list[tuple["Command", list[bytes]]]
 
 
 class SlotCounts:
-    """The counters of one engine."""
+    """Adds the requests that run in Python to the statistics of their slots."""
 
     __slots__ = ("_history", "_messages", "_names", "_primary", "_time", "stats")
 
@@ -46,19 +46,19 @@ class SlotCounts:
 
     def measure(self, perform: Callable[[Session, list[bytes]], None], session: Session, words: list[bytes]) -> None:
         """Call ``perform``, and count the request if it ran or was queued."""
-        queue, carried_out, before = session.queue, session.commands, len(session.out)
+        queue, commands_before, replies_before = session.queue, session.commands, len(session.out)
         queued = len(queue) if queue is not None else 0
         offset, started = self._history.offset, self._time.stopwatch()
         perform(session, words)
         seconds = self._time.stopwatch() - started
-        if session.commands != carried_out:
+        if session.commands != commands_before:
             replicated = (self._history.offset - offset) * len(self._primary.replicas)
-            self._count(session, words, queue, seconds, sum(map(len, session.out[before:])) + replicated)
+            self._count(session, words, queue, seconds, sum(map(len, session.out[replies_before:])) + replicated)
         elif queue is not None and len(queue) > queued:
             command, request = queue[-1]
             self._add(command, request, 0.0, request_size(request), 0)
 
-    def answered(self, blocked: Blocked, sent: int) -> None:
+    def count_blocked_reply(self, blocked: Blocked, sent: int) -> None:
         """Count the reply of a blocked request."""
         self._add(blocked.command, blocked.words, 0.0, 0, sent)
 
@@ -70,13 +70,13 @@ class SlotCounts:
         if command.name == "exec":
             for queued, request in queue or ():
                 if queued.key_positions(request):
-                    self._add(queued, request, seconds, received + _MULTI, sent)
+                    self._add(queued, request, seconds, received + _MULTI_BYTES, sent)
                     return
         elif command.name == "spublish" and len(words) == 3:
-            sent += self._delivered(words)
+            sent += self._delivered_bytes(words)
         self._add(command, words, seconds, received, sent)
 
-    def _delivered(self, words: Sequence[bytes]) -> int:
+    def _delivered_bytes(self, words: Sequence[bytes]) -> int:
         """The bytes of a shard message to all local subscribers."""
         _, channel, text = words
         return self._messages.channels.count(channel, ChannelKind.SHARD) * request_size([b"smessage", channel, text])

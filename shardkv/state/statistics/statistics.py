@@ -13,7 +13,7 @@ from .stats import Stats
 
 
 class Statistics:
-    """``slot_counts`` is None unless ``cluster-slot-stats-enabled`` is on."""
+    """The counters and logs of one engine. ``slot_counts`` is None unless ``cluster-slot-stats-enabled`` is on."""
 
     def __init__(
         self,
@@ -31,7 +31,7 @@ class Statistics:
         self.instruments = instruments
         self.slot_counts: SlotCounts | None = None
         self._new_slot_counts = new_slot_counts
-        #: by the type names of COMMANDLOG
+        #: The logs by the names that COMMANDLOG has for them.
         self.command_logs = {
             b"slow": instruments.slow_log,
             b"large-request": instruments.large_requests,

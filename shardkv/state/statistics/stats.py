@@ -21,19 +21,19 @@ _CODE_MAX: Final = 30
 class Rate:
     """A running rate per second over the last ``SAMPLES`` measurements."""
 
-    __slots__ = ("_at", "_samples", "_value")
+    __slots__ = ("_sampled_at", "_samples", "_value")
 
     def __init__(self) -> None:
-        self._at = 0.0
+        self._sampled_at = 0.0
         self._value = 0
         self._samples: deque[float] = deque(maxlen=SAMPLES)
 
     def sample(self, now: float, value: int) -> None:
-        """Note that the counter stands at ``value`` at ``now`` (seconds)."""
-        passed = now - self._at
-        if self._at and passed > 0:
+        """Add a sample from the counter's ``value`` at the time ``now``, in seconds."""
+        passed = now - self._sampled_at
+        if self._sampled_at and passed > 0:
             self._samples.append((value - self._value) / passed)
-        self._at = now
+        self._sampled_at = now
         self._value = value
 
     @property
@@ -84,10 +84,10 @@ class Stats:
     output_rate: Rate = field(default_factory=Rate)
     replication_input_rate: Rate = field(default_factory=Rate)
     replication_output_rate: Rate = field(default_factory=Rate)
-    #: by command: how many calls entered the slow log, and the sum and the maximum of their milliseconds
+    #: For each command, how many calls entered the slow log, and the sum and the maximum of their milliseconds.
     slow_commands: dict[str, tuple[int, float, float]] = field(default_factory=dict)
 
-    def slow_command(self, name: str, milliseconds: float) -> None:
+    def count_slow_command(self, name: str, milliseconds: float) -> None:
         """Count a call that enters the slow log."""
         count, total, longest = self.slow_commands.get(name, (0, 0.0, 0.0))
         self.slow_commands[name] = count + 1, total + milliseconds, max(longest, milliseconds)
@@ -102,7 +102,7 @@ class Stats:
         for name in self.__slots__:
             setattr(self, name, getattr(fresh, name))
 
-    def error(self, code: str) -> None:
+    def count_error(self, code: str) -> None:
         """Count an error reply by its code."""
         self.error_replies += 1
         if code not in self.errors:
@@ -111,7 +111,7 @@ class Stats:
             self.errors[code] = self.errors.get(code, 0) + 1
 
     def sample(self, now: float) -> None:
-        """Measure the rates."""
+        """Add a sample to each rate."""
         self.commands_rate.sample(now, self.commands)
         self.input_rate.sample(now, self.bytes_in)
         self.output_rate.sample(now, self.bytes_out)

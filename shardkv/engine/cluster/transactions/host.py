@@ -35,7 +35,7 @@ CHANNEL: Final = "transactions"
 RETRY_MS: Final = 20
 #: Milliseconds allowed for elections, however short the node timeout is.
 _ELECTIONS_MS: Final = 10_000
-#: How many obsolete timers may always be kept.
+#: The timers of ended tasks are not cleaned up while there are fewer timers than this.
 _TIMERS_KEPT: Final = 1024
 #: The errors with which another node refuses this one for good, so that retrying is useless.
 _FINAL_ERRORS: Final = (b"-NOPERM", b"-NOAUTH", b"-ERR cluster-proxy")
@@ -83,7 +83,7 @@ class Host:
         self.ledger = ctx.sharding.ledger
         self.view: ClusterView
         self.leading = False  #: this node may lock and read keys
-        self.writable = False  #: this node may also write keys and change its ledger
+        self.writable = False  #: this node may write keys and change its ledger
         self.draining = False  #: this node is about to be replaced, and leaves new writes to its successor
         self.times_deposed = 0  #: how often this node has lost its role, its slots or its data
         self.route_changes = 0  #: how often the owners of slots have changed, or a connection was lost

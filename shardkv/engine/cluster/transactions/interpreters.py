@@ -63,13 +63,14 @@ class Interpreter:
         self.resp3 = False  #: the script's protocol
         self.log_lines: list[tuple[str, str]] = []  #: the level and text of each ``redis.log``
         self.may_call: Callable[[Words], bool] = lambda words: False
-        self.keeps_state = False  #: a library whose state cannot be saved is not loaded anew
+        #: Whether a library keeps a state that cannot be saved. Otherwise such a library is loaded anew for each call.
+        self.keeps_state = False
         self.suspended = False  #: a script waits for ``resume`` or ``stop``
         self._greenlet = greenlet()  #: reused, because a new greenlet costs more than a short script
         self._switch_out = getcurrent().switch
         self._loading = self._stopped = False
         self._result: Any = None
-        self._compiled: dict[bytes, Any] = {}  #: a script's function, or a ``_Library``
+        self._compiled: dict[bytes, Any] = {}  #: each script's function or ``_Library``, by its code
         self._registered: dict[str, Any] = {}
         self._clock_readings = self._next_logged_reading = 0  #: both count the running script's calls of ``os.clock``
         self._clock = self._clock_offset = 0.0
@@ -195,12 +196,12 @@ class Interpreter:
         self._sandbox.urge()
         return _STOPPED
 
-    def look(self) -> bytes | None:
+    def check_interruption(self) -> bytes | None:
         """Give other clients a chance to run. Returns an error text if the script must stop."""
         self._suspend([])
         return _STOPPED.text.encode() if self._stopped else None
 
-    def speak(self, resp3: bool) -> None:
+    def set_protocol(self, resp3: bool) -> None:
         """Set the protocol of the replies that the script gets (``redis.setresp``)."""
         self.resp3 = resp3
         if self._fast_path is not None:
@@ -215,7 +216,7 @@ class Interpreter:
     def compiled_calls(self) -> NestedCalls | None:
         return self._fast_path
 
-    def mind_the_time(self) -> None:
+    def check_time_soon(self) -> None:
         self._sandbox.urge()
 
     def set_audience(self, flags: int) -> None:

@@ -25,8 +25,8 @@ from .plans import (
     find_calls_sharing_copies,
     has_effects,
     pin_last_ids,
-    plan_of,
     round_trip_of,
+    run_command,
     run_on_copies,
 )
 from .scripts import Scripts
@@ -292,7 +292,7 @@ class Job:
             elif sharing := find_calls_sharing_copies(call, map(calls.__getitem__, range(at + 1, len(calls)))):
                 replies += yield from run_on_copies(transaction, sharing)
             else:
-                replies.append((yield from plan_of(transaction, call)))
+                replies.append((yield from run_command(transaction, call)))
         return replies + (yield from _run_together(transaction, trips, writes, last=True)) if trips else replies
 
     def _wait_at_owners(self, transaction: Transaction) -> Waits[None]:

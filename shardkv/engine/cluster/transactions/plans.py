@@ -41,7 +41,7 @@ _WRONG_TYPE: Final = encode_error(WrongType().text)
 _STREAM_ID: Final = re.compile(rb">|\d{1,18}(-\d{1,18})?")
 #: The options of XREAD and XREADGROUP that apply to each stream by itself.
 _FOR_EACH_STREAM: Final = frozenset({b"GROUP", b"COUNT", b"BLOCK", b"NOACK", b"STREAMS"})
-#: The bounds of ``claim_interval``, which is a tenth of the idle time.
+#: The bounds of ``claim_interval``, which is otherwise a tenth of the idle time that CLAIM asks for.
 _CLAIM_MS_MIN: Final = 20
 _CLAIM_MS_MAX: Final = 10_000
 #: In a transaction, the bits of a SCAN cursor from this one upwards hold the number of the shard.
@@ -121,7 +121,7 @@ def round_trip_of(transaction: Transaction, call: Call) -> RoundTrip | None:
 _first_reply: Final = itemgetter(0)
 
 
-def plan_of(transaction: Transaction, call: Call) -> StepPlan:
+def run_command(transaction: Transaction, call: Call) -> StepPlan:
     """Run any command but a script, and return its reply."""
     name, reach = call.command.name, call.command.reach
     if reach is Reach.FIRST_KEY:
@@ -170,7 +170,7 @@ def find_calls_sharing_copies(call: Call, following: Iterable[Call]) -> list[Cal
         return []
     written = [_written_key(call)]
 
-    def fits(other: Call) -> bool:
+    def can_share(other: Call) -> bool:
         if other.db != call.db:
             return False
         if other.command is call.command:
@@ -178,7 +178,7 @@ def find_calls_sharing_copies(call: Call, following: Iterable[Call]) -> list[Cal
         is_simple = not (other.command.module or other.command.runs_script or uses_patterns(other.command, other.words))
         return is_simple and call.writes and other.keys == written
 
-    return [call, *takewhile(fits, following)]
+    return [call, *takewhile(can_share, following)]
 
 
 def run_on_copies(

@@ -26,7 +26,7 @@ from ....resp.numbers import parse_int
 from ....resp.replies import OK
 from ....resp.reply_parser import parse_reply
 from ....scripting.shebang import ScriptFlags
-from ....state.scripting.confinement import can_settle
+from ....state.scripting.confinement import can_be_taken_over
 from ....state.scripting.running import Running
 from ....state.session import Session
 from ....state.sharding.ways import is_excluded, is_one_step
@@ -35,7 +35,7 @@ from .host import Host, Waits
 from .interpreter_pool import InterpreterPool
 from .interpreters import Interpreter, ScriptNeed
 from .messages import Source, Words
-from .plans import Call, StepPlan, delete_listed, plan_of
+from .plans import Call, StepPlan, delete_listed, run_command
 from .steps import Steps
 
 #: A script runs without the script lock after it has kept to its declared keys this often.
@@ -112,9 +112,9 @@ class Scripts:
         self._confined_runs[name] = -1 if transaction.roamed or runs < 0 else runs + 1
         script = self._host.ctx.scripts.cache.by_sha(name.encode("utf-8", "surrogateescape"))
         if script is not None and self._confined_runs[name] < 0:
-            script.settled = False
-        elif script is not None and script.settled is None and not self.needs_script_lock(name):
-            script.settled = can_settle(script.body)
+            script.keeps_to_slot = False
+        elif script is not None and script.keeps_to_slot is None and not self.needs_script_lock(name):
+            script.keeps_to_slot = can_be_taken_over(script.body)
         if len(self._confined_runs) > _REMEMBERED_MAX:
             self._writers.discard(self._confined_runs.popitem(last=False)[0])
 
@@ -258,7 +258,7 @@ class _ScriptRun:
             if starved and command.denies_oom and not running.wrote:
                 return OutOfMemory()
             running.wrote = True
-        return parse_reply((yield from (delete_listed(transaction, call) or plan_of(transaction, call))))
+        return parse_reply((yield from (delete_listed(transaction, call) or run_command(transaction, call))))
 
     def _call_alone(self, call: Call, journal: list[tuple[Words, bytes]]) -> Any:
         self._running.wrote |= call.command.is_write

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 #: A woken client that does not run its command within this many milliseconds loses its place.
 _RESERVATION_MS: Final = 1000
-#: The type of value that the blocking commands of a group take elements from.
+#: The type of value that a blocking command pops from, by its group in the command table.
 _TYPE_BY_GROUP: Final = {"list": ListValue, "sorted-set": ZSetValue}
 
 

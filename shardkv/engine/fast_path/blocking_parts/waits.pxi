@@ -147,10 +147,10 @@ cdef class Waits:
         cdef double spent = field_float(<PyObject *>blocked, SPENT) + seconds
         fast_path.count_calls(cmd, 1, spent * 1e6)
         if spent >= fast_path.slow:
-            fast_path.observer.held_up("command-unblocking", seconds)
-            fast_path.observer.note_slow(session, cmd.command, blocked.words, spent)
+            fast_path.observer.record_latency("command-unblocking", seconds)
+            fast_path.observer.log_if_slow(session, cmd.command, blocked.words, spent)
         if len(reply) >= fast_path.large_reply:
-            fast_path.observer.answered(session, blocked.words, None, len(reply))
+            fast_path.observer.log_large_reply(session, blocked.words, None, len(reply))
         field_list(<PyObject *>session, OUT).append(reply)
         if fast_path.unblocked is not None and field_deque(<PyObject *>session, WAITING):
             fast_path.unblocked.append(session)

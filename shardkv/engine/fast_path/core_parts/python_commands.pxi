@@ -114,7 +114,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry cmd, list words) ex
         if not fast_path.replaying:
             field_add(<PyObject *>cmd.stats, CALLS.failed, 1)
             if type(reply) is not ScriptError or not reply.counted:
-                fast_path.stats.error(reply.code)
+                fast_path.stats.count_error(reply.code)
     fast_path.stamped = True
     if seconds >= TIMED_ALONE_FROM or cmd is not fast_path.last or not fast_path.calls:
         fast_path.stamp = started  # The previous streak ends where this call began.
@@ -129,7 +129,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry cmd, list words) ex
     if seconds >= TIMED_ALONE_FROM:
         flush_streak(fast_path)
         if seconds >= fast_path.slow and (<object>session).blocked is None and not fast_path.replaying:
-            fast_path.observer.took(<object>session, cmd.command, words, seconds)
+            fast_path.observer.record_slow_command(<object>session, cmd.command, words, seconds)
     if cmd.tracked and field_get(session, SESSION.tracking) != Py_None:
         fast_path.messages.remember_read(<object>session, cmd.command, words)
     changes = borrow_int(context, CONTEXT.dirty)
@@ -168,7 +168,7 @@ cdef int invoke(FastPath fast_path, Turn *turn, CommandEntry cmd, list words) ex
             if before > BLOCKS_FROM:
                 spill(fast_path, turn)
         if before >= fast_path.large_reply:
-            fast_path.observer.answered(<object>session, words, reply, before, fast_path.exec_queue)
+            fast_path.observer.log_large_reply(<object>session, words, reply, before, fast_path.exec_queue)
     if field_get(<PyObject *>fast_path.messages, MESSAGES.held) != Py_None:
         spill(fast_path, turn)
         fast_path.messages.replied()
