@@ -196,9 +196,9 @@ def import_keys(
         if copy:
             raise click.UsageError("--copy is for --from: a live import leaves all keys where they are")
         with errors_as_json(as_json, command="import", result="failed"):
-            wishes = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json)
+            import_options = ImportOptions(replace, wait, hold, position, yes, dry_run, as_json)
             old = Access(*credentials, access.timeout, secure)
-            import_live(address.address, old, to or Address("127.0.0.1", USUAL_PORT), access, wishes)
+            import_live(address.address, old, to or Address("127.0.0.1", USUAL_PORT), access, import_options)
         return
     if to is not None or wait or hold is not None or position is not None:
         raise click.UsageError(

@@ -37,47 +37,47 @@ class ImportOptions:
     as_json: bool
 
 
-def import_live(source: Address, outside: Access, to: Address, access: Access, wishes: ImportOptions) -> None:
+def import_live(source: Address, outside: Access, to: Address, access: Access, options: ImportOptions) -> None:
     """Copy a server or cluster into another one, and follow it. Raises Failure."""
     access, outside = _with_long_timeout(access), _with_long_timeout(outside)
-    path = wishes.position or usual_path(to)
-    plan = run(lambda: plan_import(source, outside, to, access, path, replace=wishes.replace))
-    print_lines(wishes.as_json, *_described(plan, source, to))
-    if wishes.dry_run:
-        finish("import", "planned", wishes.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
+    path = options.position or usual_path(to)
+    plan = run(lambda: plan_import(source, outside, to, access, path, replace=options.replace))
+    print_lines(options.as_json, *_described(plan, source, to))
+    if options.dry_run:
+        finish("import", "planned", options.as_json, "Nothing was changed (--dry-run).", keys=plan.total)
         return
-    confirmed(_question(plan, source, to), yes=wishes.yes)
-    display = Display(plan.total, quiet=wishes.as_json)
+    confirmed(_question(plan, source, to), yes=options.yes)
+    display = Display(plan.total, quiet=options.as_json)
 
     async def go() -> Following:
-        carriers = await _importers(plan, outside, access, replace=wishes.replace)
+        carriers = await _importers(plan, outside, access, replace=options.replace)
         following = Following(carriers, outside, plan.position, path, display.update)
 
         def in_step(seen: ImportProgress) -> None:
-            display.in_step(_moment(seen, source, to, wishes), follows=not wishes.wait and wishes.hold is None)
+            display.in_step(_moment(seen, source, to, options), follows=not options.wait and options.hold is None)
 
-        await following.run(wait=wishes.wait, hold=wishes.hold, in_step=in_step)
+        await following.run(wait=options.wait, hold=options.hold, in_step=in_step)
         return following
 
     lock = locked(path)
     try:
         with display:
             following = run(go)
-        _conclude(following, source, to, path, wishes)
+        _conclude(following, source, to, path, options)
     finally:
         lock.release()
 
 
-def _conclude(following: Following, source: Address, to: Address, path: Path, wishes: ImportOptions) -> None:
+def _conclude(following: Following, source: Address, to: Address, path: Path, options: ImportOptions) -> None:
     """Print the outcome. Raises Failure if the target is incomplete."""
     standing = following.standing
-    complete = following.held if wishes.hold is not None else standing is not None and standing.in_step
+    complete = following.held if options.hold is not None else standing is not None and standing.in_step
     if standing is None or not complete:
         raise Failure(f"interrupted: {to} does not have everything yet; the same command resumes from here")
     if following.held:
         path.unlink(missing_ok=True)  # a later import starts from scratch
         line = (
-            f"Nothing is missing. {source} has paused writes for {wishes.hold:g} s: switch the clients to {to} now. "
+            f"Nothing is missing. {source} has paused writes for {options.hold:g} s: switch the clients to {to} now. "
             "Stop the source within that time, or it acknowledges the writes that wait there, and they are lost."
         )
     else:
@@ -85,7 +85,7 @@ def _conclude(following: Following, source: Address, to: Address, path: Path, wi
     finish(
         "import",
         "held" if following.held else "in step",
-        wishes.as_json,
+        options.as_json,
         line,
         copied=standing.copied,
         compared=standing.compared,
@@ -120,13 +120,13 @@ def _question(plan: ImportPlan, source: Address, to: Address) -> str:
     return f"Copy everything into {to}, overwriting keys of the same names there, and follow {source}?"
 
 
-def _moment(seen: ImportProgress, source: Address, to: Address, wishes: ImportOptions) -> list[str]:
+def _moment(seen: ImportProgress, source: Address, to: Address, options: ImportOptions) -> list[str]:
     """The message and cutover instructions for when the target has caught up."""
     equal = f"{seen.compared} key(s) compared"
     if seen.differed:
         equal += f", {seen.differed} of them differed and were reread"
     lines = [f"In sync: {to} has everything that {source} has ({equal})."]
-    if wishes.hold is None and not wishes.wait:
+    if options.hold is None and not options.wait:
         lines += [
             "To switch without losing a write, press Ctrl-C and run the same command with --hold 60:",
             "it resumes, pauses writes, copies the last ones, and reports when to switch the clients.",

@@ -76,7 +76,7 @@ class Watch:
         self._observer = Observer(address, access, max(1.0, interval))
         self._interval = interval
         self._terminal = Terminal()
-        self._wishes = DisplayOptions()
+        self._options = DisplayOptions()
         self._walking = trio.CancelScope()
         self._no_hot_keys = ""  #: why no hot keys are shown
         self._seen: Overview
@@ -101,9 +101,9 @@ class Watch:
             try:
                 now = await self._observer.look()
                 self._seen, before = overview(before, now), now
-                self._wishes.remark = self._no_hot_keys
+                self._options.remark = self._no_hot_keys
             except Failure as failure:  # no node answers
-                self._wishes.remark = failure.message
+                self._options.remark = failure.message
             self._draw()
 
     async def _handle_keys(self, source: Callable[[], AsyncIterator[str]], nursery: trio.Nursery) -> None:
@@ -112,21 +112,21 @@ class Watch:
                 nursery.cancel_scope.cancel()
                 return
             if word in ORDERS:
-                self._wishes.order = word
+                self._options.order = word
             elif word == HOT_KEYS:
                 self._toggle(nursery)
             self._draw()
 
     def _toggle(self, nursery: trio.Nursery) -> None:
         """Start or stop the scan for hot keys."""
-        self._no_hot_keys = self._wishes.remark = ""
-        if self._wishes.hot is None:
-            self._wishes.hot = ()
+        self._no_hot_keys = self._options.remark = ""
+        if self._options.hot is None:
+            self._options.hot = ()
             self._walking = trio.CancelScope()
             nursery.start_soon(self._find_hot_keys, self._walking)
         else:
             self._walking.cancel()
-            self._wishes.hot = None
+            self._options.hot = None
 
     async def _find_hot_keys(self, scope: trio.CancelScope) -> None:
         """Scan all keys repeatedly."""
@@ -137,13 +137,13 @@ class Watch:
                     found, walked = await most_used(address, self._access, Route(), LISTED, quiet=True)
                     refuse_if_none(walked)
                 except Failure as failure:
-                    self._no_hot_keys = self._wishes.remark = failure.message
-                    self._wishes.hot = None
+                    self._no_hot_keys = self._options.remark = failure.message
+                    self._options.hot = None
                     self._draw()
                     return
-                self._wishes.hot = found
+                self._options.hot = found
                 self._draw()
                 await trio.sleep(PAUSE_SECONDS)
 
     def _draw(self) -> None:
-        self._terminal.draw(lines(self._seen, *self._terminal.size, self._wishes))
+        self._terminal.draw(lines(self._seen, *self._terminal.size, self._options))

@@ -39,16 +39,16 @@ class DisplayOptions:
     remark: str = ""
 
 
-def lines(seen: Overview, width: int, height: int, wishes: DisplayOptions) -> list[str]:
+def lines(seen: Overview, width: int, height: int, options: DisplayOptions) -> list[str]:
     """The screen's lines, limited to its height."""
-    tables = 2 if wishes.hot is None else 3
+    tables = 2 if options.hot is None else 3
     listed = max(1, min(LISTED, (height - 12) // (tables + 1)))
     # The head, a blank and a heading before each table, the last line.
-    room = height - 2 - 2 - tables * (listed + 2) - 1 - len(seen.moves[:3]) - -(-len(wishes.remark) // width)
+    room = height - 2 - 2 - tables * (listed + 2) - 1 - len(seen.moves[:3]) - -(-len(options.remark) // width)
     parts: list[RenderableType] = [*head(seen, width)]
-    if wishes.remark:
-        parts.append(Text(wishes.remark, style="bold red"))
-    parts += body(seen, wishes, max(2, room), listed, width)
+    if options.remark:
+        parts.append(Text(options.remark, style="bold red"))
+    parts += body(seen, options, max(2, room), listed, width)
     target = io.StringIO()
     screen = Console(
         file=target,
@@ -94,9 +94,9 @@ def head(seen: Overview, width: int) -> list[Text]:
     return [cut(first, width), cut(second, width)]
 
 
-def body(seen: Overview, wishes: DisplayOptions, room: int, listed: int, width: int) -> list[RenderableType]:
+def body(seen: Overview, options: DisplayOptions, room: int, listed: int, width: int) -> list[RenderableType]:
     """The shards that fit, migrations, commands, hot keys and the slow log."""
-    shards = sorted(seen.shards, key=ORDERS[wishes.order][1])
+    shards = sorted(seen.shards, key=ORDERS[options.order][1])
     shown = shards if len(shards) <= room else shards[: room - 1]
     parts: list[RenderableType] = ["", shards_table(shown)]
     if len(shown) < len(shards):
@@ -116,9 +116,9 @@ def body(seen: Overview, wishes: DisplayOptions, room: int, listed: int, width: 
                 bare=True,
             ),
         ]
-    if wishes.hot is not None:
-        parts += ["", Text("hot keys" if wishes.hot else "hot keys: none yet", style="bold")]
-        for key in wishes.hot[:listed]:
+    if options.hot is not None:
+        parts += ["", Text("hot keys" if options.hot else "hot keys: none yet", style="bold")]
+        for key in options.hot[:listed]:
             parts.append(cut(Text(f"{key.rank:>7}  {key.node}  {readable(key.key)}"), width))
     if seen.slow:
         parts += ["", Text("slow commands", style="bold")]
