@@ -237,7 +237,10 @@ def _crash_at_steps(tmp_path: Path, policy: str, power: bool, preamble: bool, fi
         found.log.rewrite()
         found.children.finish()
         found.log.close()
-        assert _recovered(folder, preamble).kv("GET", "after") == "the crash"
+        trio.run(_sync, found)  # This closes the file from before the rewrite.
+        again = _recovered(folder, preamble)
+        assert again.kv("GET", "after") == "the crash"
+        again.log.close()
         assert len(list((folder / "appendonlydir").iterdir())) == 4  # with the manifest and the lock
 
 
