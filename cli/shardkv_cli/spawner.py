@@ -30,6 +30,14 @@ class SpawnFault(Exception):
     """No node could be started; ``str()`` is the reason."""
 
 
+def _readable(descriptors: list[int], timeout: float | None) -> list[int]:
+    """Wait until some descriptors can be read. ``select`` would fail in a process with over 1,024 open files."""
+    poll = select.poll()
+    for descriptor in descriptors:
+        poll.register(descriptor, select.POLLIN)
+    return [descriptor for descriptor, _ in poll.poll(None if timeout is None else max(0.0, timeout) * 1000)]
+
+
 class Spawner:
     """The client side. Thread-safe."""
 
@@ -94,7 +102,7 @@ class Spawner:
     def _next(self, timeout: float | None) -> dict[str, Any]:
         """The next message, or an empty one on timeout. Records node exits. Raises OSError at EOF."""
         while b"\n" not in self._lines:
-            if not select.select([self._socket], [], [], timeout)[0]:
+            if not _readable([self._socket.fileno()], timeout):
                 return {}
             data = self._socket.recv(65536)
             if not data:
@@ -169,7 +177,7 @@ class _Parent:
         """Serve requests until the client disconnects. Raises OSError if a send detects that."""
         rest = b""
         while True:
-            ready, _, _ = select.select([self._control.fileno(), self._wakeup_read], [], [])
+            ready = _readable([self._control.fileno(), self._wakeup_read], None)
             if self._wakeup_read in ready:
                 os.read(self._wakeup_read, 4096)
                 self._reap()
