@@ -203,7 +203,7 @@ class ClusterMachine:
     @property
     def copies_in_sync(self) -> int:
         """The size of the in-sync set that a majority has recorded for this leader; 0 if there is none."""
-        return len(self._core.leadership.settled or ())
+        return len(self._core.leadership.recorded or ())
 
     @property
     def steady(self) -> bool:

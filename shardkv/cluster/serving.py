@@ -105,5 +105,5 @@ def _enter(core: Core, standing: Standing) -> None:
     assert owns or not (core.comparison.pending or lead.term or core.leases.held)
     # With quorum durability, the copy that serves is in the set that a majority has recorded.
     if standing.phase is Phase.SERVING and core.settings.quorum:
-        assert any(copy.node == core.view.myself for copy in lead.settled or ())
+        assert any(copy.node == core.view.myself for copy in lead.recorded or ())
     core.log("verbose", f"Phase: {standing.phase.value}" + (f" ({standing.reason})" if standing.reason else ""))

@@ -40,7 +40,7 @@ def change_the_set_alone(patch: pytest.MonkeyPatch) -> None:
 
     def hasty(core: Core) -> None:
         maintain_set(core)
-        core.leadership.settled = core.view.in_sync[core.view.me.shard_id].copies
+        core.leadership.recorded = core.view.in_sync[core.view.me.shard_id].copies
         core.leadership.asked = {}
 
     patch.setattr(leading, "_maintain_set", hasty)

@@ -62,13 +62,13 @@ class Move:
     target_left: bool
 
 
-def move(wish: Move, timeout: Timeout, nothing: bytes) -> Plan:
+def move(request: Move, timeout: Timeout, nothing: bytes) -> Plan:
     """LMOVE, and BLMOVE while ``timeout`` has time left."""
-    index = b"0" if wish.source_left else b"-1"
-    push = b"LPUSH" if wish.target_left else b"RPUSH"
+    index = b"0" if request.source_left else b"-1"
+    push = b"LPUSH" if request.target_left else b"RPUSH"
     pause = pauses()
     while True:
-        (found,) = yield (RemoteRequest(((b"LINDEX", wish.source, index),), wish.source_slot, repeatable=True),)
+        (found,) = yield (RemoteRequest(((b"LINDEX", request.source, index),), request.source_slot, repeatable=True),)
         if found[0] == _ERROR:
             return found
         value = text_of(found)
@@ -77,15 +77,15 @@ def move(wish: Move, timeout: Timeout, nothing: bytes) -> Plan:
                 return nothing
             yield Pause(next(pause), nothing)
             continue
-        (pushed,) = yield (RemoteRequest(((push, wish.target, value),), wish.target_slot),)
+        (pushed,) = yield (RemoteRequest(((push, request.target, value),), request.target_slot),)
         if pushed[0] == _ERROR:
             return pushed
-        taken = (b"LREM", wish.source, b"1" if wish.source_left else b"-1", value)
-        (removed,) = yield (RemoteRequest((taken,), wish.source_slot, owed=True),)
+        taken = (b"LREM", request.source, b"1" if request.source_left else b"-1", value)
+        (removed,) = yield (RemoteRequest((taken,), request.source_slot, owed=True),)
         if removed == b":1\r\n":
             return found
         # Another client popped the element first: undo the push.
-        undo = (b"LREM", wish.target, b"1" if wish.target_left else b"-1", value)
-        yield (RemoteRequest((undo,), wish.target_slot, owed=True),)
+        undo = (b"LREM", request.target, b"1" if request.target_left else b"-1", value)
+        yield (RemoteRequest((undo,), request.target_slot, owed=True),)
         if removed[0] == _ERROR:
             return removed

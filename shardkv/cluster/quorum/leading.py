@@ -38,7 +38,7 @@ def _resign(core: Core, since: float) -> None:
     lead.term = lead.claim = 0
     lead.ask_at = 0.0
     lead.forced = False
-    lead.settled, lead.asked, lead.acks, lead.joining = None, {}, {}, ()
+    lead.recorded, lead.asked, lead.acks, lead.joining = None, {}, {}, ()
     core.selection.forget_standbys()
 
 
@@ -96,7 +96,7 @@ def _retire(core: Core) -> None:
     """Stop leading, because another node owns the slots or because quorum durability is off. In the first case this
     node discards its held replies, so the next leader need not wait for the lease to expire."""
     lead = core.leadership
-    if lead.term and lead.settled and core.view.me.is_replica:
+    if lead.term and lead.recorded and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
         if noted is not None and noted.ballot == (lead.term, core.view.myself):
             _spread(core, noted, 0.0)
@@ -190,7 +190,7 @@ def _maintain_set(core: Core) -> None:
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
     if is_backed := _backed(core, noted.number) is not None:
-        lead.settled, lead.asked, lead.waiting_since = noted.copies, {}, core.now
+        lead.recorded, lead.asked, lead.waiting_since = noted.copies, {}, core.now
     if core.now >= lead.ask_at:
         lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
         _spread(core, noted, core.settings.node_timeout)
@@ -257,7 +257,7 @@ def admits(core: Core, node: NodeId) -> bool:
     """Whether this leader is adding a replica to its set, and a majority has not recorded that yet."""
     lead = core.leadership
     coming = (*lead.joining, *lead.asked, *core.selection.outside)
-    return any(copy.node == node and copy not in (lead.settled or ()) for copy in coming)
+    return any(copy.node == node and copy not in (lead.recorded or ()) for copy in coming)
 
 
 def _spread(core: Core, noted: InSync, lease: float) -> None:
@@ -285,10 +285,10 @@ def leads_until(core: Core) -> float:
 
 def has_leadership(core: Core) -> bool:
     """Whether a majority has recorded a set of this node, and accepts no other leader yet."""
-    return bool(core.leadership.settled) and core.now < leads_until(core)
+    return bool(core.leadership.recorded) and core.now < leads_until(core)
 
 
 def awaits_replicas(core: Core) -> bool:
     """Whether this node leads its shard, but has too few replicas to propose its first set."""
     lead = core.leadership
-    return bool(lead.term) and lead.settled is None and not lead.asked
+    return bool(lead.term) and lead.recorded is None and not lead.asked

@@ -43,7 +43,7 @@ def allow_time_to_ask(core: Core) -> None:
     if core.now > replies.last_event + STALL_SECONDS:
         replies.delayed_at = core.now
     replies.last_event = core.now
-    if core.settings.quorum and core.leadership.settled and core.view.state == "ok" and not replies.order.refuses_all:
+    if core.settings.quorum and core.leadership.recorded and core.view.state == "ok" and not replies.order.refuses_all:
         replies.asking_until = replies.delayed_at + core.settings.node_timeout * (1 - RENEWAL)
     elif replies.asking_until:
         replies.asking_until = 0.0
@@ -77,9 +77,9 @@ def _begin_term(core: Core) -> None:
 def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
     """Return the replicas of every set that a majority may have recorded, and those that are about to join."""
     lead = core.leadership
-    if not lead.settled:
+    if not lead.recorded:
         return None
-    return tuple(sorted(copy for copy in {*lead.settled, *lead.asked, *lead.joining} if copy.node != core.view.myself))
+    return tuple(sorted(copy for copy in {*lead.recorded, *lead.asked, *lead.joining} if copy.node != core.view.myself))
 
 
 def _decide(core: Core, serial: int) -> AwaitCopies:

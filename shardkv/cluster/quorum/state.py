@@ -31,7 +31,7 @@ class Leadership:
     """The epoch in which this node is asking to become the leader."""
     forced: bool = False
     """Whether the operator has promoted this node regardless of its data."""
-    settled: tuple[Copy, ...] | None = None
+    recorded: tuple[Copy, ...] | None = None
     """The last set of this term that a majority has recorded."""
     asked: dict[Copy, None] = field(default_factory=dict)
     """The copies of all sets proposed since then."""
