@@ -221,6 +221,9 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     """Apply a header's role, names and slots, and cache it once it changes nothing."""
     if header == peer.arrivals.known_header and core.view.token is peer.arrivals.known_in:
         return
+    if _is_older(header, peer.arrivals.applied_header):
+        return
+    peer.arrivals.applied_header = header
     view = core.view
     _learn_role(core, peer, header)
     _learn_names(core, core.view.nodes[peer.id], header)
@@ -230,6 +233,15 @@ def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     settle_collision(core, peer.id, header.config_epoch)
     if are_resolved and core.view is view and core.view.nodes[peer.id].primary == header.primary:
         peer.arrivals.known_header, peer.arrivals.known_in = header, view.token
+
+
+def _is_older(header: Header, other: Header | None) -> bool:
+    """Whether the same process has sent ``header`` in an earlier epoch than ``other``.
+
+    Messages keep their order only within one link. After a partition, TCP can still deliver what a former primary
+    wrote to a link that it has replaced since.
+    """
+    return other is not None and header.process == other.process and header.current_epoch < other.current_epoch
 
 
 # Identity -----------------------------------------------------------------------------------------------------------

@@ -121,6 +121,8 @@ class Arrivals:
     """A header of the peer that changed nothing in the view. It is skipped until it or the view changes."""
     known_in: object = None
     """The token of the view in which ``known_header`` changed nothing."""
+    applied_header: Header | None = None
+    """The last header from which the peer's role and slots were taken."""
 
 
 @dataclass(slots=True)

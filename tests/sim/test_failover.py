@@ -5,6 +5,8 @@ from __future__ import annotations
 import pytest
 from shardkv_testing.simulation.network import Cluster
 
+from shardkv.cluster.bus.messages import Ping
+from shardkv.cluster.events import Received
 from shardkv.cluster.nodes import FAIL
 from shardkv.cluster.orders import Failover
 from shardkv.errors import ReplyError
@@ -343,3 +345,13 @@ def test_a_hung_primary_is_reported_within_a_tenth_of_the_node_timeout(pairs: Cl
     pairs.partition(["n0"], ["n1", "n2", "n3", "n4", "n5"])
     pairs.wait(NODE_TIMEOUT / 10 + 0.01)
     assert not replica.steady
+
+
+@pytest.mark.parametrize("sender", ["n0", "n3"])
+def test_a_message_from_before_a_failover_does_not_undo_it(pairs: Cluster, sender: str) -> None:
+    late, slots = Ping(pairs.machine(sender)._core.header), pairs.view("n0").me.slots
+    assert pairs.order("n3", Failover()) == OK
+    pairs.wait(2 * NODE_TIMEOUT)
+    pairs.machine("n1").handle(Received(-99, late, pairs.hosts[sender].ip, pairs.hosts["n1"].ip), pairs.now)
+    nodes = pairs.view("n1").nodes
+    assert (nodes[pairs.id("n0")].primary, nodes[pairs.id("n3")].slots) == (pairs.id("n3"), slots)

@@ -70,12 +70,13 @@ def voters_restart_during_a_lease(seed):
 
 
 def replaced_primary_meets_a_voter_whose_view_is_old(seed):
-    """The witness has backed n1, and then a late message makes n0 the owner in its view."""
+    """The witness has backed n1 and restarted, and then a late message makes n0 the owner in its view."""
     world = one_shard(seed, replicas=1, others=1)
     late = Pong(world.machine("n1")._core.header)
     world.isolate("n0")
     world.until(lambda: world.writer() == "n1", 10, "n1 serves")
-    world.crash("n1")
+    world.crash("n1", "n2")
+    world.restart("n2")
     world.wait(2 * NODE_TIMEOUT)
     world._handle(world.hosts["n2"], Received(-99, late, world.hosts["n1"].ip, world.hosts["n2"].ip))
     world.heal()

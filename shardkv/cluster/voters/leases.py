@@ -110,7 +110,7 @@ def backed_until(core: Core) -> float:
 
 
 def receive_lease_request(core: Core, primary: Peer, request: LeaseRequest, link: int) -> None:
-    """Back a primary if the rules allow it. Its header has been applied to the view."""
+    """Back a primary if the rules allow it. Its header, or a later one, has been applied to the view."""
     node = core.view.nodes[primary.id]
     if not 0 < request.seconds <= LEASE_MAX or _voted_against(core, primary):
         return
