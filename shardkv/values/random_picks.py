@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 Keyed: TypeAlias = "Pack | IntSet | Elements[Any]"
 
-#: If more than 1/SPARSE of the keys are wanted, sample from a full list instead of drawing them one by one.
+#: If more than 1/SPARSE of the keys are wanted, go through all keys instead of drawing them one by one.
 SPARSE: Final = 3
 
 
@@ -26,8 +26,12 @@ def sample(held: Keyed, rng: Random, count: int) -> list[bytes]:
     """``count`` different random keys; ``count`` is at most the length."""
     size = len(held)
     if count * SPARSE > size:
-        keys = list(held)
-        return [keys[place] for place in sorted(rng.sample(range(size), count))]
+        # Each key is taken with the probability: keys that are still wanted / keys that are left.
+        taken: list[bytes] = []
+        for key, left in zip(held, range(size, 0, -1), strict=True):
+            if rng.random() * left < count - len(taken):
+                taken.append(key)
+        return taken
     found: dict[bytes, None] = {}
     while len(found) < count:
         found[pick(held, rng)] = None

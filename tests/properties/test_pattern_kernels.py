@@ -1,8 +1,9 @@
-"""Compiled patterns, filters, INFO text and the cutting of replies give what their Python versions give."""
+"""Compiled patterns, filters, sorting, INFO text and the cutting of replies give what their Python versions give."""
 
 from __future__ import annotations
 
 import sys
+from array import array
 from contextlib import suppress
 from importlib.util import find_spec, module_from_spec
 from random import Random
@@ -13,7 +14,7 @@ from unittest.mock import patch
 from shardkv.errors import ReplyError
 from shardkv.resp import info_text, reply_cutter
 from shardkv.types.vectors import filters, json_fields
-from shardkv.values import bits, globs, hyperloglog, regex_search
+from shardkv.values import bits, globs, hyperloglog, regex_search, weights
 
 
 def in_python(module: ModuleType) -> Any:
@@ -134,3 +135,14 @@ def test_replies_are_cut_at_the_same_places(seed: int) -> None:
         text = joined(rng, parts, 8)
         at = rng.randrange(len(text) + 1)
         assert outcome(reply_cutter, (text[:at], text[at:])) == outcome(plain, (text[:at], text[at:])), text
+
+
+def test_elements_are_sorted_by_weight_and_then_by_their_bytes(seed: int) -> None:
+    rng, plain = Random(seed), in_python(weights)
+    assert weights.sort_by_weight is not plain.sort_by_weight
+    for count in range(200):
+        one = [joined(rng, [b"a", b"\0", b"\xff"], 3) for _ in range(count)]
+        other, numbers = list(one), array("d", rng.choices([0.0, -0.0, 1.5, -2, float("inf"), float("-inf")], k=count))
+        weights.sort_by_weight(one, numbers)
+        plain.sort_by_weight(other, numbers)
+        assert one == other

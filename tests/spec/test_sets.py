@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import pytest
 
 from tests.support.engine_client import EngineClient, refused
@@ -201,3 +203,19 @@ def test_sinterstore_with_an_empty_result_deletes_an_expired_destination(kv: Eng
     kv.wait(2)
     assert kv("SINTERSTORE", "old", "none") == 0
     assert told == [("keymiss", "none"), ("del", "old")]
+
+
+def test_sunion_with_a_hashtable_returns_each_member_once(kv: EngineClient) -> None:
+    members = [f"m{n}" for n in range(200)]
+    kv("SADD", "large", *members)
+    kv("SADD", "small", "m7", "x")
+    names = "small", "large", "none", "large", "small"
+    assert sorted(kv("SUNION", *names)) == sorted([*members, "x"])
+    assert kv("SUNIONSTORE", "large", *names) == 201
+
+
+def test_srandmember_of_half_a_set_draws_every_subset_about_equally_often(kv: EngineClient) -> None:
+    kv("SADD", "s", "a", "b", "c", "d")
+    drawn = Counter("".join(sorted(kv("SRANDMEMBER", "s", 2))) for _ in range(1200))
+    assert sorted(drawn) == ["ab", "ac", "ad", "bc", "bd", "cd"]
+    assert min(drawn.values()) > 120

@@ -138,3 +138,9 @@ def test_sort_accepts_only_decimal_numbers_and_allows_overflow(kv: EngineClient)
         kv("RPUSH", "l", word, 2)
         with refused("ERR One or more scores can't be converted into double"):
             kv("SORT", "l")
+
+
+def test_sort_orders_thousands_of_numbers_in_mixed_notations(kv: EngineClient) -> None:
+    numbers = [str(n * 7919 % 2500) for n in range(2500)] + ["1e3", "1000.0"]
+    kv("RPUSH", "l", *numbers)
+    assert kv("SORT", "l", "DESC") == sorted(numbers, key=lambda text: (float(text), text), reverse=True)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from array import array
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from itertools import compress, pairwise, starmap
-from operator import eq, itemgetter
+from itertools import islice, repeat
+from operator import contains
 from typing import Any, Final, TypeAlias
 
 from ...declaration.flags import READ, AtIndex, Flags, KeySpec, KeyUse, Range, Unknown
@@ -21,6 +22,7 @@ from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.strings import string_bytes
+from ...values.weights import sort_by_weight
 from ...values.zsets import ZSetValue
 from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
@@ -29,6 +31,8 @@ Sortable: TypeAlias = ListValue | SetValue | ZSetValue
 
 #: The most elements in one replicated RPUSH.
 _PUSHED_AT_ONCE: Final = 1024
+#: Weights are parsed in blocks, so that only a few are Python objects at a time.
+_PARSED_AT_ONCE: Final = 1024
 #: Maps an element to the value that a pattern refers to, or None.
 Lookup: TypeAlias = Callable[[bytes], bytes | None]
 
@@ -167,13 +171,22 @@ def _field_at(ctx: Context, name: bytes, wanted: bytes) -> bytes | None:
 # ---- sorting
 
 
-def _weights(texts: Sequence[bytes | None]) -> list[float]:
-    """Parse all strings as numbers. Raises NotAFloat."""
-    if None not in texts and _PLAIN.fullmatch(b",".join(texts)):  # type: ignore[arg-type]  # no None is among them
-        # Fast path: Python and C parse these strings identically.
-        with suppress(ValueError):
-            return list(map(float, texts))  # type: ignore[arg-type]  # no None is among them
-    return [parse_prefix_float(text or b"") for text in texts]
+def _parse_block(texts: list[bytes]) -> list[float]:
+    if _PLAIN.fullmatch(b",".join(texts)):
+        with suppress(ValueError):  # Python and C parse these strings identically.
+            return list(map(float, texts))
+    return list(map(parse_prefix_float, texts))
+
+
+def _parse_weights(texts: Iterator[bytes | None]) -> array[float]:
+    """Parse all strings as numbers, of which a missing one is 0. Raises ReplyError."""
+    weights = array("d")
+    try:
+        while block := [text or b"0" for text in islice(texts, _PARSED_AT_ONCE)]:
+            weights.fromlist(_parse_block(block))
+    except NotAFloat:
+        raise ReplyError("ERR One or more scores can't be converted into double") from None
+    return weights
 
 
 def _collated(text: bytes) -> bytes:
@@ -181,40 +194,24 @@ def _collated(text: bytes) -> bytes:
     return text.partition(b"\0")[0]
 
 
-def _sorted(ctx: Context, elements: list[bytes], options: _Options) -> list[bytes]:
-    """The elements in the order that the options ask for. Raises ReplyError if one is not a number."""
-    if options.alpha and options.by is None and ctx.keys.collation is None and 0 not in b"".join(elements):
-        return sorted(elements, reverse=options.descending)
-    texts: Sequence[bytes | None] = elements
-    if options.by is not None:
-        texts = list(map(_lookup(ctx, options.by), elements))
-    keys: list[Any]
-    if options.alpha:
-        # A stored result must not depend on the locale.
-        collate = (ctx.keys.collation or _collated) if options.target is None else bytes
-        keys = [(False, b"") if text is None else (True, collate(text)) for text in texts]
-        ranked = list(zip(keys, elements, strict=True))
-        ranked.sort(key=itemgetter(0), reverse=options.descending)
-    else:
-        try:
-            keys = _weights(texts)
-        except NotAFloat:
-            raise ReplyError("ERR One or more scores can't be converted into double") from None
-        return _order_by_weight(elements, keys)[:: -1 if options.descending else 1]
-    return [element for _, element in ranked]
-
-
-def _order_by_weight(elements: list[bytes], weights: list[float]) -> list[bytes]:
-    """Order elements by their weights, and those of equal weight by their bytes. A sort by plain numbers is several
-    times faster than one of pairs, so the bytes are compared only if different elements have the same weight."""
-    places = sorted(range(len(weights)), key=weights.__getitem__)
-    ordered = list(map(elements.__getitem__, places))
-    ties = starmap(eq, pairwise(map(weights.__getitem__, places)))
-    if all(starmap(eq, compress(pairwise(ordered), ties))):
-        return ordered
-    places.sort(key=elements.__getitem__)
-    places.sort(key=weights.__getitem__)
-    return list(map(elements.__getitem__, places))
+def _put_in_order(ctx: Context, elements: list[bytes], options: _Options) -> None:
+    """Sort the elements in place as the options ask. Raises ReplyError if a weight is not a number."""
+    lookup = None if options.by is None else _lookup(ctx, options.by)
+    if not options.alpha:
+        sort_by_weight(elements, _parse_weights(iter(elements) if lookup is None else map(lookup, elements)))
+        if options.descending:
+            elements.reverse()
+        return
+    # A stored result must not depend on the locale.
+    collate: Callable[[bytes], Any] = (ctx.keys.collation or _collated) if options.target is None else bytes
+    if lookup is None:
+        is_bytewise = ctx.keys.collation is None and not any(map(contains, elements, repeat(0)))
+        elements.sort(key=None if is_bytewise else collate, reverse=options.descending)
+    else:  # An element whose key is missing sorts first.
+        elements.sort(
+            key=lambda element: () if (text := lookup(element)) is None else (collate(text),),
+            reverse=options.descending,
+        )
 
 
 def _window(options: _Options, size: int) -> tuple[int, int]:
@@ -237,10 +234,9 @@ def _chosen(ctx: Context, held: Sortable, options: _Options) -> list[bytes]:
     if options.unsorted and (options.target is not None or ctx.scripts.running is not None):
         # Set order is not deterministic, so sort for replicas and scripts.
         options = _Options(alpha=True, descending=options.descending, target=options.target)
-        elements = _sorted(ctx, elements, options)
-    elif not options.unsorted:
-        elements = _sorted(ctx, elements, options)
-    return elements[start:end]
+    if not options.unsorted:
+        _put_in_order(ctx, elements, options)
+    return elements if end - start == size else elements[start:end]
 
 
 def _slice(held: ListValue | ZSetValue, start: int, end: int) -> list[bytes]:
@@ -259,22 +255,24 @@ def _sort(ctx: Context, words: list[bytes], *, may_store: bool) -> Any:
     if isinstance(held, ZSetValue):
         held.expect(INT64_MAX, 0, ctx.config)  # Redis converts a listpack here; OBJECT ENCODING shows it
         ctx.db.put(words[1], held)
-    found: list[bytes | None] = list(_chosen(ctx, held, options))
+    found = _chosen(ctx, held, options)
     if options.gets:
         lookups = [_lookup(ctx, template) for template in options.gets]
-        found = [lookup(element) for element in found if element is not None for lookup in lookups]
+        values = [lookup(element) for element in found for lookup in lookups]
+        if options.target is None:
+            return values
+        found = [value or b"" for value in values]
     if options.target is None:
         return found
     if not found:
         ctx.drop(options.target)
         return 0
-    stored = [element or b"" for element in found]
-    ctx.supersede(options.target, ListValue.of(stored, fill_of(ctx)), "sortstore", len(found))
+    ctx.supersede(options.target, ListValue.of(found, fill_of(ctx)), "sortstore", len(found))
     if isinstance(held, SetValue) and options.alpha and options.by is not None:
         # Members of equal weight stay in the order of the set, which is another one on each node.
         ctx.replicate(b"DEL", options.target)
-        for start in range(0, len(stored), _PUSHED_AT_ONCE):
-            ctx.replicate(b"RPUSH", options.target, *stored[start : start + _PUSHED_AT_ONCE])
+        for start in range(0, len(found), _PUSHED_AT_ONCE):
+            ctx.replicate(b"RPUSH", options.target, *found[start : start + _PUSHED_AT_ONCE])
     return len(found)
 
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from itertools import filterfalse
+from collections.abc import Iterable, Sequence
+from itertools import chain, filterfalse
 from typing import Final
 
 from ...declaration.flags import READ, Flags, KeyUse
@@ -57,11 +57,15 @@ def _first_common(first: SetValue, others: Sequence[SetValue], limit: int) -> li
 
 def union(sets: Sequence[SetValue | None]) -> list[bytes]:
     """The members that any set has, each once."""
-    found: dict[bytes, None] = {}
-    for held in sets:
-        if held is not None:
-            found.update(dict.fromkeys(held))
-    return list(found)
+    present = [held for held in sets if held is not None]
+    largest = max(present, key=len, default=None)
+    if largest is None or largest.encoding != "hashtable":
+        return list(dict.fromkeys(chain.from_iterable(present)))
+    # A hashtable has no order to keep, and can itself tell which members of the other sets are new.
+    others = chain.from_iterable(held for held in present if held is not largest)
+    found = list(dict.fromkeys(filterfalse(largest.probe().__contains__, others)))
+    found += largest
+    return found
 
 
 def difference(sets: Sequence[SetValue | None]) -> list[bytes]:
@@ -71,10 +75,10 @@ def difference(sets: Sequence[SetValue | None]) -> list[bytes]:
         return []
     others = [held for held in sets[1:] if held is not None]
     if len(first) * len(others) // 2 <= len(first) + sum(map(len, others)):
-        members = list(first)
+        members: Iterable[bytes] = first
         for other in others:
             members = list(filterfalse(other.probe().__contains__, members))
-        return members
+        return list(members)
     left = dict.fromkeys(first)
     for other in others:
         for member in other:
@@ -136,8 +140,8 @@ def sinterstore(ctx: Context, destination: bytes, *names: bytes) -> int:
 @command("SUNIONSTORE", _DESTINATION, _KEYS, flags=_STORES, group="set", since="1.0.0", complexity=_ALL)
 def sunionstore(ctx: Context, destination: bytes, *names: bytes) -> int:
     """Stores the union of sets under a key and returns its size."""
-    found = union(_operands(ctx, names))
-    return _store(ctx, destination, SetValue.collected(found, ctx.config) if found else None, "sunionstore")
+    members = chain.from_iterable(held for held in _operands(ctx, names) if held is not None)
+    return _store(ctx, destination, SetValue.collected(members, ctx.config) or None, "sunionstore")
 
 
 @command("SDIFFSTORE", _DESTINATION, _KEYS, flags=_STORES, group="set", since="1.0.0", complexity=_ALL)
