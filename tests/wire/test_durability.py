@@ -10,6 +10,7 @@ from threading import Thread
 from typing import Any
 
 import pytest
+from shardkv_node.clients.sending import UNACKNOWLEDGED_MAX
 from shardkv_testing.cluster import Cluster
 
 from tests.faults.stories import Story, cut_a_primary_off, kill_a_primary, order_a_failover, stop_a_primary, tell
@@ -85,13 +86,15 @@ def test_a_client_that_has_finished_sending_gets_its_reply(shard: tuple[Server, 
         assert client.socket.recv(1) == b""
 
 
-def test_replies_of_io_threads_wait_for_the_replica(shard: tuple[Server, Server]) -> None:
+@pytest.mark.parametrize("backlog", [1, 2 * UNACKNOWLEDGED_MAX])
+def test_replies_of_io_threads_wait_for_the_replica(shard: tuple[Server, Server], backlog: int) -> None:
     primary, replica = shard
-    with threaded_clients(primary) as clients:
+    with threaded_clients(primary) as clients, primary.client() as loader:
         replica.pause()
         try:
+            loader.send("EVAL", "redis.call('SET', KEYS[1], string.rep('x', ARGV[1]))", 1, "{b}backlog", backlog)
             for number, client in enumerate(clients * 3):
-                client.send("INCR", f"{{b}}threaded{number % len(clients)}")
+                client.send("INCR", f"{{b}}threaded{backlog}:{number % len(clients)}")
             assert not clients[0].pending(0.1) or in_sync(primary) == 1
         finally:
             replica.resume()

@@ -36,6 +36,7 @@ class Connection(Recipient):
     __slots__ = (
         "ended",
         "follow",
+        "held_before_input",
         "interest",
         "parser",
         "partial_request",
@@ -59,6 +60,8 @@ class Connection(Recipient):
         self.unsent: SharedField[deque[bytes]] = deque()
         self.unsent_at = 0  #: bytes of the first piece that are sent already
         self.interest = READ
+        #: The socket is not read until this many bytes of the client's held replies have been released.
+        self.held_before_input: SharedField[int] = 0
         self.ended = 0.0  #: after the end of its input: when its requests last made progress
         self.follow: Callable[[int, int], None]  #: sets the events that the socket is polled for
         self.partial_request: SharedField[bytes] = b""  #: an incomplete request that the fast path has left

@@ -129,8 +129,8 @@ class Connections:
             limits.evict()
             if session.closed:
                 return
-        unread = session.unsent + connection.held
-        interest = READ if (unread < UNREAD_MAX and session not in self.postponed) or session.is_replica else 0
+        must_wait = session.unsent >= UNREAD_MAX or connection.held_before_input or session in self.postponed
+        interest = 0 if must_wait and not session.is_replica else READ
         if connection.unsent:
             interest |= WRITE
         if interest != connection.interest:

@@ -41,6 +41,7 @@ from shardkv.persist.aof.flushing import ALWAYS, Flushing
 from shardkv.persist.aof.state import AofState
 from shardkv.replication.replica import ReplicaLink
 from shardkv.state.replication.held_replies import ReadReply, read_reply, revealed_in
+from shardkv.state.replication.quorum_acks import QuorumAcks
 from shardkv.state.replication.upstream import Upstream
 from shardkv.state.session import Session
 from shardkv.state.sharding.locks import Locks
@@ -57,7 +58,9 @@ from shardkv.values.fields cimport (
 
 from ..disk.aof_writer import AofWriter
 from .connection import Connection
+from .connections import UNREAD_MAX
 from .poller import ROUND_MAX
+from .sending import UNACKNOWLEDGED_MAX
 from .tls import RECORD, SecureSocket, clear_openssl_errors
 
 cdef enum:

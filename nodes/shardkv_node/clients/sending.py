@@ -3,14 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, revealed_in
 
 from ..process.clock import stopwatch
 from .connection import JOIN, SEND, SEND_LEAST
 from .connections import UNREAD_MAX
-from .poller import READ
 
 if TYPE_CHECKING:
     from shardkv.cluster.quorum.in_sync import AwaitCopies
@@ -19,6 +18,10 @@ if TYPE_CHECKING:
 
     from .connection import Connection
     from .connections import Connections
+
+#: The bytes of the stream by which a client may be ahead of the in-sync replicas. Without a limit, a bulk load would
+#: outrun them, and the writes of all other clients would wait behind its backlog.
+UNACKNOWLEDGED_MAX: Final = 2 * 1024 * 1024
 
 
 class Sender:
@@ -76,8 +79,8 @@ class Sender:
             return
         held.keep(connection, b"".join(out), offset, now)
         out.clear()
-        if connection.held >= UNREAD_MAX:
-            self._connections.watch(connection)
+        if connection.held >= UNREAD_MAX or offset - held.acks.released > UNACKNOWLEDGED_MAX:
+            self.pause_input(connection)
 
     def _send_now(self, connection: Connection) -> None:
         """Send a session's replies, and buffer what the socket does not accept."""
@@ -145,6 +148,19 @@ class Sender:
 
     # ---- durability quorum
 
+    def pause_input(self, connection: Connection) -> None:
+        """Read no more from a client until the replies that are held for it now have been released."""
+        if not connection.held_before_input:
+            connection.held_before_input = connection.held
+            self._connections.watch(connection)
+
+    def _count_released(self, connection: Connection, size: int) -> None:
+        """Count bytes that are no longer held, and resume a paused client's input after the last of them."""
+        if connection.held_before_input:
+            connection.held_before_input = max(0, connection.held_before_input - size)
+            if not connection.held_before_input and not connection.session.closed:
+                self._connections.watch(connection)
+
     def record_slow_command(self, session: Session, began: float) -> None:
         """A command has ended that may have outlasted the lease. Its reply is still right if it began within it."""
         connection = self._connections.by_session.get(session.id)
@@ -169,6 +185,7 @@ class Sender:
             if not connection.session.closed:
                 connection.cut_off()
                 connections.woken[connection.session] = None
+                self._count_released(connection, connection.held_before_input)
         downstream.await_copies(order)
 
     def _at_risk(self, unanswered: Iterable[Session]) -> Iterator[Connection]:
@@ -181,6 +198,7 @@ class Sender:
     def release(self, connection: Connection, data: bytes) -> None:
         """Send a held reply, but none of the client's later replies."""
         session = connection.session
+        self._count_released(connection, len(data))
         if session.closed:
             return
         later, session.out[:] = session.out.copy(), (data,)
@@ -196,5 +214,3 @@ class Sender:
         if not session.closed:
             session.close_after_reply = closing
             session.out += later
-            if not connection.interest & READ:
-                self._connections.watch(connection)

@@ -1,6 +1,9 @@
 # Holds replies until a quorum has their writes, and reads the acknowledgements that release them; part of rounds.pyx.
 
 cdef IntField HELD = int_field(Connection, b"held", b"int")
+cdef IntField HELD_BEFORE_INPUT = int_field(Connection, b"held_before_input", b"int")
+cdef IntField RELEASED = int_field(QuorumAcks, b"released", b"int")
+cdef long long HELD_MOST = UNREAD_MAX, AHEAD_MOST = UNACKNOWLEDGED_MAX
 cdef BoolField IS_REPLICA = bool_field(Session, b"is_replica", b"bool")
 cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadReply
 
@@ -37,6 +40,10 @@ cdef bint hold_reply(
     if offset < 0:
         return False
     rounds.quorum.keep(<object>connection, reply[:size], offset, now)
+    cdef long long ahead = offset - field_int(<PyObject *>rounds.quorum.acks, RELEASED)
+    if field_int(connection, HELD) >= HELD_MOST or ahead > AHEAD_MOST:
+        rounds.fast_path.called_python = True
+        rounds.sender.pause_input(<object>connection)
     return True
 
 
@@ -61,6 +68,7 @@ cdef Py_ssize_t send_held(Rounds rounds, PyObject *connection, bytes data) excep
     if (
         client == NULL
         or client.connection != connection
+        or field_int(connection, HELD_BEFORE_INPUT)  # ``Sender.release`` counts the bytes.
         or client.place == RUNNING  # The channel is needed for the next reply.
         or not (field_bool(client.session, ON_FAST_PATH) or rounds.fast_path.is_blocked(client.session))
         or len(data) >= rounds.fast_path.long_output
