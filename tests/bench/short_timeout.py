@@ -35,8 +35,8 @@ _SLOW: Final = (
     ("KEYS", "job:77777*"),
     ("EVAL", _SPIN, 0),
     ("SORT", "queue", "ALPHA", "LIMIT", 0, 10),
-    ("ZUNIONSTORE", "halved", 1, "ranking", "WEIGHTS", 0.5),
-    ("DEL", "halved"),
+    ("ZUNIONSTORE", "{ranking}halved", 1, "ranking", "WEIGHTS", 0.5),
+    ("DEL", "{ranking}halved"),
 )
 
 
