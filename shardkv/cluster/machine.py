@@ -92,7 +92,7 @@ from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .phases import Standing
 from .quorum.durability import is_member, is_standby, receive_stored
-from .quorum.leading import admits, leads
+from .quorum.leading import admits, leads, renew_with_new_timeout
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
 from .serving import advance
@@ -101,6 +101,7 @@ from .slot_claims import announce
 from .slot_state import SlotState
 from .view import ClusterView
 from .voters.changes import change_voters
+from .voters.leases import renew_lease_now
 from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
@@ -294,13 +295,7 @@ class ClusterMachine:
         elif isinstance(event, KeysLeft):
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
-            ports = core.settings.endpoint_port, core.settings.replica_port
-            core.settings = event.settings
-            self._announce_self()
-            if ports != (core.settings.endpoint_port, core.settings.replica_port):
-                announce(core)
-            core.health.assess_at(core.now)
-            core.search.check_at(core.now)
+            self._reconfigure(event.settings)
         if core.change is not None:
             change_voters(core)
         if core.view.me.is_replica:
@@ -314,6 +309,20 @@ class ClusterMachine:
         tend_succession(core, before)
         tend_strays(core, before)
         return self._effects(before, starting)
+
+    def _reconfigure(self, settings: Settings) -> None:
+        core = self._core
+        before, core.settings = core.settings, settings
+        self._announce_self()
+        if (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port):
+            announce(core)
+        if before.node_timeout != settings.node_timeout:  # The next renewals and pings were timed by the old one.
+            renew_lease_now(core)
+            renew_with_new_timeout(core)
+            for peer in core.peers.values():
+                core.schedule_check(peer, core.now)
+        core.health.assess_at(core.now)
+        core.search.check_at(core.now)
 
     def _progress(self, event: Progress) -> None:
         core = self._core

@@ -8,6 +8,7 @@ from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import Ping
 from shardkv.cluster.events import Hinted
 from shardkv.cluster.orders import Failover, SendPublish
+from shardkv.cluster.quorum.leading import has_leadership, leads_until
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages.world import HOSTS, OutageWorld
 from tests.sim.test_serving import nothing_is_lost, three_hosts, write
@@ -128,3 +129,22 @@ def test_a_former_primary_follows_its_dead_successor(pairs):
     pairs.crash("n3")
     pairs.restart("n0")
     pairs.until(lambda: pairs.view("n0").me.primary == pairs.id("n3"), 3 * NODE_TIMEOUT, "n0 follows")
+
+
+def test_no_write_is_refused_when_the_node_timeout_changes(seed):
+    world = OutageWorld(seed, quorum=True)
+    for timeout in (30 * NODE_TIMEOUT, NODE_TIMEOUT / 2):
+        for name in HOSTS:
+            world.reconfigure(name, node_timeout=timeout)
+        for _ in range(40):
+            world.wait(0.1)
+            assert has_leadership(world.machine("n0")._core)
+    assert (world.refusals, world.cut_off, elections(world)) == (0, 0, 0)
+
+
+def test_a_longer_node_timeout_does_not_extend_a_lease_that_was_granted_before(seed):
+    world = OutageWorld(seed, quorum=True)
+    world.partition(*([name] for name in HOSTS))
+    world.reconfigure("n0", node_timeout=10 * NODE_TIMEOUT)
+    core = world.machine("n0")._core
+    assert core.now < leads_until(core) < core.now + NODE_TIMEOUT

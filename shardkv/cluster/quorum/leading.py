@@ -111,21 +111,23 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
-        number, sent = lead.acks.get(sender.id, (0, 0.0))
-        lead.acks[sender.id] = (max(number, ack.number), max(sent, min(ack.sent, core.now)))
+        number, until = lead.acks.get(sender.id, (0, 0.0))
+        if ack.number and ack.sent > lead.timeout_changed_at:
+            until = max(until, min(ack.sent, core.now) + core.settings.node_timeout * (1 - DRIFT))
+        lead.acks[sender.id] = (max(number, ack.number), until)
     if not ack.term:
         core.comparison.record_copy(sender.id, ack.copy_id, ack.sent)
 
 
 def _backed(core: Core, number: int) -> float | None:
     """Return None unless a majority has recorded this change of the set, or a later one. Otherwise return when the
-    oldest request of that majority was sent, which is when the lease began."""
+    lease from that majority ends."""
     nodes, acks = core.view.nodes, core.leadership.acks
     needed = sum(not node.flags & HANDSHAKE for node in nodes.values()) // 2 + 1
     needed -= is_recorded(core, core.view.me.shard_id, (core.leadership.term, core.view.myself, number))
     if not needed:
         return _NEVER
-    times = sorted((sent for node, (noted, sent) in acks.items() if noted >= number and node in nodes), reverse=True)
+    times = sorted((end for node, (noted, end) in acks.items() if noted >= number and node in nodes), reverse=True)
     return times[needed - 1] if len(times) >= needed else None
 
 
@@ -279,8 +281,17 @@ def repeat_sync_request(core: Core, peer: Peer) -> None:
 
 def leads_until(core: Core) -> float:
     """When this leader's lease ends; 0 if it has none."""
-    backed = _backed(core, 1) if core.leadership.term else None
-    return backed + core.settings.node_timeout * (1 - DRIFT) if backed is not None else 0.0
+    return (_backed(core, 1) if core.leadership.term else None) or 0.0
+
+
+def renew_with_new_timeout(core: Core) -> None:
+    """Ask for a lease of the new length. The present lease never becomes longer than it was granted. It may become
+    shorter, because a node that restarts keeps its promises for only one node timeout."""
+    lead = core.leadership
+    latest = core.now + core.settings.node_timeout * (1 - DRIFT)
+    lead.acks = {node: (number, min(end, latest)) for node, (number, end) in lead.acks.items()}
+    lead.timeout_changed_at = core.now
+    lead.ask_at = core.now + 0.001  # Its time tells this request from those before the change.
 
 
 def has_leadership(core: Core) -> bool:

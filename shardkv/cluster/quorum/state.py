@@ -36,7 +36,9 @@ class Leadership:
     asked: dict[Copy, None] = field(default_factory=dict)
     """The copies of all sets proposed since then."""
     acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """For each node, the last change that it has acknowledged in this term, and when that request was sent."""
+    """For each node, the last change that it has acknowledged in this term, and when its lease ends."""
+    timeout_changed_at: float = float("-inf")
+    """When the node timeout last changed. Requests up to then have asked for leases of another length."""
     joining: tuple[Copy, ...] = ()
     """The replicas that are about to join the set. Replies already wait for them."""
     ask_at: float = 0.0

@@ -59,6 +59,11 @@ def renew_lease(core: Core) -> None:
     _await_renewal(core)
 
 
+def renew_lease_now(core: Core) -> None:
+    """Have the next ``renew_lease`` ask the voters, however recently it has."""
+    core.leases.due = core.now
+
+
 def repeat_lease_request(core: Core, voter: Peer) -> None:
     """Ask a voter again on a new link, because the last request may have been lost with the old one."""
     if core.leases.since < _NEVER and voter.id in core.view.voter_list.ids:
