@@ -58,14 +58,12 @@ def _first_common(first: SetValue, others: Sequence[SetValue], limit: int) -> li
 def union(sets: Sequence[SetValue | None]) -> list[bytes]:
     """The members that any set has, each once."""
     present = [held for held in sets if held is not None]
-    largest = max(present, key=len, default=None)
-    if largest is None or largest.encoding != "hashtable":
-        return list(dict.fromkeys(chain.from_iterable(present)))
-    # A hashtable has no order to keep, and can itself tell which members of the other sets are new.
-    others = chain.from_iterable(held for held in present if held is not largest)
-    found = list(dict.fromkeys(filterfalse(largest.probe().__contains__, others)))
-    found += largest
-    return found
+    if not present:
+        return []
+    first, *others = present
+    # The first set can itself tell which members are new, so only those need a table.
+    new = list(dict.fromkeys(filterfalse(first.probe().__contains__, chain.from_iterable(others))))
+    return [*first, *new]
 
 
 def difference(sets: Sequence[SetValue | None]) -> list[bytes]:
