@@ -2,7 +2,8 @@
 
 The *original* is the process that answers at the node's known address. A node that has restarted or moved is a new
 process too, but then the original no longer answers. So a new process is ignored only as long as the original answers,
-or may yet do so.
+or may yet do so. Until that is decided, this node closes each link on which it ignores a message. The new process then
+connects again and repeats its requests, instead of waiting for answers that will never come.
 """
 
 from __future__ import annotations
@@ -40,7 +41,12 @@ def admit_process(core: Core, event: Received) -> bool:
         return True
     if peer.links.is_up and not peer.pings.unanswered_since:
         ping_without_gossip(core, peer)
-    _report(core, peer, event)
+    if peer.processes.clone != header.process:
+        peer.processes.clone, peer.processes.clone_since = header.process, core.now
+    if peer.pings.acked >= peer.processes.clone_since:
+        _report(core, peer, event)
+    else:
+        core.cut(event.link)
     return False
 
 
@@ -52,14 +58,11 @@ def _may_answer(core: Core, peer: Peer) -> bool:
 
 
 def _report(core: Core, peer: Peer, event: Received) -> None:
-    """Warn both sides, once the original has answered a ping that was sent after the new process first spoke."""
+    """Warn both sides. The original has answered a ping that was sent after the new process first spoke."""
     header, node = event.message.header, core.view.nodes[peer.id]
-    if peer.processes.clone != header.process:
-        peer.processes.clone, peer.processes.clone_since = header.process, core.now
-    elif peer.pings.acked >= peer.processes.clone_since:
-        original, clone = f"{node.ip}:{node.port or node.tls_port}", f"{event.peer_ip}:{header.port or header.tls_port}"
-        core.send(event.link, Duplicate(core.header, original))
-        _warn(core, f"Two processes have the node ID {peer.id}. Ignoring the one at {clone} while {original} answers.")
+    original, clone = f"{node.ip}:{node.port or node.tls_port}", f"{event.peer_ip}:{header.port or header.tls_port}"
+    core.send(event.link, Duplicate(core.header, original))
+    _warn(core, f"Two processes have the node ID {peer.id}. Ignoring the one at {clone} while {original} answers.")
 
 
 def receive_duplicate(core: Core, message: Duplicate) -> None:

@@ -80,6 +80,15 @@ def test_a_node_that_moved_is_found_by_its_id(cluster: Cluster) -> None:
     cluster.check()
 
 
+def test_a_node_that_moves_before_its_old_process_is_missed_is_found_long_before_the_node_timeout(seed: int) -> None:
+    cluster = Cluster(3, seed, node_timeout=600)
+    cluster.form()
+    cluster.crash("n2")
+    cluster.restart("n2", ip="10.9.9.9")
+    cluster.wait(2)
+    assert {cluster.view(name).nodes[cluster.id("n2")].ip for name in cluster.up()} == {"10.9.9.9"}
+
+
 def test_another_node_at_a_known_address_is_not_taken_for_the_old_one(cluster: Cluster) -> None:
     old = cluster.id("n2")
     cluster.crash("n2")
