@@ -287,6 +287,8 @@ class Core:
 
     def follow(self, primary: NodeId | None) -> None:
         """Become a replica of a node, or a primary without slots."""
+        peer = self.peers.get(primary or "")
+        current_at = peer.arrivals.last if peer is not None and self._has_data_of(peer) else None
         if primary is None:
             self.set_view(self.view.promote(self.view.myself))
         else:
@@ -298,10 +300,18 @@ class Core:
         if self.manual.pausing_for is None:
             self.manual.forget(self.election)  # it was meant for the former primary
         self.replica_staleness.forget()
+        if current_at is not None:
+            self.replica_staleness.keep_copy(self.data.copy_id, current_at)
         self.replica_lag.forget()
         self.out.append(Follow(primary))
         # Gossip does not carry a replica's primary, so in a large cluster the change would spread slowly.
         self.broadcast(Pong(self.header))
+
+    def _has_data_of(self, peer: Peer) -> bool:
+        """Whether this node has a complete copy of a peer's shard, with the offset that the peer announced last."""
+        me, data = self.view.me, self.data
+        is_complete = bool(data.copy_id and data.offset) and (me.is_primary or self.replica_staleness.whole)
+        return is_complete and self.view.nodes[peer.id].shard_id == me.shard_id and peer.announced.offset == data.offset
 
     @property
     def header(self) -> Header:

@@ -329,7 +329,7 @@ class ClusterMachine:
         core.data, was_loading = event, core.position.loading
         core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
         if core.view.me.is_replica:
-            core.replica_staleness.progressed(core.now, event.offset, event.silence, event.linked)
+            core.replica_staleness.record_progress(core.now, event)
             core.replica_lag.reached(event.offset, linked=event.linked)
             if core.position.loading != was_loading:
                 core.broadcast(Pong(core.header))  # all nodes tell clients which replicas they can read from

@@ -39,6 +39,11 @@ def test_writes_resume_when_the_replica_of_a_manual_failover_is_delayed(fault, e
     assert not run(search.find_violation, Case(1, "quorum", "failover", "n1", fault, event))
 
 
+@pytest.mark.parametrize("event", range(8, 14))
+def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replica_has_connected(event):
+    assert not run(search.find_violation, Case(91, "local", "failover", "n1", "crash", event))
+
+
 def shrink_the_set_freely(patch):
     patch.setattr(leading, "_keep_enough", lambda core, noted, replicas: replicas)
 

@@ -7,11 +7,16 @@ has reached, which also works when nobody writes.
 ``staleness`` is the time between the last such sign and the moment when any node last heard from the primary. The
 replica may lack the writes of that period. The time in which the primary has said that it serves no clients, as after
 its restart, does not count.
+
+After a failover, a node that has exactly the new primary's offset is current even before it has connected to it. So it
+can take over if the new primary fails at once.
 """
 
 from __future__ import annotations
 
 from collections import deque
+
+from ..events import Progress
 
 _MARKS = 64
 _NEVER = float("-inf")
@@ -20,7 +25,7 @@ _NEVER = float("-inf")
 class ReplicaStaleness:
     """What one replica knows about its distance from its primary. Times are on the machine's clock."""
 
-    __slots__ = ("_marks", "covered", "linked", "whole")
+    __slots__ = ("_kept_copy", "_marks", "covered", "linked", "whole")
 
     def __init__(self) -> None:
         self.forget()
@@ -30,7 +35,13 @@ class ReplicaStaleness:
         self.covered = _NEVER  #: the copy has every write made before this time
         self.whole = False  #: a complete copy exists
         self.linked = False
+        self._kept_copy: str | None = None
         self._marks: deque[tuple[float, int]] = deque()  # (time, the primary's offset then), not yet reached
+
+    def keep_copy(self, copy_id: str, current_at: float) -> None:
+        """Record that this node's data equalled its new primary's at ``current_at``. They count as a complete copy
+        until a full sync replaces them, which changes ``copy_id``."""
+        self._kept_copy, self.whole, self.covered = copy_id, True, current_at
 
     def record_primary_offset(self, now: float, theirs: int, ours: int) -> None:
         """Record the offset ``theirs`` from the primary's bus header."""
@@ -46,18 +57,18 @@ class ReplicaStaleness:
         """The primary has accepted no writes for this long."""
         self.covered = min(self.covered + seconds, now)
 
-    def progressed(self, now: float, ours: int, silence: float | None, linked: bool) -> None:
-        """Record the replica's offset ``ours``. The last byte arrived ``silence`` seconds ago (None: no complete
-        copy)."""
-        self.linked = linked
-        self.whole = silence is not None
-        if silence is None:
+    def record_progress(self, now: float, data: Progress) -> None:
+        """Record how far the replica has come."""
+        self.linked = data.linked
+        self.whole = data.silence is not None or data.copy_id == self._kept_copy
+        if not self.whole:
             self.covered = _NEVER
+        if data.silence is None:
             return
-        while self._marks and self._marks[0][1] <= ours:
+        while self._marks and self._marks[0][1] <= data.offset:
             self.covered = max(self.covered, self._marks.popleft()[0])
         if not self._marks:
-            self.covered = max(self.covered, now - silence)
+            self.covered = max(self.covered, now - data.silence)
 
     def staleness(self, alive: float) -> float:
         """Seconds of writes that the copy may lack, if the primary was last seen at ``alive``. Infinite without a
