@@ -15,9 +15,9 @@ from ..extensions import is_compiled
 from .geohash import STEPS, Cell, Point, decode, encode
 
 if is_compiled(".kernels", __package__):
-    from .kernels import gather_circle, score_ranges
+    from .kernels import gather_inside, score_ranges
 else:
-    gather_circle = score_ranges = None  # type: ignore[assignment]  # nothing is compiled
+    gather_inside = score_ranges = None  # type: ignore[assignment]  # nothing is compiled
 
 if TYPE_CHECKING:
     from array import array
@@ -230,11 +230,7 @@ def ranges_of(shape: Shape) -> list[tuple[float, float]]:
 
 def _gather(found: list[Found], entries: list[Entry], shape: Shape, measure: Gauge, limit: int | None) -> None:
     """Add those entries that lie inside, until there are as many as the limit allows."""
-    if (
-        gather_circle is not None
-        and isinstance(shape, Circle)
-        and gather_circle(found, entries, *shape.center, shape.radius, limit, Found)
-    ):
+    if gather_inside is not None and gather_inside(found, entries, shape, isinstance(shape, Rectangle), limit, Found):
         return
     for score, member in entries:
         point = decode(score)

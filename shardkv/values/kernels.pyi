@@ -1,16 +1,17 @@
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
+from .geo import Shape
+
 T = TypeVar("T")
 
 def middle(score: float) -> tuple[float, float]: ...
 def score_of(longitude: float, latitude: float) -> int: ...
-def gather_circle(
+def gather_inside(
     found: list[T],
     entries: Sequence[tuple[float, bytes]],
-    longitude: float,
-    latitude: float,
-    radius: float,
+    shape: Shape,
+    is_box: bool,
     limit: int | None,
     kind: Callable[[bytes, float, float, tuple[float, float]], T],
 ) -> bool: ...

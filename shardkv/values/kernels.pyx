@@ -3,11 +3,9 @@
 from cpython.array cimport array
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_CheckExact, PyByteArray_GET_SIZE
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.object cimport PyObject
-from cpython.sequence cimport PySequence_Fast_ITEMS
 from libc.math cimport INFINITY, asin, cos, fabs, floor, isfinite, sin, sqrt
-from libc.stdlib cimport free, malloc, qsort
-from libc.string cimport memcmp, memcpy, memset
+from libc.stdlib cimport free, malloc
+from libc.string cimport memcpy, memset
 
 ctypedef unsigned long long uint64
 ctypedef const unsigned char *Text
@@ -124,11 +122,15 @@ def inside(circle, array scores, ids):
     return found
 
 
-def gather_circle(list found, list entries, double longitude, double latitude, double radius, limit, kind):
-    """Append the entries within a circle to ``found`` as ``kind`` tuples, up to ``limit`` (None: all).
+def gather_inside(list found, list entries, shape, bint is_box, limit, kind):
+    """Append the entries within a shape to ``found`` as ``kind`` tuples, up to ``limit`` (None: all).
 
     Returns False, with no change, if a score is not a geohash.
     """
+    cdef double longitude, latitude, half_width, half_height
+    longitude, latitude = shape.center
+    half_width, half_height = shape.half_size
+    cdef double radius = INFINITY if is_box else half_width
     cdef double east = longitude * RADIAN, north = latitude * RADIAN
     cdef double shrink = cos(north), farthest = radius / EARTH_RADIUS * SLACK
     cdef double score, x, y, away
@@ -140,6 +142,8 @@ def gather_circle(list found, list entries, double longitude, double latitude, d
     for entry in entries:
         score = entry[0]
         locate(score, &x, &y)
+        if is_box and (distance(x, y, x, latitude) > half_height or distance(x, y, longitude, y) > half_width):
+            continue
         away = away_from(x, y, east, north, shrink, farthest)
         if away > radius:
             continue
@@ -473,41 +477,3 @@ def raise_registers(bytearray registers not None, text, Py_ssize_t start, bint s
             index += at[0] + 1
         at += 1
     return index == REGISTER_COUNT
-
-
-# ---- SORT (weights.py)
-
-cdef struct Weighted:
-    double weight
-    PyObject *element
-
-
-ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
-
-
-cdef int compare_weighted(const Weighted *one, const Weighted *other) noexcept:
-    if one.weight != other.weight:
-        return -1 if one.weight < other.weight else 1
-    cdef bytes first = <bytes>one.element, second = <bytes>other.element
-    cdef int order = memcmp(<char *>first, <char *>second, min(len(first), len(second)))
-    return order if order else (len(first) > len(second)) - (len(first) < len(second))
-
-
-def sort_by_weight(list elements not None, array weights not None):
-    cdef Py_ssize_t at, count = len(elements)
-    if len(weights) != count or weights.typecode != "d":
-        raise ValueError("each element needs one double as its weight")
-    cdef PyObject **items = PySequence_Fast_ITEMS(elements)
-    cdef Weighted *entries = <Weighted *>malloc(max(count, 1) * sizeof(Weighted))
-    if entries == NULL:
-        raise MemoryError
-    try:
-        for at in range(count):
-            if not isinstance(<object>items[at], bytes):
-                raise TypeError("the elements must be bytes")
-            entries[at] = Weighted(weights.data.as_doubles[at], items[at])
-        qsort(entries, count, sizeof(Weighted), <Comparison><void *>compare_weighted)
-        for at in range(count):  # The list keeps the same objects, so no reference count changes.
-            items[at] = entries[at].element
-    finally:
-        free(entries)

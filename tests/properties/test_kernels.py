@@ -55,8 +55,8 @@ def test_the_compiled_functions_are_in_use() -> None:
     assert bits.get_field is not BITS.get_field
     assert slots.key_slot is not SLOTS.key_slot
     assert sparse_registers.find_opcode is not SPARSE.find_opcode
-    assert None not in (vars(geo)["gather_circle"], vars(geohash)["middle"], vars(lcs)["common_subsequence"])
-    assert GEO.gather_circle is None
+    assert None not in (vars(geo)["gather_inside"], vars(geohash)["middle"], vars(lcs)["common_subsequence"])
+    assert GEO.gather_inside is None
 
 
 @given(word=WORD)

@@ -20,7 +20,7 @@ from shardkv.values import bits, globs, hyperloglog, regex_search, weights
 def in_python(module: ModuleType) -> Any:
     """A second copy of a module, imported without compiled code."""
     compiled = ("shardkv.values.kernels", "shardkv.types.vectors.kernels", "shardkv.resp.info_kernels")
-    compiled += ("shardkv.resp.reply_kernels",)
+    compiled += ("shardkv.resp.reply_kernels", "shardkv.values.weight_kernels")
     spec = find_spec(module.__name__)
     made = module_from_spec(spec)
     with patch.dict(sys.modules, {**dict.fromkeys(compiled), module.__name__: made}):
@@ -135,6 +135,13 @@ def test_replies_are_cut_at_the_same_places(seed: int) -> None:
         text = joined(rng, parts, 8)
         at = rng.randrange(len(text) + 1)
         assert outcome(reply_cutter, (text[:at], text[at:])) == outcome(plain, (text[:at], text[at:])), text
+
+
+def test_weights_are_parsed_as_in_python(seed: int) -> None:
+    rng = Random(seed)
+    texts = [None, b"", b"-0", b"007", b"+1", b".5", b"1e3", b"-inf", b"9" * 19, b"9" * 30]
+    texts += [b"%.*f" % (rng.randrange(20), rng.uniform(-1e6, 1e6)) for _ in range(1000)]
+    assert weights.parse_weights(texts) == in_python(weights).parse_weights(texts)
 
 
 def test_elements_are_sorted_by_weight_and_then_by_their_bytes(seed: int) -> None:

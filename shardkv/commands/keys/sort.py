@@ -2,12 +2,9 @@
 
 from __future__ import annotations
 
-import re
-from array import array
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from itertools import islice, repeat
+from itertools import repeat
 from operator import contains
 from typing import Any, Final, TypeAlias
 
@@ -16,13 +13,13 @@ from ...declaration.grammar import Arg, block, flag, integer, key, maybe, one_of
 from ...declaration.spec import command
 from ...errors import NotAFloat, ReplyError, SyntaxFault, WrongType
 from ...keyspace.slots import key_slot
-from ...resp.numbers import INT64_MAX, parse_int, parse_prefix_float
+from ...resp.numbers import INT64_MAX, parse_int
 from ...state.context import STRING_TYPES, Context
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
 from ...values.strings import string_bytes
-from ...values.weights import sort_by_weight
+from ...values.weights import parse_weights, sort_by_weight
 from ...values.zsets import ZSetValue
 from ..hashes.expired_fields import without_expired
 from ..lists.lists import fill_of
@@ -31,12 +28,9 @@ Sortable: TypeAlias = ListValue | SetValue | ZSetValue
 
 #: The most elements in one replicated RPUSH.
 _PUSHED_AT_ONCE: Final = 1024
-#: Weights are parsed in blocks, so that only a few are Python objects at a time.
-_PARSED_AT_ONCE: Final = 1024
 #: Maps an element to the value that a pattern refers to, or None.
 Lookup: TypeAlias = Callable[[bytes], bytes | None]
 
-_PLAIN: Final = re.compile(rb"[-+.,0-9]+")
 _SKIPPED: Final = {b"LIMIT": 2, b"GET": 1, b"BY": 1}
 
 
@@ -171,24 +165,6 @@ def _field_at(ctx: Context, name: bytes, wanted: bytes) -> bytes | None:
 # ---- sorting
 
 
-def _parse_block(texts: list[bytes]) -> list[float]:
-    if _PLAIN.fullmatch(b",".join(texts)):
-        with suppress(ValueError):  # Python and C parse these strings identically.
-            return list(map(float, texts))
-    return list(map(parse_prefix_float, texts))
-
-
-def _parse_weights(texts: Iterator[bytes | None]) -> array[float]:
-    """Parse all strings as numbers, of which a missing one is 0. Raises ReplyError."""
-    weights = array("d")
-    try:
-        while block := [text or b"0" for text in islice(texts, _PARSED_AT_ONCE)]:
-            weights.fromlist(_parse_block(block))
-    except NotAFloat:
-        raise ReplyError("ERR One or more scores can't be converted into double") from None
-    return weights
-
-
 def _collated(text: bytes) -> bytes:
     """The sort key without STORE: the C string, which ends at the first zero byte."""
     return text.partition(b"\0")[0]
@@ -198,7 +174,11 @@ def _put_in_order(ctx: Context, elements: list[bytes], options: _Options) -> Non
     """Sort the elements in place as the options ask. Raises ReplyError if a weight is not a number."""
     lookup = None if options.by is None else _lookup(ctx, options.by)
     if not options.alpha:
-        sort_by_weight(elements, _parse_weights(iter(elements) if lookup is None else map(lookup, elements)))
+        try:
+            weights = parse_weights(elements if lookup is None else map(lookup, elements))
+        except NotAFloat:
+            raise ReplyError("ERR One or more scores can't be converted into double") from None
+        sort_by_weight(elements, weights)
         if options.descending:
             elements.reverse()
         return
