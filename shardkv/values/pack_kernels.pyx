@@ -34,6 +34,17 @@ cdef CompactEncoding copy_of(int kind, const uint8_t *start):
     return made
 
 
+def texts_size(texts):
+    """The compiled version of ``stream_nodes.texts_size``."""
+    cdef Encoded encoded
+    cdef Py_ssize_t size = 0
+    cdef bytes text
+    for text in texts:
+        encode_element(&encoded, text, len(text))
+        size += encoded.size
+    return size
+
+
 cdef inline bytes bytes_at(uint8_t *at):
     cdef char[DIGITS_MAX] buffer
     cdef Py_ssize_t size

@@ -71,6 +71,15 @@ def text_size(text: bytes) -> int:
     return size + (2 if size < 16383 else 3 if size < 2097151 else 4 if size < 268435455 else 5)
 
 
+def texts_size(texts: Sequence[bytes]) -> int:
+    """The bytes of several strings in a listpack."""
+    return sum(map(text_size, texts))
+
+
+if not TYPE_CHECKING and is_compiled(".pack_kernels", __package__):
+    from .pack_kernels import texts_size
+
+
 def names_size(fields: tuple[bytes, ...]) -> int:
     """The bytes that a node's field names take in memory."""
     return NAME_OVERHEAD * len(fields) + sum(map(len, fields))
@@ -100,9 +109,7 @@ class Node:
         self.deleted: SharedField[int] = 0
         self.data: SharedField[bytes | Buffer] = Buffer()
         # The bytes of the listpack that Redis would hold: two counters, how many fields, these, and a zero.
-        self.size: SharedField[int] = (
-            _LISTPACK_EMPTY + 2 + 2 + integer_size(len(fields)) + sum(map(text_size, fields)) + 2
-        )
+        self.size: SharedField[int] = _LISTPACK_EMPTY + 2 + 2 + integer_size(len(fields)) + texts_size(fields) + 2
 
     @classmethod
     def kept(cls, first: int, pack: bytes, count: int, deleted: int) -> Node:
@@ -133,10 +140,9 @@ class Node:
             size += integer_size(len(fields) + 3)
         else:
             entry.append(fields)
-            size += integer_size(len(fields)) + integer_size(2 * len(fields) + 4) + sum(map(text_size, fields))
+            size += integer_size(len(fields)) + integer_size(2 * len(fields) + 4) + texts_size(fields)
         entry += values
-        for value in values:
-            size += text_size(value)
+        size += texts_size(values)
         packed: bytes = _pack(entry) if size < _LARGE else msgpack.packb(entry)
         if type(self.data) is bytes:
             self.data = Buffer(self.data)  # a closed node that is the last one again

@@ -23,9 +23,6 @@ from . import sweep
 from .figures import Figure
 from .measure import SETTINGS, Plan, cpu_seconds
 
-#: The cases above this multiple of Redis's CPU time are listed, and ``MOST`` is the goal for each.
-LISTED: Final = 5.0
-MOST: Final = 10.0
 IDLE: Final = 1000
 ARGUMENTS: Final = 10_000
 #: As in production, the servers have a limit, under which a node weighs a value after each change.
@@ -96,6 +93,7 @@ class Setting:
     wrap: Callable[[Sequence[Words]], bytes] = _pipeline
     kinds: tuple[str, ...] = (*sweep.REQUESTS, *sweep.RECENT, *_lines("sweep-queues.txt"))
     count: int = 400
+    goal: float = 10.0  #: The most times Redis's CPU that a request may cost. Those above half of it are listed.
     on_replica: bool = False
     leaves_out: tuple[str, ...] = ()  #: commands that are not allowed in this setting
 
@@ -107,7 +105,7 @@ SETTINGS_BY_NAME: Final = {
     "multi": Setting(wrap=_transaction),
     "replica": Setting(on_replica=True),
     "megabyte": Setting(kinds=_lines("sweep-megabyte.txt"), count=8),
-    "arguments": Setting(kinds=_lines("sweep-arguments.txt"), count=3),
+    "arguments": Setting(kinds=_lines("sweep-arguments.txt"), count=3, goal=2.0),
     "full": Setting(_fill, leaves_out=("BRPOP",)),  # it would wait
     "clients": Setting(_connections("PING")),
     "waiters": Setting(_connections("BLPOP", "idle", "idle:@", "0")),
@@ -191,10 +189,12 @@ def figures(plan: Plan) -> Iterator[Figure]:
         with ExitStack() as stack:
             sides = [_side(stack, kind, setting) for kind in (Node, Redis88)]
             costs = [
-                Figure(f"{name}: {kind.partition(' <= ')[0][:57]}", "µs", *_compare(sides, kind, plan.rounds), MOST)
+                Figure(
+                    f"{name}: {kind.partition(' <= ')[0][:57]}", "µs", *_compare(sides, kind, plan.rounds), setting.goal
+                )
                 for kind in kinds
                 if kind.split()[0] not in setting.leaves_out
             ]
         if costs := sorted((cost for cost in costs if cost.ours), key=lambda cost: -cost.value):
             yield Figure(f"{name}: median of {len(costs)}", "times", statistics.median(cost.value for cost in costs))
-            yield from (cost for cost in costs if commands or cost.value > LISTED)
+            yield from (cost for cost in costs if commands or cost.value > setting.goal / 2)

@@ -21,6 +21,7 @@ PING | ECHO a | GET text | STRLEN text | MGET text number | SET text a | SETEX n
 MSET a 1 b 2 | GETSET text a | GETEX text EX 9 | MSETEX 1 a 1 EX 9 | DELEX text IFEQ hello | GETRANGE text 0 1
 SETRANGE grown 1 a | APPEND grown a | LCS text timed | INCR number | DECR number | INCRBY number 2 | DECRBY number 2
 INCREX number | INCRBYFLOAT number 1.5 | GETBIT bits 9 | SETBIT bits 1 1 | BITPOS bits 1 | BITFIELD bits GET u8 0
+BITFIELD_RO bits GET u8 0
 BITOP AND new bits text | BITCOUNT bits | PFADD visitors a | PFCOUNT visitors
 
 EXISTS text | TOUCH text | TYPE text | TTL timed | PTTL timed | DEL text | UNLINK text | EXPIRE text 9 | PEXPIRE text 9

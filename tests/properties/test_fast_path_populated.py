@@ -28,6 +28,10 @@ CHOICES = {
     "time": "0|1|2|1798284497.0666018|7365773287297023|1.7976931348623157e308|1e-400|inf|-inf|x",
     "option": "||||NX|xx|GT|LT|CH|INCR",
     "index": "0|1|3|-1|-4|40|-40|x",
+    "overflow": "||OVERFLOW,SAT|overflow,sat|OVERFLOW,FAIL|OVERFLOW,WRAP",
+    "encoding": "u1|i1|u5|i5|u8|i16|u33|i59|u60|i62|u62|u63|i64",
+    "offset": "0|0|3|13|#1|#7|900",
+    "number": "0|1|-1|15|16|-17|255|70000|999999999999999999|-999999999999999999",
     "place": "0|1|2|9|300|510|511|512|513|700|1199|5000",
 }
 TEMPLATES = {
@@ -35,14 +39,23 @@ TEMPLATES = {
         "SINTER|SUNION|SDIFF $set $set",
         "SINTER|SUNION|SDIFF $set $set $set",
         "SINTER|SUNION|SDIFF $set",
+        "SINTER|SUNION|SDIFF $set" + " words|words|mixed|mixed|large" * 12 + " $set",
         "SINTERCARD 2|2|2|0|1|3 $set $set ||LIMIT,1",
     ],
     "sorted sets": [
         "ZUNION|ZINTER|ZDIFF 2|2|2|1|3 $zset $zset |WITHSCORES",
         "ZUNION|ZINTER 2 $zset $zset WEIGHTS 0|-0|1|-2|0.1 0|3|1|inf AGGREGATE SUM|min|MAX|COUNT|no WITHSCORES",
         "ZUNION|ZINTER|ZDIFF 3 $zset $zset $zset WITHSCORES |||AGGREGATE|WEIGHTS,1,2|AGGREGATE,COUNT",
+        "ZUNION|ZINTER 11" + " few|odd|many" * 10 + " $zset WITHSCORES WEIGHTS" + " 0.1|-3|1e15" * 11,
         "ZRANGE $zset $index $index BYSCORE|REV |BYSCORE|REV",
         "ZRANDMEMBER $zset $index |WITHSCORES|no",
+    ],
+    "bitfields": [
+        "BITFIELD $string $overflow SET|INCRBY $encoding $offset $number",
+        "BITFIELD other" + " $overflow SET|incrby $encoding $offset $number" * 3 + " GET $encoding $offset",
+        "BITFIELD|BITFIELD_RO text|number|other|none|words GET $encoding $offset $overflow GET $encoding $offset",
+        "BITFIELD|BITFIELD_RO other INCRBY u8 0 1 |GET,u8|SET,u8,0|GET,u64,0|GET,u8,#|GET,u8,-1|OVERFLOW,NO,GET,u8,0",
+        "DEL|GET|OBJECT,ENCODING|BITFIELD|bitfield_ro|BITFIELD\x7fRO $string",
     ],
     "geo": [
         "GEOPOS $geo $member |m1",
@@ -97,6 +110,7 @@ TEMPLATES = {
     "job events": [
         "XADD events ||MAXLEN,~,5|MAXLEN,9 * a $id",
         "XADD events * a 1",
+        "XADD events |MAXLEN,~,5 *" + " $element $id" * 40,
         "XADD results * 1|a|b $value ||b,2|300,-70000",
         "DEL|DUMP|XINFO,STREAM|MEMORY,USAGE results",
         "XTRIM events|events|none|text MAXLEN|maxlen|MINID |~|~|= $index |||LIMIT,1",

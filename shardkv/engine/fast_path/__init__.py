@@ -23,6 +23,7 @@ HANDLERS: Final = (
     "counters",
     "string_ranges",
     "bits",
+    "bitfields",
     "hyperloglogs",
     "hashes",
     "lists",

@@ -3,8 +3,8 @@
 Large operands are left to the Python commands, whose time is measured for the slow log.
 """
 
-from cpython.mem cimport PyMem_Free, PyMem_Malloc
-from libc.stdint cimport int64_t, uint16_t, uint32_t, uint64_t, uint8_t
+from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc
+from libc.stdint cimport int64_t, uint32_t, uint64_t, uint8_t
 from libc.stdlib cimport qsort
 from libc.string cimport memcmp, memcpy, memset
 
@@ -16,13 +16,14 @@ from .doubles cimport add_reply_double, parse_double
 from .elements cimport ElementText, OpenCollection, count_of, find_key, is_large, open_collection
 from .keyspace cimport count_hit
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
-from .requests cimport Request, Word, clear_requests, is_word, parse_integer, word
+from .requests cimport Request, Word, is_word, parse_integer, word
 
 include "member_table.pxi"
 
 cdef enum:
-    MAX_OPERANDS = 8
     MAX_MEMBERS = 2048  #: The most members that go into the table.
+    MAX_LOOKUPS = 16 * 1024  #: The most members that an intersection or a difference looks up.
+    MEMBERS_PER_KEY = 16  #: Each key of a request allows this many more members in a union, or this many more lookups.
 
 cdef enum Operation:
     UNION, INTERSECTION, DIFFERENCE, INTERSECTION_SIZE
@@ -32,13 +33,16 @@ cdef enum Aggregate:
 
 cdef struct Operand:
     OpenCollection opened
-    Py_ssize_t size
+    Py_ssize_t size  #: The number of members. It is 0 for a missing key, which is not opened.
     double weight
+    int position  #: The index among the request's keys.
 
 cdef struct Query:
     Operation operation
     int count
-    Operand[MAX_OPERANDS] operands
+    Operand *operands
+    Py_ssize_t total  #: The sum of the operands' sizes.
+    Word *weights  #: The arguments of WEIGHTS, or NULL.
     bint scored  #: The operands are sorted sets.
     Aggregate aggregate
     bint with_scores
@@ -47,49 +51,69 @@ ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
 
 
 cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
-    """Look up the operands, which must all exist and be of one type, and reply with the result."""
-    cdef Request[MAX_OPERANDS] keys
+    """Reply with the result for the keys with these names."""
+    cdef Request *keys = <Request *>PyMem_Calloc(query.count, sizeof(Request) + sizeof(Operand))
     cdef Table table
-    cdef Py_ssize_t capacity, total = 0
     cdef int i
-    clear_requests(keys, query.count)
-    table.members = NULL
+    if keys == NULL:
+        raise MemoryError
+    query.operands, table.members = <Operand *>(keys + query.count), NULL
     try:
-        for i in range(query.count):
-            if not fast_path.seek_entry(&keys[i], &names[i]) or (fast_path.clustered and keys[i].slot != keys[0].slot):
-                return FALLBACK
-            if keys[i].value == NULL or not open_collection(
-                &keys[i], AS_ZSET if query.scored else AS_SET, &query.operands[i].opened
-            ):
-                return FALLBACK
-            query.operands[i].size = count_of(&query.operands[i].opened)
-            total += query.operands[i].size
-        if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
-            sort_by_size(query)
-        capacity = total if query.operation == UNION else query.operands[0].size
-        if capacity > MAX_MEMBERS:
+        if not open_operands(fast_path, names, keys, query):
             return FALLBACK
-        allocate_table(&table, capacity)
+        if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
+            qsort(query.operands, query.count, sizeof(Operand), <Comparison>compare_sizes)
+        if is_slow(query):
+            return FALLBACK
+        allocate_table(&table, query.total if query.operation == UNION else query.operands[0].size)
         add_reply_members(fast_path, query, table.members, evaluate(query, &table))
         for i in range(query.count):
-            count_hit(fast_path, &keys[i])
+            if keys[i].value == NULL:
+                fast_path.misses += 1
+            else:
+                count_hit(fast_path, &keys[i])
         return DONE
     finally:
         PyMem_Free(table.members)
         for i in range(query.count):
             Py_XDECREF(keys[i].key)
+        PyMem_Free(keys)
 
 
-cdef void sort_by_size(Query *query) noexcept:
-    """Sort the operands by size. The sort is stable, because a sum of doubles depends on its order."""
-    cdef Operand moved
-    cdef int i, at
-    for i in range(1, query.count):
-        moved, at = query.operands[i], i
-        while at and query.operands[at - 1].size > moved.size:
-            query.operands[at] = query.operands[at - 1]
-            at -= 1
-        query.operands[at] = moved
+cdef bint open_operands(FastPath fast_path, Word *names, Request *keys, Query *query) except -1:
+    """Look up the keys, and fill in the operands. Return False if the Python command must take over."""
+    cdef Operand *operand
+    cdef int i
+    query.total = 0
+    for i in range(query.count):
+        operand = &query.operands[i]
+        operand.position, operand.weight = i, 1.0
+        if query.weights != NULL and not parse_double(&query.weights[i], &operand.weight):
+            return False
+        if not fast_path.seek_entry(&keys[i], &names[i]) or (fast_path.clustered and keys[i].slot != keys[0].slot):
+            return False
+        if keys[i].value == NULL:
+            if fast_path.reports_details:
+                return False  # The miss may need a keyspace event.
+        elif open_collection(&keys[i], AS_ZSET if query.scored else AS_SET, &operand.opened):
+            operand.size = count_of(&operand.opened)
+            query.total += operand.size
+        else:
+            return False
+    return True
+
+
+cdef int compare_sizes(const Operand *one, const Operand *other) noexcept nogil:
+    """Operands of equal size keep their order, because a sum of doubles depends on it."""
+    return (one.size > other.size) - (one.size < other.size) or one.position - other.position
+
+
+cdef bint is_slow(Query *query) noexcept:
+    """Whether computing the result may take much longer than reading the request."""
+    cdef Py_ssize_t first = query.operands[0].size, allowance = MEMBERS_PER_KEY * query.count
+    if query.operation == UNION:
+        return query.total > MAX_MEMBERS + allowance
+    return first > MAX_MEMBERS or first * query.count > MAX_LOOKUPS + allowance
 
 
 # ---- the result
@@ -98,6 +122,8 @@ cdef int evaluate(Query *query, Table *table) noexcept:
     """Leave the result at the start of ``table.members``, and return its size."""
     cdef int i, kept = 0
     for i in range(query.count):
+        if not query.operands[i].size:
+            continue
         if i == 0 or query.operation == UNION:
             walk(query, i, table, adding=True)
         elif has_listpack(&query.operands[i].opened):  # Each search in a listpack would walk through it.
@@ -193,19 +219,24 @@ cdef int add_reply_members(FastPath fast_path, Query *query, Member *members, in
 
 # ---- the commands
 
+cdef inline Query new_query(Operation operation, bint scored) noexcept:
+    return Query(
+        operation, count=0, operands=NULL, total=0, weights=NULL, scored=scored, aggregate=SUM, with_scores=False
+    )
+
+
 cdef bint parse_key_count(Request *request, Query *query) noexcept:
     cdef long long count
-    if not parse_integer(&request.word[1], &count) or not 0 < count <= min(<int>MAX_OPERANDS, request.count - 2):
+    if not parse_integer(&request.word[1], &count) or not 0 < count <= request.count - 2:
         return False
     query.count = <int>count
     return True
 
 
 cdef int combine_sets(FastPath fast_path, Request *request, Operation operation) except -1:
-    cdef Query query
-    query.scored = query.with_scores = False
-    query.operation, query.count = operation, request.count - 1
-    return query.count <= MAX_OPERANDS and combine(fast_path, &request.word[1], &query)
+    cdef Query query = new_query(operation, scored=False)
+    query.count = request.count - 1
+    return combine(fast_path, &request.word[1], &query)
 
 
 cdef int sunion(FastPath fast_path, Request *request) except -1:
@@ -222,9 +253,7 @@ cdef int sdiff(FastPath fast_path, Request *request) except -1:
 
 cdef int sintercard(FastPath fast_path, Request *request) except -1:
     """Handle SINTERCARD without LIMIT."""
-    cdef Query query
-    query.scored = query.with_scores = False
-    query.operation = INTERSECTION_SIZE
+    cdef Query query = new_query(INTERSECTION_SIZE, scored=False)
     if not parse_key_count(request, &query) or request.count != query.count + 2:
         return FALLBACK
     return combine(fast_path, &request.word[2], &query)
@@ -245,24 +274,18 @@ cdef bint parse_aggregate(Word *name, Query *query) noexcept:
 
 
 cdef int combine_sorted_sets(FastPath fast_path, Request *request, Operation operation) except -1:
-    cdef Query query
-    cdef int i, at
+    cdef Query query = new_query(operation, scored=True)
     if not parse_key_count(request, &query):
         return FALLBACK
-    query.operation, query.scored, query.aggregate, query.with_scores = operation, True, SUM, False
-    for i in range(query.count):
-        query.operands[i].weight = 1.0
-    at = query.count + 2
+    cdef int at = query.count + 2
     while at < request.count:
         if is_word(&request.word[at], b"WITHSCORES", 10):
             query.with_scores = True
         elif operation == DIFFERENCE:
             return FALLBACK
-        elif is_word(&request.word[at], b"WEIGHTS", 7) and at + query.count < request.count:
-            for i in range(query.count):
-                at += 1
-                if not parse_double(&request.word[at], &query.operands[i].weight):
-                    return FALLBACK
+        elif is_word(&request.word[at], b"WEIGHTS", 7) and at + query.count < request.count and query.weights == NULL:
+            query.weights = &request.word[at + 1]
+            at += query.count
         elif is_word(&request.word[at], b"AGGREGATE", 9) and at + 1 < request.count:
             at += 1
             if not parse_aggregate(&request.word[at], &query):

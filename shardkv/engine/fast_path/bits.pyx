@@ -1,4 +1,4 @@
-"""Handlers for bitmaps and bitfields. The first change of a string is left to Python (see ``string_ranges.pyx``)."""
+"""Handlers for bitmaps. The first change of a string is left to Python (see ``string_ranges.pyx``)."""
 
 from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_FromStringAndSize, PyByteArray_GET_SIZE
 from cpython.object cimport PyObject
@@ -8,7 +8,7 @@ from ...values.kernels cimport popcount
 from .borrowed cimport PyByteArray_AS_STRING, PyLong_CheckExact, Py_XDECREF
 from .core cimport FastPath
 from .keyspace cimport count_miss, record_access
-from .output cimport DONE, FALLBACK, add_reply, add_reply_integer
+from .output cimport FALLBACK, add_reply_integer
 from .requests cimport Request, Word, clear_requests, is_word, parse_integer, word
 from .string_ranges cimport STRING_MOST, view_string
 
@@ -88,79 +88,6 @@ cdef int bitpos(FastPath fast_path, Request *request) except -1:
     while text[at >> 3] >> (7 - (at & 7)) & 1 != bit:
         at += 1
     return add_reply_integer(fast_path, at)
-
-
-# ---- numbers of any width
-
-cdef unsigned long long read_field(const char *text, long long offset, int width) noexcept:
-    cdef unsigned long long number = 0
-    cdef long long at
-    for at in range(offset, offset + width):
-        number = number << 1 | (text[at >> 3] >> (7 - (at & 7)) & 1)
-    return number
-
-
-cdef void write_field(char *text, long long offset, int width, unsigned long long number) noexcept:
-    cdef long long at
-    cdef char mark
-    for at in range(offset + width - 1, offset - 1, -1):
-        mark = <char>(1 << (7 - (at & 7)))
-        text[at >> 3] = text[at >> 3] | mark if number & 1 else text[at >> 3] & ~mark
-        number >>= 1
-
-
-cdef inline long long decode_field(unsigned long long field, int width, bint negative) noexcept:
-    """The value of a field's bits."""
-    return field | ~0ULL << (width - 1) if negative and field >> (width - 1) else field
-
-
-cdef int bitfield(FastPath fast_path, Request *request) except -1:
-    """Handle BITFIELD with one operation and no OVERFLOW, within a string that is already a ``bytearray``."""
-    cdef Word width_word, offset_word
-    cdef long long width, offset, number = 0
-    cdef unsigned long long before, after, mask
-    cdef bint negative
-    cdef char *text
-    if request.count == 5:
-        if not is_word(&request.word[2], b"GET", 3):
-            return FALLBACK
-    elif request.count != 6 or not parse_integer(&request.word[5], &number):
-        return FALLBACK
-    elif not (is_word(&request.word[2], b"SET", 3) or is_word(&request.word[2], b"INCRBY", 6)):
-        return FALLBACK
-    if request.value == NULL or not PyByteArray_CheckExact(<object>request.value):
-        return FALLBACK
-    width_word, offset_word = request.word[3], request.word[4]
-    if width_word.size < 2 or width_word.text[0] not in (c"i", c"u"):
-        return FALLBACK
-    negative = width_word.text[0] == c"i"
-    width_word = word(width_word.text + 1, width_word.size - 1)
-    if not parse_integer(&width_word, &width) or not 1 <= width <= 63 + negative:
-        return FALLBACK
-    if not parse_integer(&offset_word, &offset) or offset < 0 or offset >> 3 >= STRING_MOST:
-        return FALLBACK
-    if offset + width > PyByteArray_GET_SIZE(<object>request.value) * 8:
-        return FALLBACK
-    text = PyByteArray_AS_STRING(request.value)
-    mask = ~0ULL >> (64 - width)
-    before = read_field(text, offset, width)
-    add_reply(fast_path, b"*1\r\n", 4)
-    if request.count == 5:
-        fast_path.hits += 1
-        record_access(fast_path, request)
-        return add_reply_integer(fast_path, decode_field(before, width, negative))
-    if request.word[2].size == 3:
-        after = number & mask
-        add_reply_integer(fast_path, decode_field(before, width, negative))
-    else:
-        after = before + number & mask
-        add_reply_integer(fast_path, decode_field(after, width, negative))
-    if after == before:
-        record_access(fast_path, request)
-        return DONE
-    write_field(text, offset, width, after)
-    fast_path.record_write(request, 1)
-    return DONE
 
 
 # ---- several strings
@@ -261,6 +188,5 @@ def install(FastPath fast_path):
     fast_path.add_entry_handler("getbit", getbit)
     fast_path.add_entry_handler("setbit", setbit)
     fast_path.add_entry_handler("bitpos", bitpos)
-    fast_path.add_entry_handler("bitfield", bitfield)
     fast_path.add_handler("bitop", bitop)
     fast_path.add_entry_handler("bitcount", bitcount)

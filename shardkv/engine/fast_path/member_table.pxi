@@ -10,7 +10,7 @@ cdef struct Table:  #: The three arrays of a table are one block, which starts a
     #: Room for the text of members that are stored as integers: DIGITS_MAX bytes each, and for one more that is looked
     #: up.
     char *digits
-    uint16_t *cells  #: The cells of the open addressing. Each has a member's index plus one, or 0.
+    uint32_t *cells  #: The cells of the open addressing. Each has a member's index plus one, or 0.
     int count
     int bits  #: The number of bits in a cell's index.
 
@@ -28,13 +28,13 @@ cdef int allocate_table(Table *table, Py_ssize_t capacity) except -1:
     while 1 << table.bits < 4 * capacity:
         table.bits += 1
     table.members = <Member *>PyMem_Malloc(
-        (capacity + 1) * (sizeof(Member) + DIGITS_MAX) + (sizeof(uint16_t) << table.bits)
+        (capacity + 1) * (sizeof(Member) + DIGITS_MAX) + (sizeof(uint32_t) << table.bits)
     )
     if table.members == NULL:
         raise MemoryError
     table.digits = <char *>(table.members + capacity + 1)
-    table.cells = <uint16_t *>(table.digits + (capacity + 1) * DIGITS_MAX)
-    memset(table.cells, 0, sizeof(uint16_t) << table.bits)
+    table.cells = <uint32_t *>(table.digits + (capacity + 1) * DIGITS_MAX)
+    memset(table.cells, 0, sizeof(uint32_t) << table.bits)
     return 0
 
 
@@ -56,7 +56,7 @@ cdef inline uint64_t hash_of(Word name) noexcept:
     return mix_bits(state ^ part)
 
 
-cdef inline uint16_t *cell_of(Table *table, Word name) noexcept:
+cdef inline uint32_t *cell_of(Table *table, Word name) noexcept:
     """The cell that has this member, or the empty one where it belongs."""
     cdef size_t at = hash_of(name) >> (64 - table.bits)
     cdef Word other

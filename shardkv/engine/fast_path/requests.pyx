@@ -12,6 +12,12 @@ cdef enum:
 
 # ---- case-insensitive command names
 
+cdef inline uint64_t lower_letters(uint64_t eight) noexcept nogil:
+    """Return eight bytes of a name in lower case. An underscore stays, although it has the bit of the letters."""
+    cdef uint64_t underscores = ((eight & 0x1F1F1F1F1F1F1F1FULL) + 0x0101010101010101ULL) << 1
+    return eight | (eight & ~underscores & 0x4040404040404040ULL) >> 1
+
+
 cdef inline uint32_t fold_name(const char *text, Py_ssize_t size, uint64_t *folded) noexcept nogil:
     """Store a name in lower case, with its length, as three numbers in ``folded``. Return their hash."""
     cdef uint64_t first = 0
@@ -19,13 +25,12 @@ cdef inline uint32_t fold_name(const char *text, Py_ssize_t size, uint64_t *fold
     # The bytes collect in a register, because loading what was just stored in pieces stalls the CPU.
     for i in range(min(size, 8)):
         first |= <uint64_t><unsigned char>text[i] << 8 * i
-    folded[0] = first | (first & 0x4040404040404040ULL) >> 1
+    folded[0] = lower_letters(first)
     folded[1] = folded[2] = 0
     if size > 8:
         for i in range(8, size):
             folded[i // 8] |= <uint64_t><unsigned char>text[i] << 8 * (i % 8)
-        folded[1] |= (folded[1] & 0x4040404040404040ULL) >> 1
-        folded[2] |= (folded[2] & 0x4040404040404040ULL) >> 1
+        folded[1], folded[2] = lower_letters(folded[1]), lower_letters(folded[2])
     folded[2] |= <uint64_t>size << 56  # The length distinguishes padding from zero bytes.
     return <uint32_t>(((folded[0] ^ folded[1] * 31 ^ folded[2] * 7) * 0x9E3779B97F4A7C15ULL) >> 53)
 
@@ -46,7 +51,7 @@ cdef class Names:
         """Add a command's lower-case name. The caller keeps ``cmd`` alive."""
         cdef uint64_t[3] folded
         cdef uint32_t place
-        if len(text) > NAME_MAX or not text.translate(None, b".-").isalnum() or self.count >= NAMES // 2:
+        if len(text) > NAME_MAX or not text.translate(None, b".-_").isalnum() or self.count >= NAMES // 2:
             return 0  # Python will look this command up.
         place = fold_name(text, len(text), folded)
         while self.table[place].cmd != NULL:

@@ -41,7 +41,7 @@ cdef extern from "Python.h":
 cdef enum:
     #: The deepest nesting of arrays that is converted here. Each level takes two of Lua's 20 guaranteed stack slots.
     MAX_DEPTH = 4
-    MAX_ARRAY_BYTES = 64 * 1024  #: Larger arrays are encoded in Lua, where memory and time are limited.
+    MAX_ARRAY_BYTES = 1024 * 1024  #: Larger arrays are encoded in Lua, where memory and time are limited.
     ELEMENT_BYTES = 64
     LITTLE_GARBAGE = 16 * 1024  #: Lua's garbage is collected above this many kilobytes (``host.COLLECT_ABOVE``).
 

@@ -1,5 +1,6 @@
 """The handlers of XADD and XTRIM. Closing a node and trimming are rare, and use the value's own methods."""
 
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from cpython.object cimport PyObject, PyTypeObject
 from libc.string cimport memcmp, memcpy
 
@@ -28,7 +29,6 @@ from .entries cimport (
 
 
 cdef enum:
-    REWRITTEN_MAX = 64  #: Maximum words of an XADD that is rewritten for propagation.
     PACKED_MOST = 1 << 15  #: The most bytes of an entry that is packed here.
 
 #: The fields of the latest new stream. Many small streams with the same fields share this tuple.
@@ -271,15 +271,31 @@ cdef int xtrim(FastPath fast_path, Request *request) except -1:
     return add_reply_integer(fast_path, 0)
 
 
+cdef int propagate_xadd(FastPath fast_path, Request *request, int id_at, Word id, long long length) except -1:
+    """Propagate an XADD with ``id`` in place of ``*``. Unless ``length`` is -1, it replaces the approximate threshold
+    in front of the ID."""
+    cdef char[24] digits
+    cdef Word *words = <Word *>PyMem_Malloc(request.count * sizeof(Word))
+    if words == NULL:
+        raise MemoryError
+    try:
+        memcpy(words, request.word, request.count * sizeof(Word))
+        if words[id_at].text[0] == c"*":
+            words[id_at] = id
+        if length >= 0:
+            words[id_at - 2], words[id_at - 1] = word(b"=", 1), word(digits, write_digits(digits, length) - digits)
+        return fast_path.propagate_words(words, request.count)
+    finally:
+        PyMem_Free(words)
+
+
 cdef int xadd(FastPath fast_path, Request *request) except -1:
     """Handle XADD with ``*`` or an explicit ID. The options may be IDMP or IDMPAUTO, and then MAXLEN without LIMIT."""
     cdef PyObject *stream = request.value
-    cdef Word[REWRITTEN_MAX] rewritten
     cdef char[48] text
-    cdef char[24] length
     cdef Id id, last
     cdef long long most = -1
-    cdef int at = 2, i, star, threshold = 0, count = request.count
+    cdef int at = 2, star, threshold = 0, count = request.count
     cdef bint approximate = False
     if stream != NULL and type_of(stream) != STREAM:
         return FALLBACK
@@ -300,7 +316,7 @@ cdef int xadd(FastPath fast_path, Request *request) except -1:
         at = threshold + 1
     star = at
     at += 1
-    if at >= count or (count - at) & 1 or (count > REWRITTEN_MAX and PyList_GET_SIZE(<PyObject *>fast_path.sinks)):
+    if at >= count or (count - at) & 1:
         return FALLBACK
     last.ms = last.seq = 0
     if stream != NULL:
@@ -334,14 +350,7 @@ cdef int xadd(FastPath fast_path, Request *request) except -1:
     fast_path.add_dirty(1)
     at = write_id(text, id) - text
     if PyList_GET_SIZE(<PyObject *>fast_path.sinks):
-        for i in range(count):
-            rewritten[i] = request.word[i]
-        if request.word[star].text[0] == c"*":
-            rewritten[star] = word(text, at)
-        if approximate:
-            rewritten[threshold - 1] = word(b"=", 1)
-            rewritten[threshold] = word(length, write_digits(length, field_int(stream, LENGTH)) - length)
-        fast_path.propagate_words(rewritten, count)
+        propagate_xadd(fast_path, request, star, word(text, at), field_int(stream, LENGTH) if approximate else -1)
     return add_reply_bulk(fast_path, text, at)
 
 
