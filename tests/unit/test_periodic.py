@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 import trio
-from shardkv_node.process.periodic import Alarm, call_due_jobs, poll, repeat, slow_down, still_idle
+from shardkv_node.process.periodic import Alarm, call_due_jobs, call_jobs_early, poll, repeat, slow_down, still_idle
 from trio.testing import MockClock
 
 
@@ -54,6 +54,22 @@ def test_a_task_that_is_awake_calls_due_jobs_once() -> None:
 
     trio.run(main, clock=clock)
     assert calls == [1.25, 2.0]
+
+
+@pytest.mark.parametrize(("interval", "expected"), [(0.1, [0.06, 0.2]), (0.01, [0.006, 0.02]), (1, [1, 2])])
+def test_a_task_that_is_awake_calls_jobs_a_little_early_and_no_more_often(interval, expected) -> None:
+    calls: list[float] = []
+
+    async def main() -> None:
+        with trio.move_on_after(2.5 * interval):
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(repeat, interval, lambda: calls.append(trio.current_time()))
+                for _ in range(4):
+                    await trio.sleep(0.3 * interval)
+                    call_jobs_early()
+
+    trio.run(main, clock=MockClock(autojump_threshold=0))
+    assert calls == pytest.approx(expected)
 
 
 def test_slowed_jobs_return_to_their_interval_at_once() -> None:

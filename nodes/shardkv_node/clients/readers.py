@@ -14,7 +14,7 @@ from typing import Final
 import trio
 from trio.lowlevel import RunVar, Task
 
-from ..process.periodic import Job
+from ..process.periodic import Job, call_jobs_early
 from .poller import READ, make_poller
 
 
@@ -31,6 +31,7 @@ class _Readers:
             while True:
                 await trio.lowlevel.wait_readable(self._poller.fileno())
                 self.call()
+                call_jobs_early()
 
     def add(self, fd: int, job: Job) -> None:
         self._poller.register(fd, READ)

@@ -1,7 +1,8 @@
 """Periodic jobs, all called by one task and at shared moments.
 
 They usually have nothing to do. Waking a separate task for each would cost several times as much as the jobs
-themselves, and would be most of an idle node's CPU time.
+themselves, and would be most of an idle node's CPU time. For the same reason, jobs run a little early if an alarm or a
+message has woken the node anyway. That does not change how often they run.
 """
 
 from __future__ import annotations
@@ -18,6 +19,8 @@ from shardkv.errors import FAULTS
 
 #: Jobs that are due within this many seconds are called together.
 _TOLERANCE: Final = 0.0005
+#: The most seconds by which a job runs early to save a wake-up.
+_EARLY: Final = 0.05
 
 
 @dataclass(slots=True)
@@ -81,6 +84,7 @@ class _Scheduler:
         self._jobs: dict[Task, Job] = {}
         self._alarms: dict[Task, Job] = {}
         self._jobs_due = inf
+        self._early = _EARLY
         self._sleep: trio.CancelScope | None = None
         self.shortest = 0.0
         self.is_idle: Callable[[], bool] = bool
@@ -109,8 +113,16 @@ class _Scheduler:
         task = trio.lowlevel.current_task()
         jobs = self._jobs if job.interval < inf else self._alarms
         jobs[task] = job
+        self._limit_earliness()
         self._schedule(job)
-        await job.wait(lambda: jobs.pop(task))
+        try:
+            await job.wait(lambda: jobs.pop(task))
+        finally:
+            self._limit_earliness()
+
+    def _limit_earliness(self) -> None:
+        """No job may run more than half of its interval early."""
+        self._early = max(_TOLERANCE, min([_EARLY, *[job.interval / 2 for job in self._jobs.values()]]))
 
     async def _run(self) -> None:
         while True:
@@ -124,12 +136,21 @@ class _Scheduler:
         if self._next_due() > now + _TOLERANCE:
             return False
         self._call(self._alarms, now, now)
-        # Slowed jobs run early along with an alarm, which saves them a wake-up of their own.
-        horizon = now + max(self.shortest - 4 * _TOLERANCE, _TOLERANCE)
-        if self._jobs_due <= horizon:
-            self._call(self._jobs, now, horizon)
-            self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
+        # Slowed jobs run along with any alarm.
+        self._call_jobs(now, max(self.shortest - 4 * _TOLERANCE, self._early))
         self.set_deadline()
+        return True
+
+    def call_early(self) -> None:
+        if self._call_jobs(trio.current_time(), self._early):
+            self.set_deadline()
+
+    def _call_jobs(self, now: float, early: float) -> bool:
+        """Call the jobs that are due within ``early`` seconds, and return whether there were any."""
+        if self._jobs_due > now + early:
+            return False
+        self._call(self._jobs, now, now + early)
+        self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
         return True
 
     def _call(self, jobs: dict[Task, Job], now: float, horizon: float) -> None:
@@ -173,6 +194,11 @@ def still_idle() -> bool:
 def call_due_jobs() -> bool:
     """Call the jobs and alarms that are due from the current task, which is awake anyway. Returns whether any were."""
     return _current().call_due()
+
+
+def call_jobs_early() -> None:
+    """Call the jobs that will soon be due from the current task, which is awake anyway."""
+    _current().call_early()
 
 
 async def poll(seconds: float, condition: Callable[[], object]) -> None:
