@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING, HANDSHAKE
 from ..retries import RENEWAL, next_attempt
-from ..voters.leases import DRIFT
+from ..voters.leases import end_of_lease
 from .durability import evidence, guarding_set, is_recorded, learn
 from .in_sync import Copy, InSync
 from .selection import choose, note_choice, usable
@@ -113,7 +113,7 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
         number, until = lead.acks.get(sender.id, (0, 0.0))
         if ack.number and ack.sent > lead.timeout_changed_at:
-            until = max(until, min(ack.sent, core.now) + core.settings.node_timeout * (1 - DRIFT))
+            until = max(until, end_of_lease(core, min(ack.sent, core.now)))
         lead.acks[sender.id] = (max(number, ack.number), until)
     if not ack.term:
         core.comparison.record_copy(sender.id, ack.copy_id, ack.sent)
@@ -288,7 +288,7 @@ def renew_with_new_timeout(core: Core) -> None:
     """Ask for a lease of the new length. The present lease never becomes longer than it was granted. It may become
     shorter, because a node that restarts keeps its promises for only one node timeout."""
     lead = core.leadership
-    latest = core.now + core.settings.node_timeout * (1 - DRIFT)
+    latest = end_of_lease(core, core.now)
     lead.acks = {node: (number, min(end, latest)) for node, (number, end) in lead.acks.items()}
     lead.timeout_changed_at = core.now
     lead.ask_at = core.now + 0.001  # Its time tells this request from those before the change.

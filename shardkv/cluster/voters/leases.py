@@ -76,14 +76,15 @@ def _await_renewal(core: Core) -> None:
         core.leases.due = core.leases.asked_at + core.settings.node_timeout * RENEWAL
 
 
-def _end_of(core: Core, asked_at: float) -> float:
+def end_of_lease(core: Core, asked_at: float) -> float:
+    """Return until when this node may rely on a lease that it has asked for at this time."""
     return asked_at + core.settings.node_timeout * (1 - DRIFT)
 
 
 def _back_myself(core: Core) -> None:
     me = core.view.me
     if core.view.votes(me) and _grant(core, me, me.config_epoch, core.settings.node_timeout):
-        core.leases.held[me.id] = _end_of(core, core.now)
+        core.leases.held[me.id] = end_of_lease(core, core.now)
         _check_health(core)
 
 
