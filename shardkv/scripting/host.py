@@ -78,6 +78,7 @@ class Sandbox:
             unpack_returned_tuples=True,
             max_memory=0,
         )
+        self._load("references.lua")(REFERENCES)
         self._used = self._lua.get_memory_used
         self.limit = 0  #: as it was set
         self._limit = 0  #: as it is enforced
@@ -110,17 +111,11 @@ class Sandbox:
         parts = self._load("sandbox.lua")(own, self.api.raised, options)
         self._compile, self._run, self._load_library, self._urge, self._attach, self._new_handle = parts[:-1]
         self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
-        self._prepare_references()
         self._collect_garbage()
         self.set_limit(limit)
 
     def _load(self, name: str) -> Any:
         return self._lua.compile(source(name), name=_CHUNK)
-
-    def _prepare_references(self) -> None:
-        """Preallocate the registry slots that tables and functions use while Python holds them."""
-        held = [self._lua.globals() for _ in range(REFERENCES)]  # each wrapper takes a slot of its own
-        held.clear()
 
     def attach(self, debugger: Debugger) -> None:
         """From now on this interpreter belongs to a debugging session."""

@@ -519,3 +519,12 @@ def test_config_resetstat_resets_the_count_of_evicted_scripts(kv: EngineClient) 
     assert "evicted_scripts:1\r" in kv("INFO", "stats")
     kv("CONFIG", "RESETSTAT")
     assert "evicted_scripts:0\r" in kv("INFO", "stats")
+
+
+def test_python_can_hold_every_argument_of_a_call_without_allocating_in_lua(kv):
+    kv("EVAL", "return 1", 0)
+    lua = kv.engine.scripts._for_eval._lua
+    before = lua.get_memory_used()
+    held = [lua.globals() for _ in range(8100)]  # A call has at most 8,000 arguments.
+    assert lua.get_memory_used() == before
+    held.clear()

@@ -1,9 +1,15 @@
 # The fast path's entry for each command; part of core.pyx.
 
+# The flags are compared as numbers, because operations on an enum would take most of the time to build a fast path.
+cdef long long READONLY = Flags.READONLY.value, MAY_REPLICATE = Flags.MAY_REPLICATE.value, DENYOOM = Flags.DENYOOM.value
+cdef long long NOT_NESTED = (Flags.NOSCRIPT | Flags.BLOCKING).value
+
+
 cdef class CommandEntry:
     """What the fast path knows about a command."""
 
     def __init__(self, command, stats):
+        cdef long long flags = command.flags._value_
         self.command = command
         self.run = command.run
         self.name = command.name
@@ -17,29 +23,24 @@ cdef class CommandEntry:
         self.keyless = not command.keys
         self.keyed = command.simple_range and command.first == 1
         self.single = self.keyed and command.last == 1
-        self.traits = traits_of(command, self.keyed)
+        self.traits = traits_of(command, flags, self.keyed)
         if command.simple_range:
             self.first, self.last, self.step = command.first, command.last, command.step
         self.event = None if command.module else EVENTS.get(command.name)
-        self.tracked = not self.keyless and Flags.READONLY in command.flags and command.group != "scripting"
+        self.tracked = not self.keyless and flags & READONLY != 0 and command.group != "scripting"
         # PING has another reply for a subscriber.
         self.for_subscribers = command.name in SUBSCRIBER_COMMANDS and command.name != "ping"
-        self.nests = not self.keyless and not command.flags & (Flags.NOSCRIPT | Flags.BLOCKING)
+        self.nests = not self.keyless and not flags & NOT_NESTED
         self.handler = NULL
 
 
-cdef int traits_of(command, bint keyed) except -1:
+cdef int traits_of(command, long long flags, bint keyed) except -1:
     cdef int traits = 0
-    if not keyed or command.flags & (Flags.READONLY | Flags.MAY_REPLICATE) != Flags.READONLY:
+    if not keyed or flags & (READONLY | MAY_REPLICATE) != READONLY:
         traits |= NOT_A_READ
-    if (
-        command.is_write
-        or command.runs_script
-        or command.flags & Flags.MAY_REPLICATE
-        or command.name in ("exec", "ping")
-    ):
+    if command.is_write or command.runs_script or flags & MAY_REPLICATE or command.name in ("exec", "ping"):
         traits |= MAY_WRITE  # PING counts, because it fails after a disk error as writes do.
-    if command.flags & Flags.DENYOOM or command.runs_script or command.name == "exec":
+    if flags & DENYOOM or command.runs_script or command.name == "exec":
         traits |= TAKES_MEMORY
     return traits
 
