@@ -133,7 +133,9 @@ def test_a_busy_script_answers_other_clients_at_intervals_and_not_at_each_call(k
 def test_vsim_with_a_long_filter_pauses_and_gives_the_same_result(
     kv: EngineClient, other: EngineClient, monkeypatch: pytest.MonkeyPatch, option: str
 ) -> None:
-    kv.pipeline(*(["VADD", "v", "VALUES", 2, n, 300, n, "NOQUANT", "SETATTR", f'{{"n":{n}}}'] for n in range(600)))
+    kv.pipeline(
+        *(["VADD", "v", "VALUES", 2, n, 300, n, "NOQUANT", "EF", 16, "SETATTR", f'{{"n":{n}}}'] for n in range(600))
+    )
     wanted = range(0, 600, 20)
     request = ["VSIM", "v", "VALUES", 2, 1, 1, "COUNT", 20, option, "FILTER"]
     in_slices(kv, monkeypatch)

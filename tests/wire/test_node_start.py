@@ -109,17 +109,17 @@ def test_an_unavailable_resource_ends_the_start_with_one_clear_log_line(tmp_path
 
 
 def test_version_and_help(tmp_path: Path) -> None:
-    line = run(tmp_path, "--version").stdout
+    line = run_node(tmp_path, "--version").stdout
     # Tools that start a Redis take the first number for its version, and refuse an old one.
     assert re.search(r"\d+(\.\d+)+", line)[0] == REDIS_VERSION  # type: ignore[index]  # a miss fails the test as well
     assert f" shardkv={SHARDKV_VERSION} " in line
-    text = run(tmp_path, "--help").stdout
+    text = run_node(tmp_path, "--help").stdout
     assert text.startswith("Usage: shardkv-node")
     assert len(text.splitlines()) < 35
     assert max(map(len, text.splitlines())) <= 80
-    assert re.findall(r"^  --(\S+)", run(tmp_path, "--help", "MaxClients").stdout, re.MULTILINE) == ["maxclients"]
+    assert re.findall(r"^  --(\S+)", run_node(tmp_path, "--help", "MaxClients").stdout, re.MULTILINE) == ["maxclients"]
     main_options = re.findall(r"^  --\S+ ", text, re.MULTILINE)
-    text = run(tmp_path, "--help", "all").stdout
+    text = run_node(tmp_path, "--help", "all").stdout
     assert [option in text for option in main_options] == [True] * 12
     for part in ("\nNetwork\n", "\nClients\n", "\nCluster\n", "--maxclients (", "--cluster-node-timeout ("):
         assert part in text
