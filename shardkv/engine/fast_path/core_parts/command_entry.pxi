@@ -1,6 +1,6 @@
 # The fast path's entry for each command; part of core.pyx.
 
-# The flags are compared as numbers, because operations on an enum would take most of the time to build a fast path.
+# The flags are compared as numbers, because operations on an enum are slow and each engine has hundreds of commands.
 cdef long long READONLY = Flags.READONLY.value, MAY_REPLICATE = Flags.MAY_REPLICATE.value, DENYOOM = Flags.DENYOOM.value
 cdef long long NOT_NESTED = (Flags.NOSCRIPT | Flags.BLOCKING).value
 
