@@ -16,11 +16,12 @@ from .doubles cimport add_reply_double, parse_double
 from .elements cimport ElementText, OpenCollection, count_of, find_key, is_large, open_collection
 from .keyspace cimport count_hit
 from .output cimport DONE, FALLBACK, add_reply_bulk, add_reply_integer, add_reply_number
-from .requests cimport Request, Word, is_word, parse_integer, word
+from .requests cimport Request, Word, clear_requests, is_word, parse_integer, word
 
 include "member_table.pxi"
 
 cdef enum:
+    FEW_KEYS = 8  #: So many keys have room on the C stack.
     MAX_MEMBERS = 2048  #: The most members that go into the table.
     MAX_LOOKUPS = 16 * 1024  #: The most members that an intersection or a difference looks up.
     MEMBERS_PER_KEY = 16  #: Each key of a request allows this many more members in a union, or this many more lookups.
@@ -52,17 +53,24 @@ ctypedef int (*Comparison)(const void *, const void *) noexcept nogil
 
 cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
     """Reply with the result for the keys with these names."""
-    cdef Request *keys = <Request *>PyMem_Calloc(query.count, sizeof(Request) + sizeof(Operand))
+    cdef Request[FEW_KEYS] few_keys
+    cdef Operand[FEW_KEYS] few_operands
+    cdef Request *keys = few_keys
     cdef Table table
     cdef int i
-    if keys == NULL:
-        raise MemoryError
-    query.operands, table.members = <Operand *>(keys + query.count), NULL
+    query.operands, table.members = few_operands, NULL
+    if query.count <= FEW_KEYS:
+        clear_requests(few_keys, query.count)
+    else:
+        keys = <Request *>PyMem_Calloc(query.count, sizeof(Request) + sizeof(Operand))
+        if keys == NULL:
+            raise MemoryError
+        query.operands = <Operand *>(keys + query.count)
     try:
         if not open_operands(fast_path, names, keys, query):
             return FALLBACK
         if query.operation != DIFFERENCE and (query.scored or query.operation != UNION):
-            qsort(query.operands, query.count, sizeof(Operand), <Comparison>compare_sizes)
+            sort_by_size(query)
         if is_slow(query):
             return FALLBACK
         allocate_table(&table, query.total if query.operation == UNION else query.operands[0].size)
@@ -77,7 +85,8 @@ cdef int combine(FastPath fast_path, Word *names, Query *query) except -1:
         PyMem_Free(table.members)
         for i in range(query.count):
             Py_XDECREF(keys[i].key)
-        PyMem_Free(keys)
+        if query.count > FEW_KEYS:
+            PyMem_Free(keys)
 
 
 cdef bint open_operands(FastPath fast_path, Word *names, Request *keys, Query *query) except -1:
@@ -87,7 +96,7 @@ cdef bint open_operands(FastPath fast_path, Word *names, Request *keys, Query *q
     query.total = 0
     for i in range(query.count):
         operand = &query.operands[i]
-        operand.position, operand.weight = i, 1.0
+        operand.position, operand.size, operand.weight = i, 0, 1.0
         if query.weights != NULL and not parse_double(&query.weights[i], &operand.weight):
             return False
         if not fast_path.seek_entry(&keys[i], &names[i]) or (fast_path.clustered and keys[i].slot != keys[0].slot):
@@ -106,6 +115,13 @@ cdef bint open_operands(FastPath fast_path, Word *names, Request *keys, Query *q
 cdef int compare_sizes(const Operand *one, const Operand *other) noexcept nogil:
     """Operands of equal size keep their order, because a sum of doubles depends on it."""
     return (one.size > other.size) - (one.size < other.size) or one.position - other.position
+
+
+cdef void sort_by_size(Query *query) noexcept:
+    if query.count > 2:
+        qsort(query.operands, query.count, sizeof(Operand), <Comparison>compare_sizes)
+    elif query.count == 2 and query.operands[0].size > query.operands[1].size:
+        query.operands[0], query.operands[1] = query.operands[1], query.operands[0]
 
 
 cdef bint is_slow(Query *query) noexcept:

@@ -1,7 +1,8 @@
 """The handlers of BITFIELD and BITFIELD_RO. The first change of an existing string is left to Python (see
 ``string_ranges.pyx``).
 
-A handler parses the operations twice. The first pass checks them all, so that a request with an error changes nothing.
+A handler first checks all operations, so that a request with an error changes nothing. It keeps the first operation,
+which is usually the only one, and parses the others again as it runs them.
 """
 
 from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_Resize
@@ -34,6 +35,8 @@ cdef struct Operation:
 cdef struct Summary:
     int count  #: The number of operations.
     Py_ssize_t needed  #: The bytes that the string needs for all writes, or 0 if there is none.
+    Operation first
+    int second_at  #: The index of the word after the first operation.
 
 
 # ---- parsing
@@ -99,10 +102,12 @@ cdef bint summarize(Request *request, Summary *summary) noexcept:
         at = parse_operation(request, at, &operation)
         if not at:
             return False
+        if not summary.count:
+            summary.first, summary.second_at = operation, at
         summary.count += 1
         if operation.verb != GET:
             summary.needed = max(summary.needed, <Py_ssize_t>((operation.offset + operation.width + 7) >> 3))
-    return True
+    return summary.count > 0
 
 
 # ---- fields
@@ -116,9 +121,10 @@ cdef inline long long wrap_number(Operation *operation, unsigned long long bits)
 cdef long long read_field(Operation *operation, const char *text, Py_ssize_t size) noexcept:
     """Return the number in a field. Bits after the end of the string count as zeros."""
     cdef unsigned long long bits = 0
-    cdef long long at
-    for at in range(operation.offset, operation.offset + operation.width):
-        bits = bits << 1 | (text[at >> 3] >> (7 - (at & 7)) & 1 if at >> 3 < size else 0)
+    cdef long long at, taken, end = operation.offset + operation.width
+    for at in range(operation.offset >> 3, (end + 7) >> 3):
+        taken = min(8, end - 8 * at)
+        bits = bits << taken | (<unsigned char>text[at] >> (8 - taken) if at < size else 0)
     return wrap_number(operation, bits)
 
 
@@ -145,14 +151,17 @@ cdef bint compute_field(Operation *operation, long long before, long long *after
     return operation.overflow == SAT
 
 
-cdef int run_operations(FastPath fast_path, Request *request, char *text, Py_ssize_t size, bint has_grown) except -1:
-    """Run the checked operations, append their replies, and return the number of changes."""
-    cdef Operation operation
+cdef int run_operations(
+    FastPath fast_path, Request *request, Summary *summary, char *text, Py_ssize_t size, bint has_grown
+) except -1:
+    """Run the checked operations, append the reply, and return the number of changes."""
+    cdef Operation operation = summary.first
     cdef long long before, after
-    cdef int at = 2, changes = 0
-    operation.overflow = WRAP
-    while at < request.count:
-        at = parse_operation(request, at, &operation)
+    cdef int i, at = summary.second_at, changes = 0
+    add_reply_number(fast_path, c"*", summary.count)
+    for i in range(summary.count):
+        if i:
+            at = parse_operation(request, at, &operation)
         before = read_field(&operation, text, size)
         if operation.verb == GET:
             add_reply_integer(fast_path, before)
@@ -167,17 +176,16 @@ cdef int run_operations(FastPath fast_path, Request *request, char *text, Py_ssi
 
 # ---- the commands
 
-cdef int read_fields(FastPath fast_path, Request *request, Summary summary) except -1:
+cdef int read_fields(FastPath fast_path, Request *request, Summary *summary) except -1:
     cdef char *text = NULL
     cdef Py_ssize_t size = 0
     if not (count_miss(fast_path) if request.value == NULL else view_string(request, &text, &size)):
         return FALLBACK
-    add_reply_number(fast_path, c"*", summary.count)
-    run_operations(fast_path, request, text, size, False)
+    run_operations(fast_path, request, summary, text, size, False)
     return DONE if request.value == NULL else count_hit(fast_path, request)
 
 
-cdef int write_fields(FastPath fast_path, Request *request, Summary summary) except -1:
+cdef int write_fields(FastPath fast_path, Request *request, Summary *summary) except -1:
     cdef Py_ssize_t old_size = 0
     if request.value == NULL:
         string = bytearray(summary.needed)
@@ -190,9 +198,8 @@ cdef int write_fields(FastPath fast_path, Request *request, Summary summary) exc
             memset(PyByteArray_AS_STRING(request.value) + old_size, 0, summary.needed - old_size)
     else:
         return FALLBACK
-    add_reply_number(fast_path, c"*", summary.count)
     cdef char *text = PyByteArray_AS_STRING(<PyObject *>string)
-    cdef int changes = run_operations(fast_path, request, text, len(string), old_size < summary.needed)
+    cdef int changes = run_operations(fast_path, request, summary, text, len(string), old_size < summary.needed)
     if changes:
         fast_path.record_write(request, changes)
     else:
@@ -204,14 +211,14 @@ cdef int bitfield(FastPath fast_path, Request *request) except -1:
     cdef Summary summary
     if not summarize(request, &summary):
         return FALLBACK
-    return write_fields(fast_path, request, summary) if summary.needed else read_fields(fast_path, request, summary)
+    return write_fields(fast_path, request, &summary) if summary.needed else read_fields(fast_path, request, &summary)
 
 
 cdef int bitfield_ro(FastPath fast_path, Request *request) except -1:
     cdef Summary summary
     if not summarize(request, &summary) or summary.needed:
         return FALLBACK
-    return read_fields(fast_path, request, summary)
+    return read_fields(fast_path, request, &summary)
 
 
 def install(FastPath fast_path):

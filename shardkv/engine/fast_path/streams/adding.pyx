@@ -29,6 +29,7 @@ from .entries cimport (
 
 
 cdef enum:
+    FEW_WORDS = 64  #: So many words of a propagated XADD have room on the C stack.
     PACKED_MOST = 1 << 15  #: The most bytes of an entry that is packed here.
 
 #: The fields of the latest new stream. Many small streams with the same fields share this tuple.
@@ -275,7 +276,8 @@ cdef int propagate_xadd(FastPath fast_path, Request *request, int id_at, Word id
     """Propagate an XADD with ``id`` in place of ``*``. Unless ``length`` is -1, it replaces the approximate threshold
     in front of the ID."""
     cdef char[24] digits
-    cdef Word *words = <Word *>PyMem_Malloc(request.count * sizeof(Word))
+    cdef Word[FEW_WORDS] few
+    cdef Word *words = &few[0] if request.count <= FEW_WORDS else <Word *>PyMem_Malloc(request.count * sizeof(Word))
     if words == NULL:
         raise MemoryError
     try:
@@ -286,7 +288,8 @@ cdef int propagate_xadd(FastPath fast_path, Request *request, int id_at, Word id
             words[id_at - 2], words[id_at - 1] = word(b"=", 1), word(digits, write_digits(digits, length) - digits)
         return fast_path.propagate_words(words, request.count)
     finally:
-        PyMem_Free(words)
+        if request.count > FEW_WORDS:
+            PyMem_Free(words)
 
 
 cdef int xadd(FastPath fast_path, Request *request) except -1:
