@@ -2,11 +2,14 @@
 
 Writes are paused meanwhile, and SHUTDOWN ABORT cancels it. A second SHUTDOWN waits for the first. With FAILOVER, a
 primary of a cluster first lets a replica take over (``cluster/failover/resignation.py``).
+
+A primary refuses SHUTDOWN while it writes its initial AOF. The sender of a signal would not learn of a refusal, so
+after a signal the node keeps serving until that file is complete, and shuts down then.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from ...cluster.orders import Resign
 from ...config import Config
@@ -36,8 +39,8 @@ class _Order:
 
 
 @dataclass(frozen=True, slots=True)
-class _Failover:
-    """A shutdown that waits for a successor: its options, and its start in Unix milliseconds."""
+class _Request:
+    """The options of a shutdown, and the time of its request in Unix milliseconds."""
 
     save: bool | None
     now: bool
@@ -60,7 +63,8 @@ class Stopping:
         sharding: Sharding,
     ) -> None:
         self._sharding = sharding
-        self._failover: _Failover | None = None
+        self._failover: _Request | None = None  #: This shutdown waits for a successor.
+        self._after_aof: _Request | None = None  #: This shutdown waits for the initial AOF.
         self._config = config
         self._world = world
         self._readiness = readiness
@@ -73,13 +77,13 @@ class Stopping:
 
     @property
     def waiting(self) -> bool:
-        """Whether a shutdown is waiting for replicas."""
-        return self._order is not None or self._failover is not None
+        """Whether a shutdown is waiting for replicas or for the initial AOF."""
+        return self._order is not None or self._failover is not None or self._after_aof is not None
 
     @property
     def left(self) -> int | None:
         """The milliseconds until its deadline, or None."""
-        if self._failover is not None:
+        if self._failover is not None or self._after_aof is not None:
             return self._config.shutdown_timeout * 1000  # it has not begun to run
         return None if self._order is None else max(0, self._order.until - self._time.now)
 
@@ -87,23 +91,35 @@ class Stopping:
         """Shut down. ``save`` None saves if there are save points, ``now`` does not wait for replicas, and ``force``
         ignores errors. ``failover``: let a replica take over first. Returns False while waiting. Raises OSError, and
         then the node keeps running."""
+        if force:
+            self._after_aof = None
         if self.waiting:
             return False
         self._log("warning", "User requested shutdown...")
+        request = _Request(save, now, force, self._time.now)
         if failover and self._readiness.busy is None and self._resigns(0):
             self._log("notice", "Asking a replica to take over before shutting down.")
-            self._failover = _Failover(save, now, force, self._time.now)
+            self._failover = request
             return False
-        return self._stop(save, now=now, force=force)
+        return self._stop(request)
 
     def _resigns(self, milliseconds: int) -> bool:
         cluster = self._sharding.cluster
         return cluster is not None and cluster.order(Resign(milliseconds / 1000)) == 1
 
-    def _stop(self, save: bool | None, *, now: bool, force: bool) -> bool:
-        seconds = self._config.shutdown_timeout
+    @property
+    def _lacks_aof(self) -> bool:
+        """Whether this is a primary whose initial AOF is not complete."""
+        return self._readiness.aof.awaiting_base and not self._readiness.is_replica
+
+    def _stop(self, request: _Request) -> bool:
+        save, force, seconds = request.save, request.force, self._config.shutdown_timeout
+        if self.by_signal and not force and self._lacks_aof and self._readiness.aof.rewrite_ok:
+            self._log("warning", "Waiting for the initial AOF before shutting down.")
+            self._after_aof = request
+            return False
         # A busy script would keep the replicas from catching up.
-        if now or not seconds or not self._lagging() or self._readiness.busy is not None:
+        if request.now or not seconds or not self._lagging() or self._readiness.busy is not None:
             self._end(save, force=force)
             return True
         self._readiness.pause(FOREVER, True, Reason.SHUTDOWN)
@@ -113,9 +129,11 @@ class Stopping:
         return False
 
     def look(self, now: int) -> None:
-        """Shut down if the replicas have caught up or the deadline has passed."""
+        """Continue a pending shutdown if what it waits for has happened, or if its deadline has passed."""
         if self._failover is not None and not self._resigns(max(0, now - self._failover.since)):
             self._end_failover(self._failover)
+        if self._after_aof is not None:
+            self._check_aof(self._after_aof)
         order = self._order
         if order is None or (now < order.until and self._lagging()):
             return
@@ -126,12 +144,23 @@ class Stopping:
         else:
             self._order = None
 
-    def _end_failover(self, order: _Failover) -> None:
+    def _end_failover(self, request: _Request) -> None:
         self._failover = None
         replaced = self._sharding.cluster is not None and self._sharding.cluster.machine.view.me.is_replica
         self._log("notice", "A replica has taken over." if replaced else "No replica has taken over.")
+        self._resume(replace(request, now=request.now or replaced))
+
+    def _check_aof(self, request: _Request) -> None:
+        if not self._lacks_aof:
+            self._after_aof = None
+            self._resume(request)
+        elif not self._readiness.aof.rewrite_ok:
+            self._log("warning", "The initial AOF could not be written, can't exit.")
+            self._cancel()
+
+    def _resume(self, request: _Request) -> None:
         try:
-            self._stop(order.save, now=order.now or replaced, force=order.force)
+            self._stop(request)
         except OSError:
             self._cancel()  # the log has the reason
 
@@ -144,7 +173,7 @@ class Stopping:
 
     def _cancel(self) -> None:
         """Reply with an error to the clients blocked in SHUTDOWN, and resume writes."""
-        self._order = self._failover = None
+        self._order = self._failover = self._after_aof = None
         self.by_signal = False
         for session in list(self._sessions.values()):
             if session.blocked is not None and session.blocked.command.name == "shutdown":
