@@ -13,7 +13,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Final, Self
 
@@ -68,7 +68,10 @@ class LaunchedHost:
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         self.launcher.send_signal(how)
-        assert self.launcher.wait(60) == 0, self.output
+        with suppress(subprocess.TimeoutExpired):
+            self.launcher.wait(60)
+        logs = (path.read_text()[-3000:] for path in self.folder.glob("*/node.log"))
+        assert self.launcher.returncode == 0, "\n".join([self.output, *logs])
 
     def kill(self) -> None:
         if record := read_record(self.folder):

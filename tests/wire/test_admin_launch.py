@@ -175,6 +175,7 @@ def test_a_second_signal_kills_nodes_that_will_not_end(launch: Launch) -> None:
     lines_until(process, "answer.")
     process.terminate()
     lines_until(process, "a second signal kills them")
+    lines_until(process, f"The node on port {base} has not stopped yet.")
     process.terminate()
     process.communicate(timeout=15)
     assert process.returncode == 0

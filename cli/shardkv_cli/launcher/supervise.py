@@ -33,6 +33,8 @@ REFRESH_SECONDS = 0.5
 #: How long a stopping primary may take to hand over before the next one begins, and how long all of them together.
 TURN_SECONDS = 2.0
 ALL_TURNS_SECONDS = 20.0
+#: After this long, the launcher names the nodes that have not stopped.
+SLOW_STOP_SECONDS = 5.0
 TAIL_BYTES = 4096
 
 
@@ -127,6 +129,10 @@ class Launcher:
             process.terminate()
             with trio.move_on_after(min(TURN_SECONDS, ALL_TURNS_SECONDS / len(primaries))):
                 await process.wait()
+        await trio.sleep(SLOW_STOP_SECONDS)
+        for spec in self._specs:
+            if spec.probe.port in self._processes:
+                self._board.say(f"The node on port {spec.probe.port} has not stopped yet. See {spec.home / LOG}")
 
     async def _refresh(self) -> None:
         while True:
