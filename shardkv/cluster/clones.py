@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 _TIME_TO_ANSWER = 1.0
 """The most seconds for which a new process waits until the original has answered a dial or a ping."""
+_MAX_CLONES = 64
+"""How many new processes are remembered for each peer."""
 _LOG_EVERY = 10.0
 
 
@@ -41,13 +43,19 @@ def admit_process(core: Core, event: Received) -> bool:
         return True
     if peer.links.is_up and not peer.pings.unanswered_since:
         ping_without_gossip(core, peer)
-    if peer.processes.clone != header.process:
-        peer.processes.clone, peer.processes.clone_since = header.process, core.now
-    if peer.pings.acked >= peer.processes.clone_since:
+    if peer.pings.acked >= _first_heard(core, peer, header.process):
         _report(core, peer, event)
     else:
         core.cut(event.link)
     return False
+
+
+def _first_heard(core: Core, peer: Peer, process: int) -> float:
+    """Remember a new process, and return the time of its first message."""
+    clones = peer.processes.clones
+    if process not in clones and len(clones) == _MAX_CLONES:
+        del clones[next(iter(clones))]
+    return clones.setdefault(process, core.now)
 
 
 def _may_answer(core: Core, peer: Peer) -> bool:

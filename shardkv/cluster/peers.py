@@ -175,9 +175,8 @@ class Processes:
 
     original: int = 0
     """The process that answers on the outbound link."""
-    clone: int = 0
-    clone_since: float = 0.0
-    """When the first message of ``clone`` arrived."""
+    clones: dict[int, float] = field(default_factory=dict)
+    """The latest other processes, each with the time at which its first message arrived."""
 
     def accept(self, process: int) -> None:
         """Record the process that has answered on the outbound link."""

@@ -89,6 +89,18 @@ def test_a_node_that_moves_before_its_old_process_is_missed_is_found_long_before
     assert {cluster.view(name).nodes[cluster.id("n2")].ip for name in cluster.up()} == {"10.9.9.9"}
 
 
+def test_each_of_several_clones_of_a_node_is_told_that_it_is_ignored(cluster: Cluster) -> None:
+    original = cluster.hosts["n2"]
+    clones = [cluster.add(f"clone{number}", original.settings) for number in range(3)]
+    for clone in clones:
+        cluster.crash(clone.name)
+        clone.disk = original.disk
+        cluster.restart(clone.name)
+    cluster.wait(1)
+    assert all(any("the same node ID" in line for line in clone.logs) for clone in clones)
+    assert cluster.view("n0").nodes[cluster.id("n2")].ip == original.ip
+
+
 def test_another_node_at_a_known_address_is_not_taken_for_the_old_one(cluster: Cluster) -> None:
     old = cluster.id("n2")
     cluster.crash("n2")
