@@ -7,6 +7,8 @@ from libc.math cimport INFINITY, asin, cos, fabs, floor, isfinite, sin, sqrt
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcpy, memset
 
+from .bit_fields cimport read_field, write_field
+
 ctypedef unsigned long long uint64
 ctypedef const unsigned char *Text
 
@@ -122,6 +124,12 @@ def inside(circle, array scores, ids):
     return found
 
 
+cdef bint is_in_box(
+    double x, double y, double center_x, double center_y, double half_width, double half_height
+) noexcept:
+    return distance(x, y, x, center_y) <= half_height and distance(x, y, center_x, y) <= half_width
+
+
 def gather_inside(list found, list entries, shape, bint is_box, limit, kind):
     """Append the entries within a shape to ``found`` as ``kind`` tuples, up to ``limit`` (None: all).
 
@@ -142,7 +150,7 @@ def gather_inside(list found, list entries, shape, bint is_box, limit, kind):
     for entry in entries:
         score = entry[0]
         locate(score, &x, &y)
-        if is_box and (distance(x, y, x, latitude) > half_height or distance(x, y, longitude, y) > half_width):
+        if is_box and not is_in_box(x, y, longitude, latitude, half_width, half_height):
             continue
         away = away_from(x, y, east, north, shrink, farthest)
         if away > radius:
@@ -373,32 +381,18 @@ def get_field(object text, long long offset, int width, *, bint signed):
     """The number in the ``width`` bits from bit ``offset`` on."""
     cdef Py_ssize_t size
     cdef Text data = text_of(text, &size)
-    cdef uint64 number = 0
-    cdef long long at
-    for at in range(offset, offset + width):
-        number <<= 1
-        if at >> 3 < size:
-            number |= data[at >> 3] >> (7 - (at & 7)) & 1
+    cdef long long number = read_field(<const char *>data, size, offset, width, signed)
     if signed:
-        if width < 64 and number >> (width - 1):
-            number |= ~<uint64>0 << width
-        return <long long>number
-    return number
+        return number
+    return <uint64>number
 
 
 def set_field(bytearray data not None, long long offset, int width, object number):
     """Write a number, negative ones as their two's complement, into ``width`` bits inside ``data``."""
-    cdef unsigned char *text = <unsigned char *>PyByteArray_AS_STRING(data)
     cdef uint64 bits = <uint64>(number & 0xFFFFFFFFFFFFFFFF)
-    cdef long long at = offset + width - 1
-    cdef unsigned char mark
-    if at >> 3 >= PyByteArray_GET_SIZE(data):
+    if (offset + width - 1) >> 3 >= PyByteArray_GET_SIZE(data):
         raise IndexError("the field ends outside of the string")
-    while at >= offset:
-        mark = 1 << (7 - (at & 7))
-        text[at >> 3] = text[at >> 3] & ~mark | (mark if bits & 1 else 0)
-        bits >>= 1
-        at -= 1
+    write_field(PyByteArray_AS_STRING(data), offset, width, bits)
 
 
 include "patterns.pxi"

@@ -93,7 +93,6 @@ cdef bint open_operands(FastPath fast_path, Word *names, Request *keys, Query *q
     """Look up the keys, and fill in the operands. Return False if the Python command must take over."""
     cdef Operand *operand
     cdef int i
-    query.total = 0
     for i in range(query.count):
         operand = &query.operands[i]
         operand.position, operand.size, operand.weight = i, 0, 1.0

@@ -9,6 +9,7 @@ from cpython.bytearray cimport PyByteArray_CheckExact, PyByteArray_Resize
 from cpython.object cimport PyObject
 from libc.string cimport memset
 
+from ...values.bit_fields cimport read_field, wrap_number, write_field
 from .borrowed cimport PyByteArray_AS_STRING
 from .core cimport FastPath
 from .keyspace cimport count_hit, count_miss, record_access
@@ -112,35 +113,10 @@ cdef bint summarize(Request *request, Summary *summary) noexcept:
 
 # ---- fields
 
-cdef inline long long wrap_number(Operation *operation, unsigned long long bits) noexcept:
-    """Return the number that the lowest bits stand for in the operation's encoding."""
-    bits &= ~0ULL >> (64 - operation.width)
-    return bits | ~0ULL << (operation.width - 1) if operation.is_signed and bits >> (operation.width - 1) else bits
-
-
-cdef long long read_field(Operation *operation, const char *text, Py_ssize_t size) noexcept:
-    """Return the number in a field. Bits after the end of the string count as zeros."""
-    cdef unsigned long long bits = 0
-    cdef long long at, taken, end = operation.offset + operation.width
-    for at in range(operation.offset >> 3, (end + 7) >> 3):
-        taken = min(8, end - 8 * at)
-        bits = bits << taken | (<unsigned char>text[at] >> (8 - taken) if at < size else 0)
-    return wrap_number(operation, bits)
-
-
-cdef void write_field(Operation *operation, char *text, unsigned long long bits) noexcept:
-    cdef long long at
-    cdef char mark
-    for at in range(operation.offset + operation.width - 1, operation.offset - 1, -1):
-        mark = <char>(1 << (7 - (at & 7)))
-        text[at >> 3] = text[at >> 3] | mark if bits & 1 else text[at >> 3] & ~mark
-        bits >>= 1
-
-
 cdef bint compute_field(Operation *operation, long long before, long long *after) noexcept:
     """Store in ``after`` what a write leaves in its field. Return False if the write fails."""
     cdef long long wanted = <unsigned long long>operation.number + (before if operation.verb == INCRBY else 0)
-    after[0] = wrap_number(operation, wanted)
+    after[0] = wrap_number(wanted, operation.width, operation.is_signed)
     if after[0] == wanted or operation.overflow == WRAP:
         return True
     cdef long long highest = (1LL << (operation.width - operation.is_signed)) - 1
@@ -162,11 +138,11 @@ cdef int run_operations(
     for i in range(summary.count):
         if i:
             at = parse_operation(request, at, &operation)
-        before = read_field(&operation, text, size)
+        before = read_field(text, size, operation.offset, operation.width, operation.is_signed)
         if operation.verb == GET:
             add_reply_integer(fast_path, before)
         elif compute_field(&operation, before, &after):
-            write_field(&operation, text, after)
+            write_field(text, operation.offset, operation.width, after)
             add_reply_integer(fast_path, before if operation.verb == SET else after)
             changes += has_grown or after != before
         else:

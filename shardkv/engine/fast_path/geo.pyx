@@ -8,7 +8,7 @@ from libc.string cimport memset, strlen
 from operator import itemgetter
 
 from ...values.geohash import LATITUDES, LONGITUDES
-from ...values.kernels cimport distance, locate
+from ...values.kernels cimport distance, is_in_box, locate
 from ...values.kernels import score_ranges
 from ...values.zsets import ZSetValue
 from .core cimport FastPath
@@ -156,21 +156,14 @@ cdef int parse_option(Request *request, int at, Search *search) except -1:
 
 # ---- searching
 
-cdef inline bint is_in_box(Search *search, Point point) noexcept:
-    return (
-        distance(point.x, point.y, point.x, search.center.y) <= search.half_height
-        and distance(point.x, point.y, search.center.x, point.y) <= search.half_width
-    )
-
-
 cdef list find_matches(object order, Search *search):
     """Distance, score and member of each point inside the shape; None leaves the search to the Python command."""
     cdef double width = search.half_width, height = search.half_height, away
     cdef double reach = sqrt(width * width + height * height) if search.is_box else width
     cdef Py_ssize_t start, end
-    cdef Point point
+    cdef Point point, center = search.center
     cdef list candidates = [], found = []
-    for low, high in score_ranges(search.center.x, search.center.y, reach, width, height):
+    for low, high in score_ranges(center.x, center.y, reach, width, height):
         start, end = order.bisect_left((low, b"")), order.bisect_left((high, b""))
         if len(candidates) + end - start > MAX_CANDIDATES:
             return None
@@ -179,8 +172,8 @@ cdef list find_matches(object order, Search *search):
     for score, member in candidates:
         if not decode(score, &point):
             return None
-        away = distance(search.center.x, search.center.y, point.x, point.y)
-        if is_in_box(search, point) if search.is_box else away <= reach:
+        away = distance(center.x, center.y, point.x, point.y)
+        if is_in_box(point.x, point.y, center.x, center.y, width, height) if search.is_box else away <= reach:
             found.append((away, score, member))
     return found
 
