@@ -62,9 +62,13 @@ class Host:
         *first, last = installation_commands()[1].splitlines()
         self.shell("\n".join(["cd /source", *first, before_start, last]))
 
-    def show(self, name: str) -> str:
-        """A property of the unit."""
-        return self.shell(f"systemctl show --value --property {name} {UNIT}")
+    def show(self, name: str, unit: str = UNIT) -> str:
+        """A property of a unit."""
+        return self.shell(f"systemctl show --value --property {name} {unit}")
+
+    def latest_log(self, unit: str) -> str:
+        """What a unit has printed since its last start."""
+        return self.shell(f"journalctl --output cat _SYSTEMD_INVOCATION_ID={self.show('InvocationID', unit)}")
 
     @property
     def log(self) -> str:

@@ -1,4 +1,4 @@
-"""The unit under systemd does what docs/containers.md and docs/upgrading.md say."""
+"""The units under systemd do what docs/containers.md, docs/operating.md and docs/upgrading.md say."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ from typing import Final
 
 import pytest
 
+from tests.containers.building import installation_commands
 from tests.containers.hosts import UNIT, Host
 from tests.containers.tools import PATIENCE
 from tests.support.certificates import Authority
+from tests.support.launched import CREATE, INSTALL_UNIT
 from tests.support.manual import blocks
 from tests.support.namespaces import Network
 from tests.support.processes import wait_for
@@ -28,6 +30,7 @@ SIDES: Final = ("left", "right", "third")
 #: A million values of this size make a gigabyte.
 VALUE: Final = Random(0).randbytes(540).hex()
 LONGEST_WAIT: Final = 0.5
+INSTALL_FILES: Final = "install -m 600 -o shardkv /srv/files/* /etc/shardkv"
 
 
 @pytest.fixture
@@ -123,6 +126,17 @@ class Writer(threading.Thread):
         self.join()
 
 
+def copy_production_files(host: Host, configuration: str, authority: Authority) -> None:
+    """Put the production configuration and the certificates where ``INSTALL_FILES`` finds them."""
+    files = host.root / "srv/files"
+    files.mkdir()
+    (files / configuration).write_text(blocks(PAGE, "ini", HEADING)[0])
+    (files / "ca.crt").write_bytes(authority.file.read_bytes())
+    for name in ("node", "client"):
+        for suffix, file in zip(("crt", "key"), authority.issue(name), strict=True):
+            (files / f"{name}.{suffix}").write_bytes(file.read_bytes())
+
+
 def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Network, tmp_path: Path) -> None:
     authority = Authority(tmp_path)
     tls = authority.client()
@@ -147,15 +161,9 @@ def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Netwo
 
     with ExitStack() as stack:
         for host in hosts:
-            files = host.root / "srv/files"
-            files.mkdir()
-            (files / "7000.conf").write_text(blocks(PAGE, "ini", HEADING)[0])
-            (files / "ca.crt").write_bytes(authority.file.read_bytes())
-            for name in ("node", "client"):
-                for suffix, file in zip(("crt", "key"), authority.issue(name), strict=True):
-                    (files / f"{name}.{suffix}").write_bytes(file.read_bytes())
+            copy_production_files(host, "7000.conf", authority)
             stack.enter_context(host.booted())
-            host.install("install -m 600 -o shardkv /srv/files/* /etc/shardkv")
+            host.install(INSTALL_FILES)
         admin(f"{create} --yes\n{add_user}")
         with connect(hosts[0], 6379, *APP) as client:
             for first in range(0, 1_000_000, 200):
@@ -191,3 +199,61 @@ def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Netwo
                 parts = [keys[first : first + 1000] for first in range(0, len(keys), 1000)]
                 assert sum(client.must("EXISTS", *part) for part in parts) == len(keys)
         assert max(waits) < LONGEST_WAIT, "\n\n".join(host.log[-12000:] for host in hosts)
+
+
+def test_three_launchers_keep_every_write_through_restarts_a_crash_and_a_reboot(
+    network: Network, tmp_path: Path
+) -> None:
+    authority = Authority(tmp_path)
+    tls = authority.client()
+    tls.check_hostname = False  # as redis-cli
+    hosts = [Host(network, side, tmp_path) for side in SIDES]
+    addresses = [host.address for host in hosts]
+    *settings, create, _ = CREATE.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").splitlines()
+    *_, add_user, check = blocks(PAGE, "text", HEADING)[0].replace("10.0.0.1", addresses[0]).splitlines()
+    install = ["cd /source", *installation_commands()[1].splitlines()[:3], INSTALL_FILES, INSTALL_UNIT]
+
+    def admin(command: str) -> str:
+        return hosts[0].shell("\n".join(["cd /etc/shardkv", *settings, command]))
+
+    def wait_for_launcher(host: Host) -> None:
+        wait_for(lambda: "All 3 node(s) answer." in host.latest_log("shardkv"), PATIENCE, "the nodes answer")
+
+    def wait_until_healthy(host: Host) -> None:
+        wait_for_launcher(host)
+        wait_for(lambda: admin(check), PATIENCE, "the cluster is healthy")
+
+    with ExitStack() as stack:
+        boots = [stack.enter_context(ExitStack()) for _ in hosts]
+        for host, boot in zip(hosts, boots, strict=True):
+            copy_production_files(host, "node.conf", authority)
+            boot.enter_context(host.booted())
+            host.shell("\n".join(install))
+            wait_for_launcher(host)
+        admin(f"{create} --yes\n{add_user}")
+        writers = [Writer(number, 1, addresses, tls) for number in range(3)]
+        for writer in writers:
+            writer.start()
+            stack.callback(writer.stop)
+        for host in hosts:
+            host.shell("systemctl restart shardkv")
+            wait_until_healthy(host)
+        boots[0].close()
+        boots[0].enter_context(hosts[0].booted())
+        wait_until_healthy(hosts[0])
+        assert all(writer.is_alive() for writer in writers)
+        for writer in writers:
+            writer.stop()
+
+        hosts[1].shell("systemctl kill --kill-whom main --signal KILL shardkv")
+        wait_for(lambda: hosts[1].show("NRestarts", "shardkv") == "1", PATIENCE, "the restart")
+        wait_until_healthy(hosts[1])
+        admin(f"{check} --data")
+        keys = [key for writer in writers for key in writer.acknowledged]
+        longest_wait = max(writer.longest_wait for writer in writers)
+        print(f"{len(keys)} writes; the longest wait was {longest_wait:.3f} s")
+        assert [writer.errors for writer in writers if writer.errors] == []
+        with Client(addresses[1], 6379, tls=tls, timeout=PATIENCE) as client:
+            client.must("AUTH", *APP)
+            assert client.must("EXISTS", *keys) == len(keys)
+        assert longest_wait < LONGEST_WAIT

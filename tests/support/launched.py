@@ -28,7 +28,7 @@ from .processes import wait_for
 from .production import configuration
 from .wire import Client
 
-LAUNCH, CREATE = blocks("docs/operating.md", "text", "## Three shards on three hosts")[:2]
+LAUNCH, CREATE, INSTALL_UNIT = blocks("docs/operating.md", "text", "## Three shards on three hosts")[:3]
 _TLS: Final = shlex.split(re.findall(r"^tls=\((.*)\)$", CREATE, re.MULTILINE)[0])
 _BIN: Final = Path(sys.executable).parent
 
