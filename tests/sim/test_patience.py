@@ -10,6 +10,7 @@ from shardkv.cluster.events import Hinted
 from shardkv.cluster.orders import Failover, SendPublish
 from shardkv.cluster.quorum.leading import has_leadership, leads_until
 from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.durable_world import DurableWorld
 from tests.sim.outages.world import HOSTS, OutageWorld
 from tests.sim.test_serving import nothing_is_lost, three_hosts, write
 from tests.sim.test_standby import members
@@ -148,3 +149,20 @@ def test_a_longer_node_timeout_does_not_extend_a_lease_that_was_granted_before(s
     world.reconfigure("n0", node_timeout=10 * NODE_TIMEOUT)
     core = world.machine("n0")._core
     assert core.now < leads_until(core) < core.now + NODE_TIMEOUT
+
+
+def test_a_lone_primary_that_meets_a_node_which_cannot_reach_it_refuses_after_one_node_timeout(seed):
+    cluster = DurableWorld(2, seed, syncs=True, node_timeout=NODE_TIMEOUT)
+    cluster.flow()
+    cluster.introduce(["n0"])
+    cluster.reconfigure("n0", announce_bus_port=1)
+    cluster.wait(5)
+    replies = cluster.machine("n0")._core.replies
+    cluster.meet("n0", "n1")
+    cluster.wait(0.5 * NODE_TIMEOUT)
+    assert (replies.order.gathering, replies.order.refusal) == (True, "")
+    cluster.wait(0.75 * NODE_TIMEOUT)
+    assert "no majority" in replies.order.refusal
+    cluster.reconfigure("n0", announce_bus_port=0)
+    cluster.meet("n1", "n0")
+    cluster.until(lambda: not replies.order.refusal, 5, "it serves again")

@@ -1,11 +1,13 @@
 """Tells the engine what replies must wait for, and for how long clients wait before they are refused.
 
 Whether a reply may be sent follows from the rules of ``durability.py`` alone. The times here only decide between
-waiting and an error, in three cases:
+waiting and an error, in four cases:
 
 - A new primary holds replies until a majority has recorded its first set.
 - A leader whose lease has run out refuses at once, because it has been asking in vain. But if it has stood still, or a
   peer is busy, it first takes the time to ask. Meanwhile it postpones writes and holds the replies to reads.
+- A leader that knows no other node has a lease without an end. When it meets other nodes, it waits for their lease
+  for one node timeout.
 - A leader that lacks replicas postpones writes while they reconnect. After that it refuses writes, and the reads that
   would reveal a write that a member of the set may lack.
 """
@@ -87,6 +89,8 @@ def _decide(core: Core, serial: int) -> AwaitCopies:
     copies, until = _awaited_copies(core), leads_until(core)
     if copies is not None and core.now < until:
         replies.refuse_at, replies.patient_until = until, 0.0
+    elif replies.refuse_at == inf:
+        replies.refuse_at = core.now + core.settings.node_timeout
     awaited = copies or ()
     missing = len(awaited) - sum(state.copy in awaited for state in usable(core, awaited))
     lacks = len(awaited) - missing < needed
