@@ -45,6 +45,10 @@ class Closed(Failure):
     """A node has closed the connection."""
 
 
+class NoAnswer(Failure):
+    """A node has not replied within the timeout."""
+
+
 class Refused(Failure):
     """A node replied with an error that ends the operation. ``reply`` is the error."""
 
@@ -91,7 +95,7 @@ class Client:
                     await self._stream.send_all(data)
                     replies += [await self._receive() for _ in portion]
         except trio.TooSlowError:
-            raise Failure(f"{self.address} did not answer within {self.timeout:g} s") from None
+            raise NoAnswer(f"{self.address} did not answer within {self.timeout:g} s") from None
         except (trio.BrokenResourceError, trio.ClosedResourceError):
             raise Closed(f"{self.address} closed the connection") from None
         except hiredis.ProtocolError as error:

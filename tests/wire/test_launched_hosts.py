@@ -6,6 +6,8 @@ import json
 import signal
 
 import pytest
+from click.testing import CliRunner
+from shardkv_cli.cluster import members
 
 from tests.support.forks import run_admin
 from tests.support.launched import LAUNCH, Launched
@@ -108,3 +110,30 @@ def test_nodes_that_cannot_work_together_are_left_as_they_were(cluster_nodes):
 
     assert run_admin("create-cluster", *map(place, nodes), "--yes").returncode == 0
     assert cause in refusal("add-node", place(odd), place(nodes[0]))
+
+
+def test_create_cluster_names_the_blocked_port_of_a_primary_that_holds_its_replies(cluster_nodes):
+    options = {"durability": "quorum", "cluster_node_timeout": 60_000}
+    nodes = cluster_nodes(2, **options) + cluster_nodes(1, cluster_announce_bus_port=(closed := free_port()), **options)
+    said = " ".join(run_admin("create-cluster", *map(place, nodes), "--wait", 1, "--yes").stderr.split())
+    assert f"{place(nodes[2])} (bus port {closed})" in said
+    assert "the nodes were reset" in said
+
+
+def test_a_node_that_the_cluster_cannot_reach_is_reset_and_can_be_added_later(cluster_nodes, monkeypatch):
+    nodes = cluster_nodes(3, cluster_node_timeout=4000)
+    [new] = cluster_nodes(1, cluster_announce_bus_port=(closed := free_port()))
+    assert run_admin("create-cluster", *map(place, nodes), "--yes").returncode == 0
+    words = [place(new), place(nodes[0]), "--replica", "--yes"]
+    monkeypatch.setattr(members, "MEET_SECONDS", 0.5)
+    said = " ".join(CliRunner().invoke(members.add_node, words).output.split())
+    assert f"{place(new)} (bus port {closed})" in said
+    assert "the node was reset" in said
+    with nodes[0].client() as client:
+        assert b"handshake" not in client.must("CLUSTER", "NODES")
+    with new.client() as client:
+        assert len(client.must("CLUSTER", "NODES").splitlines()) == 1
+        client.must("CONFIG", "SET", "cluster-announce-bus-port", 0)
+        done = run_admin("add-node", *words)
+        assert done.returncode == 0, done.stderr
+        assert client.must("ROLE")[0] == b"slave"

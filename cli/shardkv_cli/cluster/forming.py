@@ -11,7 +11,7 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import Client, Closed, Refused, all_or_first_failure, connect, each, is_loading
+from ..client import Client, Closed, NoAnswer, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure
 from ..render import Progress
 from .plan import ClusterPlan, Member, Step
@@ -26,7 +26,7 @@ INVITE_AFTER = 2.0
 
 
 class NotMet(Failure):
-    """The nodes of a new cluster cannot all connect to each other."""
+    """Nodes that have been introduced cannot all connect to each other."""
 
 
 async def form(design: ClusterPlan, access: Access, wait: float, progress: Progress) -> None:
@@ -37,9 +37,9 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
     members = design.members
     await send("Slots and epochs", design.claims(), access, progress)
     await send("Introductions", design.meetings(), access, progress)
-    if access.password:
-        await invite(members[0].address, members[1:], access)
     try:
+        if access.password:
+            await invite(members[0].address, members[1:], access)
         await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
     except Failure as failure:
         raise NotMet(failure.message) from None
@@ -174,6 +174,8 @@ async def until(
                 verdict = await judge(client)
         except Closed:  # asking changes nothing, so one lost connection is no reason to give up
             verdict = "closes the connection (see its log)"
+        except NoAnswer:  # With quorum durability, a primary holds its replies until most nodes know it.
+            verdict = f"does not answer within {access.timeout:g} s"
         if verdict is None:
             missing.pop(member, None)
         else:

@@ -28,7 +28,7 @@ from .change_options import (
 )
 from .configuration import configurations
 from .forecast import forecast_memory, require_room
-from .forming import POLL_SECONDS, examine_one, invite
+from .forming import POLL_SECONDS, NotMet, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
 from .placement import choose_shard
@@ -40,6 +40,8 @@ from .survey import NodeReport, Survey, read_view, survey
 from .voters import best_voters, change_voters, voters_without
 
 PATIENCE = 60.0
+#: How long it may take until all nodes know a new one.
+MEET_SECONDS = 60.0
 
 
 def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> None:
@@ -95,7 +97,11 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
                 await client.ask(*words)
             return await all_nodes_see(seen, access, member.id)
 
-        await until(f"all nodes know {member.address}: {NETWORK_ADVICE}", is_known)
+        try:
+            what = f"all nodes know {member.address} (bus port {member.bus_port}): {NETWORK_ADVICE}"
+            await until(what, is_known, MEET_SECONDS)
+        except Failure as failure:
+            raise NotMet(failure.message) from None
         if primary is not None:
 
             async def knows() -> bool:
@@ -109,6 +115,39 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
     if 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:  # it had shrunk below three nodes
         grown = await survey(first.address, access)
         await change_voters(grown, best_voters(grown), access)
+
+
+async def join_or_reset(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
+    """Like ``join``, but reset a node that the cluster cannot reach. It would otherwise join by itself once it can be
+    reached, and without its role."""
+    try:
+        await join(seen, member, primary, access)
+    except NotMet as failure:
+        try:
+            await _withdraw(seen, member, access)
+        except Failure:
+            raise failure from None
+        raise Failure(f"{failure.message} (the node was reset, so you can run the same command again)") from None
+
+
+async def _withdraw(seen: Survey, member: Member, access: Access) -> None:
+    """Reset a node, and wait until the other nodes have given up connecting to it, which takes one node timeout."""
+
+    async def is_connecting(node: NodeReport) -> bool:
+        async with connect(node.address, access) as client:
+            pending = (line for line in await read_view(client) if not line.joined)
+        return any((line.host, line.bus_port) == (member.host, member.bus_port) for line in pending)
+
+    async def is_left_alone() -> bool:
+        running = [node for node in seen.nodes if node.failure is None]
+        return not any(all_or_first_failure(await each(running, is_connecting)))
+
+    async with connect(member.address, access) as client:
+        if any(line.myself and line.slots for line in await read_view(client)):
+            raise Failure(f"{member.address} has been given slots meanwhile")
+        await reset(client, "HARD")  # It needs a new ID, because the nodes ban an ID that they forget.
+    await forget_everywhere(seen, member.id, access)
+    await until(f"no node has a handshake with {member.address}", is_left_alone)
 
 
 async def _copy_functions(source: Client, target: Client, address: Address) -> None:
@@ -192,7 +231,7 @@ def add_node(
         confirmed(f"Add {line}?", yes=yes)
         undo = f"shardkv-admin remove-node {address} {new} if status lists it, or else CLUSTER RESET on {new}"
         with if_unfinished(f"it may have joined in part: run {undo}, and then add it again"):
-            run(lambda: join(seen, member, head, access))
+            run(lambda: join_or_reset(seen, member, head, access))
         if all(node.cluster_state == "ok" for node in seen.nodes):
             run(lambda: wait_until_serving(new, access))
     advice = "" if head is not None else f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
@@ -255,15 +294,7 @@ async def remove_from_cluster(
     if leaving.votes:
         await change_voters(seen, voters_without(planned_in or seen, leaving), access)
     await move_replicas(reassign_replicas(planned_in or seen, leaving), access)
-    others = [node for node in seen.nodes if node.line.id != leaving.line.id and node.failure is None]
-
-    async def forget(node: NodeReport) -> None:
-        async with connect(node.address, access) as client:
-            reply = await client.call("CLUSTER", "FORGET", leaving.line.id)
-        if isinstance(reply, ReplyError) and "Unknown node" not in reply.text:
-            raise Failure(f"{node.address} answered CLUSTER FORGET with: {reply.text}")
-
-    all_or_first_failure(await each(others, forget))
+    await forget_everywhere(seen, leaving.line.id, access)
     if leaving.failure is None:
         async with connect(leaving.address, access) as client:
             # A node that lost its last slot replicates the new owner, and may be loading its data now.
@@ -272,6 +303,19 @@ async def remove_from_cluster(
             if alone and await client.number("DBSIZE"):
                 raise Failure(f"{leaving.address} still holds keys of slots that are no longer its own; not reset")
             await reset(client, "SOFT")
+
+
+async def forget_everywhere(seen: Survey, node_id: str, access: Access) -> None:
+    """Make all other running nodes forget a node. Raises Failure."""
+    others = [node for node in seen.nodes if node.line.id != node_id and node.failure is None]
+
+    async def forget(node: NodeReport) -> None:
+        async with connect(node.address, access) as client:
+            reply = await client.call("CLUSTER", "FORGET", node_id)
+        if isinstance(reply, ReplyError) and "Unknown node" not in reply.text:
+            raise Failure(f"{node.address} answered CLUSTER FORGET with: {reply.text}")
+
+    all_or_first_failure(await each(others, forget))
 
 
 async def _is_loaded(client: Client) -> bool:
