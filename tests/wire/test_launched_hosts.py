@@ -4,10 +4,16 @@ from __future__ import annotations
 
 import json
 import signal
+import socket
 
 import pytest
+import trio
 from click.testing import CliRunner
+from shardkv_cli.access import Access
+from shardkv_cli.address import Address
+from shardkv_cli.client import connect
 from shardkv_cli.cluster import members
+from shardkv_cli.cluster.survey import read_linked
 
 from tests.support.forks import run_admin
 from tests.support.launched import LAUNCH, Launched
@@ -137,3 +143,19 @@ def test_a_node_that_the_cluster_cannot_reach_is_reset_and_can_be_added_later(cl
         done = run_admin("add-node", *words)
         assert done.returncode == 0, done.stderr
         assert client.must("ROLE")[0] == b"slave"
+
+
+def test_a_member_whose_bus_port_is_silent_does_not_count_as_linked(cluster_nodes):
+    async def count_linked():
+        async with connect(Address(node.host, node.port), Access()) as client:
+            return len(await read_linked(client))
+
+    node, other = cluster_nodes(2, cluster_node_timeout=60_000)
+    with node.client() as client:
+        client.must("CLUSTER", "MEET", other.host, other.port)
+        wait_for(lambda: trio.run(count_linked) == 2)
+    other.kill()
+    with socket.create_server((other.host, other.port + 10_000)) as silent:
+        silent.settimeout(20)
+        with silent.accept()[0]:
+            assert trio.run(count_linked) == 1

@@ -104,7 +104,7 @@ async def copies(client: Client) -> str | None:
         return "is not in its shard's in-sync set" if outside else None
     if info.get("master_sync_in_progress") == "1":
         return "is copying its primary's data"
-    return "has no link to its primary (see its log)"
+    return "has no link to its primary (see its log); a firewall may block the primary's client port"
 
 
 def design_for(members: Sequence[Member], replicas: int, witnesses: Sequence[Member] = ()) -> ClusterPlan:

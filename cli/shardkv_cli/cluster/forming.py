@@ -16,7 +16,7 @@ from ..exits import Failure
 from ..render import Progress
 from .plan import ClusterPlan, Member, Step
 from .preflight import NETWORK_ADVICE
-from .survey import read_view
+from .survey import read_linked, read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
 from .voters import knows_voters, set_voters
 
@@ -121,7 +121,7 @@ def knows_all(design: ClusterPlan) -> Judge:
     """A node knows every member, and has a link to it."""
 
     async def judge(client: Client) -> str | None:
-        linked = {line.id for line in await read_view(client) if line.joined and line.connected}
+        linked = await read_linked(client)
         missing = [f"{each.address} (bus port {each.bus_port})" for each in design.members if each.id not in linked]
         return f"has no link to {', '.join(missing)}: {NETWORK_ADVICE}" if missing else None
 

@@ -36,11 +36,11 @@ from .plan import FEWEST_VOTERS, Member
 from .preflight import NETWORK_ADVICE, require_compatible
 from .reshard import lines_of
 from .single_endpoint import match_options
-from .survey import NodeReport, Survey, read_view, survey
+from .survey import NodeReport, Survey, read_linked, read_view, survey
 from .voters import best_voters, change_voters, voters_without
 
 PATIENCE = 60.0
-#: How long it may take until all nodes know a new one.
+#: How long it may take until all nodes have connected to a new one.
 MEET_SECONDS = 60.0
 
 
@@ -91,17 +91,16 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
         await client.ask(*words)
         if access.password:
             await invite(first.address, [member], access)
-
-        async def is_known() -> bool:
+        deadline = trio.current_time() + MEET_SECONDS
+        while unlinked := await _nodes_without_link(seen, member, access):
+            if trio.current_time() > deadline:
+                raise NotMet(
+                    f"after {MEET_SECONDS:g} s there is still no link from {', '.join(map(str, unlinked))} "
+                    f"to {member.address} (bus port {member.bus_port}): {NETWORK_ADVICE}"
+                )
+            await trio.sleep(POLL_SECONDS)
             if len(await read_view(client)) == 1:  # its handshake has timed out
                 await client.ask(*words)
-            return await all_nodes_see(seen, access, member.id)
-
-        try:
-            what = f"all nodes know {member.address} (bus port {member.bus_port}): {NETWORK_ADVICE}"
-            await until(what, is_known, MEET_SECONDS)
-        except Failure as failure:
-            raise NotMet(failure.message) from None
         if primary is not None:
 
             async def knows() -> bool:
@@ -115,6 +114,18 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
     if 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:  # it had shrunk below three nodes
         grown = await survey(first.address, access)
         await change_voters(grown, best_voters(grown), access)
+
+
+async def _nodes_without_link(seen: Survey, member: Member, access: Access) -> list[Address]:
+    """The running nodes that have not connected to a new node."""
+
+    async def has_link(place: Address) -> bool:
+        async with connect(place, access) as client:
+            return member.id in await read_linked(client)
+
+    places = [node.address for node in seen.nodes if node.failure is None]
+    linked = all_or_first_failure(await each(places, has_link))
+    return [place for place, is_linked in zip(places, linked, strict=True) if not is_linked]
 
 
 async def join_or_reset(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:

@@ -210,6 +210,20 @@ async def read_view(client: Client) -> tuple[NodeLine, ...]:
         raise Failure(f"{client.address}: {error}") from None
 
 
+async def read_linked(client: Client) -> set[str]:
+    """The ids of a node and of the members to which it has opened a link of the cluster bus.
+
+    CLUSTER NODES also shows a link as connected while a firewall drops its packets, so CLUSTER LINKS decides if the
+    server has that command.
+    """
+    lines = [line for line in await read_view(client) if line.joined and line.connected]
+    if not isinstance(reply := await client.call("CLUSTER", "LINKS"), list):
+        return {line.id for line in lines}
+    links = (dict(zip(link[::2], link[1::2], strict=True)) for link in reply if isinstance(link, list))
+    opened = {link[b"node"] for link in links if link[b"direction"] == b"to"}
+    return {line.id for line in lines if line.myself or line.id.encode() in opened}
+
+
 async def read_voters(client: Client) -> frozenset[str]:
     """The ids on a node's voter list. Redis and earlier releases have none."""
     if "cluster_voters:" not in await client.text("CLUSTER", "INFO"):
