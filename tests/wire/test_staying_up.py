@@ -157,6 +157,29 @@ def test_clients_at_maxclients_leave_room_for_replicas_and_the_admin(cluster):
         assert refusal.text == "ERR max number of clients + cluster connections reached"
 
 
+# ---- two hosts that are lost for good
+
+
+@pytest.mark.parametrize("is_noticed", [True, False], ids=["later", "at once"])
+def test_the_survivor_takes_over_and_serves_once_the_lost_nodes_are_removed(is_noticed):
+    with Production() as cluster:
+        cluster.wait_until_healthy()
+        *lost, survivor = roles(cluster)
+        assert answer(cluster, "SET", "kept", 1) == "OK"
+        wait_for(lambda: survivor.ask("DBSIZE") == 1)
+        for host in lost:
+            host.kill()
+        if is_noticed:
+            wait_for(lambda: survivor.ask("CLUSTER", "NODES").count(b"fail?") == 2, 30)
+            assert survivor.ask("CLUSTER", "FAILOVER", "TAKEOVER") == "OK"
+        else:
+            cluster.admin("failover", survivor.place, "--takeover", "--yes")
+            cluster.admin("voters", survivor.place, "--auto", "--force", "--yes")
+        for host in lost:
+            cluster.admin("remove-node", survivor.place, host.place, "--yes")
+        assert answer(cluster, "GET", "kept") == b"1"
+
+
 # ---- clones
 
 

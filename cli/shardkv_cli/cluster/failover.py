@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import Final
 
@@ -10,7 +11,7 @@ import trio
 
 from ..access import Access
 from ..address import Address, address_word
-from ..client import connect
+from ..client import Closed, NoAnswer, connect
 from ..exits import Failure, run
 from ..render import errors_as_json
 from .change_options import changing_options, confirmed, find, if_unfinished, look, print_lines
@@ -58,14 +59,22 @@ async def require_electable(seen: Survey, replica: NodeReport, access: Access, *
 
 
 async def promote_replica(successor: NodeReport, access: Access, *words: str) -> None:
-    """Have a replica take its primary's place; ``words`` as for CLUSTER FAILOVER. Raises Failure."""
+    """Have a replica take its primary's place; ``words`` as for CLUSTER FAILOVER. Raises Failure.
+
+    With quorum durability, a new primary holds its first replies, and drops them if no majority answers. So a missing
+    reply does not mean that the failover has failed.
+    """
+
+    async def is_primary() -> bool:
+        with suppress(Closed, NoAnswer):
+            async with connect(successor.address, access) as client:
+                return any(line.myself and line.is_primary for line in await read_view(client))
+        return False
+
     async with connect(successor.address, access) as client:
-        await client.ask("CLUSTER", "FAILOVER", *words)
-
-        async def is_primary() -> bool:
-            return any(line.myself and line.is_primary for line in await read_view(client))
-
-        await until(f"{successor.address} is a primary (its log says why it is not)", is_primary)
+        with suppress(Closed, NoAnswer):
+            await client.ask("CLUSTER", "FAILOVER", *words)
+    await until(f"{successor.address} is a primary (its log says why it is not)", is_primary)
 
 
 def spread_primaries(address: Address, access: Access, *, yes: bool, dry_run: bool, as_json: bool) -> None:

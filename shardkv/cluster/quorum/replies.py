@@ -3,7 +3,8 @@
 Whether a reply may be sent follows from the rules of ``durability.py`` alone. The times here only decide between
 waiting and an error, in four cases:
 
-- A new primary holds replies until a majority has recorded its first set.
+- A new primary holds replies until a majority has recorded its first set. If too many nodes are failing for that, as
+  they may be after a TAKEOVER, it refuses at once.
 - A leader whose lease has run out refuses at once, because it has been asking in vain. But if it has stood still, or a
   peer is busy, it first takes the time to ask. Meanwhile it postpones writes and holds the replies to reads.
 - A leader that knows no other node has a lease without an end. When it meets other nodes, it waits for their lease
@@ -18,6 +19,7 @@ from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
+from ..nodes import FAILING, HANDSHAKE
 from ..phases import Phase
 from ..retries import RENEWAL
 from .in_sync import AwaitCopies, Copy
@@ -70,10 +72,16 @@ def _begin_term(core: Core) -> None:
     """Restart the clocks, because this node has become the primary, or has begun or ceased to lead."""
     replies = core.replies
     if replies.term is None or awaits_replicas(core):
-        replies.refuse_at = core.now + _GRACE + GATHERING * awaits_replicas(core)
+        grace = _GRACE + GATHERING * awaits_replicas(core) if _may_reach_majority(core) else 0.0
+        replies.refuse_at = core.now + grace
         replies.patient_until = core.now + _GRACE + _PATIENCE * core.settings.node_timeout
     replies.term = core.leadership.term
     replies.lacking_since = core.now if replies.term else inf
+
+
+def _may_reach_majority(core: Core) -> bool:
+    members = [node for node in core.view.nodes.values() if not node.flags & HANDSHAKE]
+    return sum(not node.flags & FAILING for node in members) > len(members) // 2
 
 
 def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
