@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING
 
 from .bus.messages import Header
 from .bus.validation import valid_address
-from .effects import Follow
 from .events import Received
 from .nodes import NOADDR
 from .peers import Peer
@@ -50,5 +49,4 @@ def relocate(core: Core, peer: Peer, ip: str, port: int, tls_port: int, bus_port
     peer.links.allow_redial(core.now)
     core.schedule_check(peer, core.now)
     core.log("notice", f"Address updated for node {peer.id} ({new.human_nodename}), now {new.ip}:{new.port}")
-    if core.view.me.primary == peer.id:
-        core.out.append(Follow(peer.id))
+    core.repeat_follow(peer.id)

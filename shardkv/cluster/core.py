@@ -307,6 +307,12 @@ class Core:
         # Gossip does not carry a replica's primary, so in a large cluster the change would spread slowly.
         self.broadcast(Pong(self.header))
 
+    def repeat_follow(self, node: NodeId) -> None:
+        """Repeat ``Follow`` if the node is this replica's primary. A fetch from another replica is not interrupted,
+        because it ends with a ``Follow`` anyway."""
+        if node == self.view.me.primary and not self.tail.sibling:
+            self.out.append(Follow(node))
+
     def _has_data_of(self, peer: Peer) -> bool:
         """Whether this node has a complete copy of a peer's shard, with the offset that the peer announced last."""
         me, data = self.view.me, self.data

@@ -72,7 +72,7 @@ class Ordered:
 @dataclass(frozen=True, slots=True)
 class Progress:
     """The state of this node's data. Reported ten times a second, immediately after ``PauseWrites`` and while
-    ``machine.failover_pending``, and just before an ``OffsetRequest`` or ``OffsetReply``, which need current values.
+    ``machine.failover_pending``, and just before a message for which ``needs_current_offset`` is true.
 
     ``offset``: the replication offset that a primary has written or a replica has applied; after a start, that of the
     loaded snapshot (0: unknown). ``keys``: the number of keys, excluding those being deleted or imported by atomic

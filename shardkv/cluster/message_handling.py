@@ -42,7 +42,6 @@ from .bus.validation import valid_address, valid_header
 from .busy import learn_chain
 from .clones import receive_duplicate
 from .discovery import found
-from .effects import Follow
 from .events import Received
 from .failover.election import receive_vote, receive_vote_request
 from .failover.manual_failover import receive_mfstart, receive_paused, receive_step_aside
@@ -211,8 +210,7 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
         peer.processes.accept(pong.header.process)
         repeat_lease_request(core, peer)
         repeat_sync_request(core, peer)
-        if peer.id == core.view.me.primary:
-            core.out.append(Follow(peer.id))
+        core.repeat_follow(peer.id)
     if core.view.nodes[peer.id].flags & FAILING:
         trust(core, peer)
 

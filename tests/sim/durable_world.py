@@ -59,6 +59,8 @@ class Data:
     """The primary that it is linked to."""
     fetches_from: str = ""
     """The ID of the sibling from which it gets its primary's last writes."""
+    fetched_at: float = 0.0
+    """When those writes arrive."""
     loaded_at: float = 0.0
     logged_at: float = 0.0
     """From when its AOF has the data of the last full sync."""
@@ -106,6 +108,8 @@ class DurableWorld(Cluster):
         """How often a replica gets only a part of the writes that it lacks."""
         self.full_sync_seconds = 0.0
         """The least time that a full sync takes."""
+        self.fetch_seconds = 0.0
+        """How long a candidate needs to fetch the last writes from a sibling."""
         self.cut_off = 0
         """How many clients were disconnected in place of a reply."""
         super().__init__(count, seed, **{"quorum": True, **settings})
@@ -194,6 +198,7 @@ class DurableWorld(Cluster):
         store = self.stores[host.name]
         if isinstance(effect, Fetch | Follow):
             store.fetches_from = effect.sibling if isinstance(effect, Fetch) else ""
+            store.fetched_at = self.now + self.fetch_seconds
         if isinstance(effect, AwaitCopies):
             self._write_state(host)
             if lost := store.held.abandoned_by(effect, self.now + host.skew, lambda: store.unanswered):
@@ -229,6 +234,8 @@ class DurableWorld(Cluster):
     def _fetch(self, host: Host, sibling: Host) -> None:
         store, source = self.stores[host.name], self.stores[sibling.name]
         store.linked, there = "", len(store.log)
+        if self.now < store.fetched_at:
+            return
         is_cut = (host.name, sibling.name) in self.cuts or (sibling.name, host.name) in self.cuts
         if not (is_cut or self.is_frozen(sibling.name) or host.disk_is_full) and source.log[:there] == store.log:
             store.log = list(source.log)

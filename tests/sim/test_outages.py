@@ -8,11 +8,12 @@ from random import Random
 import pytest
 
 from shardkv.cluster import links, machine, serving
-from shardkv.cluster.failover import election, manual_failover
+from shardkv.cluster.failover import election, manual_failover, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
 from shardkv.cluster.quorum import leading
 from shardkv.cluster.view import ClusterView
 from shardkv.replication.stuck_link import SilenceWatch
+from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults, search
 from tests.sim.outages.search import Case
 from tests.sim.test_voter_rules import disable
@@ -44,6 +45,38 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
     assert not run(search.find_violation, Case(91, "local", "failover", "n1", "crash", event))
 
 
+@pytest.mark.parametrize(
+    "case",
+    [
+        Case(92, "quorum", "failover", "n1", "forget_streams", 34, "lose_data", 12),
+        Case(94, "quorum", "failover", "n1", "stall_for_long", 10, "crash", 24),
+    ],
+    ids=str,
+)
+def test_no_replica_needs_a_full_sync_when_a_primary_steps_aside_just_after_a_write(monkeypatch, case):
+    assert not run(search.find_violation, case)
+    disable(tail, "_ask_for_offsets", None)(monkeypatch)
+    assert run(search.find_violation, case)
+
+
+def test_a_new_bus_link_to_the_restarted_primary_does_not_interrupt_the_fetch():
+    case = Case(92, "quorum", "failover", "n1", "forget_streams", 34, "lose_data", 12)
+    world = search.healthy_world(case)
+    world.fetch_seconds = 0.2 * NODE_TIMEOUT
+    assert not search.find_violation(case, world)
+
+
+def test_a_silent_replica_delays_the_successor_of_a_restarted_primary_only_briefly(seed):
+    world = search.healthy_world(Case(seed, "quorum", "steady"))
+    successor, silent = ("n1", "n2") if world.machine("n1").is_in_sync else ("n2", "n1")
+    host = world.hosts[successor]
+    world.freeze(silent, 10 * NODE_TIMEOUT)
+    faults.lose_data(world, "n0")
+    world.until(lambda: any("taking over" in line for line in host.logs), 1, "the successor is asked", 0.01)
+    world.wait(host.settings.watch_interval + 0.05)
+    assert any("Starting a failover election" in line for line in host.logs)
+
+
 def shrink_the_set_freely(patch):
     patch.setattr(leading, "_keep_enough", lambda core, noted, replicas: replicas)
 
@@ -60,7 +93,7 @@ RULES = [
     (shrink_the_set_freely, "quorum steady n0", faults.lose_data_port),
     (disable(serving, "resign_if_unfollowed", None), "quorum steady n0", faults.lose_data_port),
     (delay_all_messages_for_a_set, "quorum change n0", faults.slow_down_disk),
-    (disable(election, "awaits_tail", False), "quorum standby n0", faults.crash_while_sending),
+    (disable(election, "wait_for_tail", None), "quorum standby n0", faults.crash_while_sending),
     (judge_a_link_by_any_message, "quorum steady n0", faults.forget_dialled_links),
     (disable(SilenceWatch, "finds_dead", False), "quorum steady n0", faults.forget_streams),
     (disable(manual_failover, "_has_lost_successor", False), "quorum failover n1", faults.crash),

@@ -168,6 +168,25 @@ def test_writes_wait_for_the_replicas_of_a_new_primary_and_do_not_fail():
         assert {reply.code for reply in replies[:-1]} <= {"MOVED", "CLUSTERDOWN"}
 
 
+@pytest.mark.extended
+def test_the_successor_of_a_restarted_primary_fetches_the_last_write_from_the_other_replica():
+    with Cluster(shards=1, replicas=2, min_replicas_to_write=2, repl_backlog_size="64mb", **PATIENT) as cluster:
+        primary, successor, ahead = cluster.nodes
+        wait_for(lambda: primary.facts()["durability_copies_in_sync"] == "3", 60, "all copies are in sync")
+        ahead.request("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        with connect(primary) as client:
+            client.must("SET", "first", 1)
+            wait_for(lambda: "nofailover" in primary.request("CLUSTER", "NODES"), 60, "the primary knows the option")
+            with paused(successor):
+                client.send("SET", "last", bytes(40_000_000))  # This is more than the socket buffers hold.
+                wait_for(lambda: ahead.request("DBSIZE") == 2, 30, "one replica has the write")
+                primary.kill()
+        primary.start()
+        wait_for(lambda: successor.is_primary, 30, "the successor has taken over")
+        assert successor.request("DBSIZE") == 2, cluster.log
+        wait_for(lambda: "Fetching the last" in cluster.log, 30, "it has logged the fetch")
+
+
 def is_open(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) == 0

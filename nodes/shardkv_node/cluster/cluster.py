@@ -15,7 +15,7 @@ import trio
 
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
-from shardkv.cluster.bus.messages import Header, OffsetReply, OffsetRequest
+from shardkv.cluster.bus.messages import Header, OffsetReply, needs_current_offset
 from shardkv.cluster.busy import read_hint
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.effects import AwaitCopies
@@ -299,8 +299,8 @@ class ClusterNode:
         if self._unreachable and isinstance(event, Received) and event.message.header.sender in self._unreachable:
             return
         message = event.message if isinstance(event, Received) else None
-        if isinstance(message, OffsetRequest | OffsetReply) or (message and self._is_outdated_by(message.header)):
-            self.driver.submit(self._progress())  # these messages need the current offset
+        if message is not None and (needs_current_offset(message) or self._is_outdated_by(message.header)):
+            self.driver.submit(self._progress())
         self.driver.submit(event)
         self.endpoint.check_view(self.view)
         if message is not None and message.header.shared not in (self.shared.digest, None):

@@ -415,3 +415,11 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     Duplicate: "duplicate",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""
+
+
+def needs_current_offset(message: Message) -> bool:
+    """Whether the receiver must bring its replication offset up to date before it handles a message. A replica whose
+    primary has stepped aside pings the other replicas to learn their offsets, and its pings carry FORCEACK."""
+    if isinstance(message, Ping):
+        return bool(message.header.mflags & FORCEACK)
+    return isinstance(message, OffsetRequest | OffsetReply)

@@ -38,7 +38,7 @@ from ..retries import next_attempt
 from ..slot_claims import announce
 from ..voters.ballots import ballot_refusal, cast_vote
 from .state import Candidacy
-from .tail import awaits_tail
+from .tail import wait_for_tail
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -74,8 +74,8 @@ def campaign(core: Core) -> None:
     if not candidacy.epoch:
         _reconsider(core, candidacy)
         if core.now >= candidacy.election_at:
-            if awaits_tail(core):
-                election.due = core.tail.until
+            if (until := wait_for_tail(core)) is not None:
+                election.due = until
                 return
             _become_candidate(core, candidacy)
     elif core.now >= candidacy.ask_again_at and _is_lost(core, candidacy):

@@ -85,6 +85,8 @@ class ManualFailover:
     """On the replica, the time until which that primary is sure to accept no writes."""
     ordered: bool = False
     """The replica stands for election although its primary has not failed."""
+    step_aside_at: float = -inf
+    """When the primary last began to ask this replica to take over (``StepAside``)."""
     # ---- the primary
     pausing_for: NodeId | None = None
     pausing_since: float = 0.0

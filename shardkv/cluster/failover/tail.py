@@ -12,6 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..effects import Fetch, Follow
+from ..gossip import ping_without_gossip
 from ..nodes import FAILING
 from ..peers import Peer
 from ..quorum.durability import guarding_set
@@ -24,29 +25,50 @@ _PATIENCE = 0.25
 """For how long an election waits for the writes, as a fraction of the node timeout."""
 
 
-def awaits_tail(core: Core) -> bool:
-    """Whether a candidate should wait before it asks for votes. Starts to fetch if a sibling is ahead."""
+def wait_for_tail(core: Core) -> float | None:
+    """Return until when a candidate should wait before it asks for votes, or None if it need not wait."""
     tail = core.tail
     if not tail.sibling and guarding_set(core) is not None and core.manual.target is None and core.now >= tail.retry_at:
         peers = (core.peers.get(node.id) for node in core.view.replicas_of(core.view.my_shard_primary.id))
-        best = max(
-            (peer for peer in peers if peer and _is_ahead(core, peer)),
-            key=lambda peer: peer.announced.offset,
-            default=None,
-        )
-        if best is not None:
-            core.log(
-                "notice",
-                f"Fetching the last {best.announced.offset - core.data.offset} bytes of the stream from {best.id}.",
-            )
-            core.tail = Tail(best.id, core.view.my_shard_primary.id, core.now + _PATIENCE * core.settings.node_timeout)
-            core.out.append(Fetch(best.id))
-    return bool(core.tail.sibling)
+        siblings = [peer for peer in peers if peer is not None and _is_running(core, peer)]
+        if (answers_due := _ask_for_offsets(core, siblings)) is not None:
+            return answers_due
+        if ahead := [peer for peer in siblings if _is_ahead(core, peer)]:
+            _fetch(core, max(ahead, key=lambda peer: peer.announced.offset))
+    return core.tail.until if core.tail.sibling else None
+
+
+def _ask_for_offsets(core: Core, siblings: list[Peer]) -> float | None:
+    """Ping the siblings if the primary has just stepped aside, and return until when to wait if an answer is missing.
+
+    A failed primary has been silent for a node timeout, in which the replicas have heard each other's final offsets. A
+    primary that steps aside may have sent its last write a moment ago.
+    """
+    since = core.manual.step_aside_at
+    answers_due = since + core.settings.watch_interval
+    if core.now >= answers_due:
+        return None
+    missing = [peer for peer in siblings if peer.pings.acked < since]
+    for peer in missing:
+        if not peer.pings.unanswered_since:
+            ping_without_gossip(core, peer)
+    return answers_due if missing else None
+
+
+def _fetch(core: Core, sibling: Peer) -> None:
+    size = sibling.announced.offset - core.data.offset
+    core.log("notice", f"Fetching the last {size} bytes of the stream from {sibling.id}.")
+    core.tail = Tail(sibling.id, core.view.my_shard_primary.id, core.now + _PATIENCE * core.settings.node_timeout)
+    core.out.append(Fetch(sibling.id))
+
+
+def _is_running(core: Core, peer: Peer) -> bool:
+    return peer.links.is_up and not core.view.nodes[peer.id].flags & FAILING
 
 
 def _is_ahead(core: Core, peer: Peer) -> bool:
     """Whether a running sibling has more of the same primary's stream. The offsets include pings, as PSYNC's do."""
-    if peer.announced.position is None or not peer.links.is_up or core.view.nodes[peer.id].flags & FAILING:
+    if peer.announced.position is None or not _is_running(core, peer):
         return False
     return peer.announced.position.term == core.position.term and peer.announced.offset > core.data.offset
 

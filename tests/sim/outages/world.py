@@ -8,6 +8,7 @@ from itertools import count
 from math import inf
 
 from shardkv.cluster import busy
+from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import Fetch, Follow
 from shardkv.cluster.events import Hinted, Received
 from shardkv.replication.replica import ReplicaLink, Settings, State
@@ -114,6 +115,8 @@ class OutageWorld(DurableWorld):
         if self.is_frozen(host.name):
             super()._handle(host, event)
             return
+        if isinstance(event, Received) and needs_current_offset(event.message):
+            self._report_progress(host)
         view = host.machine.view
         super()._handle(host, event)
         changed = host.machine.view is not view and host.machine.view.differs_durably(view)
