@@ -301,7 +301,7 @@ class Trial:
         """Run with the failure injected, then without it."""
         node = self.node
         what = f"{errno.errorcode.get(error, 'short')} of {plan.get('site') or plan}"
-        said = len(node.log)
+        rewrites, said = self.count_rewrites(), len(node.log)
         with node.refusing(error, **plan):
             try:
                 done = self.works()
@@ -320,7 +320,8 @@ class Trial:
             self.wrong.append(f"{what}: {told}")
         lines = [line.split(" ", 6)[-1] for line in told.splitlines() if error != SHORT and os.strerror(error) in line]
         causes = len(lines) if "site" in plan else max(map(lines.count, lines), default=0)
-        if causes > 1 + sum(map(told.count, TRIES)) or (not done and not causes and self.work not in UNTOLD):
+        attempts = max(1 + sum(map(told.count, TRIES)), self.count_rewrites() - rewrites)
+        if causes > attempts or (not done and not causes and self.work not in UNTOLD):
             self.wrong.append(f"{what}: {done=}, {causes=}: {told}")
         try:
             wait_for(self.works)
@@ -330,6 +331,10 @@ class Trial:
             wait_for(lambda: names(node) == self.files)
         except AssertionError:
             self.wrong.append(f"{what}: files are {names(node)}, not {self.files}")
+
+    def count_rewrites(self) -> int:
+        """How many AOF rewrites the node has begun, including those that failed before they logged their start."""
+        return int(info(self.client, "persistence")["aof_rewrites"])
 
     def lives(self) -> bool:
         """Whether the node serves, with its data."""
