@@ -63,6 +63,7 @@ def test_no_replica_serves_data_older_than_allowed(seed: int, number: int) -> No
 
 
 def test_replicas_answer_nearly_always_while_all_is_well(pairs: Cluster) -> None:
+    """One primary writes, and two are idle."""
     for name in pairs.hosts:
         pairs.reconfigure(name, replica_max_lag=LAG)
     pairs.wait(1)

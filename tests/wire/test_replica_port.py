@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import socket
+import time
 from contextlib import ExitStack
 
 import pytest
@@ -12,7 +13,6 @@ from tests.support.endpoints import endpoint_of, front_of, info_of
 from tests.support.processes import wait_for
 from tests.support.production import APP, Production
 from tests.support.wire import Client
-from tests.support.wire_replies import Refusal
 
 pytestmark = pytest.mark.wire
 
@@ -122,9 +122,10 @@ def test_a_replica_without_the_port_is_not_listed_and_gets_it_once_it_is_free(sh
 @pytest.mark.extended
 def test_a_replica_that_lags_too_much_refuses_reads(shard, writer, reader):
     shard.nodes[1].request("CONFIG", "SET", "cluster-replica-max-lag", 200)
+    wait_for(lambda: reader("GET", "a") is None)
     shard.pause(shard.nodes[0])
     try:
-        wait_for(lambda: isinstance(reader("GET", "a"), Refusal))
+        time.sleep(0.25)  # Until the limit has passed, a late answer of the primary may allow reads again.
         assert reader("GET", "a").code == "MASTERDOWN"
     finally:
         shard.heal()

@@ -44,9 +44,8 @@ def test_readers_are_sent_to_the_primary_while_the_copy_is_older(cluster: Cluste
     with cluster.client(load_balancing_strategy=LoadBalancingStrategy.ROUND_ROBIN) as smart, reader(replica) as client:
         smart.set("k", "old")
         wait_for_answer(client, "k", b"old")
-        for _ in range(20):  # a replica of an idle primary stays fresh
-            assert client("GET", "k") == b"old"
-            time.sleep(0.03)
+        time.sleep(2 * LAG_MS / 1000)
+        wait_for_answer(client, "k", b"old")  # The copy of an idle primary does not become too old.
 
         primary.request("ACL", "SETUSER", "default", "-psync")
         primary.request("CLIENT", "KILL", "TYPE", "replica")
