@@ -120,6 +120,11 @@ class ClusterView:
         """The majority of the voters, failed ones included."""
         return (len(self.voter_list.ids) or self.size) // 2 + 1
 
+    @property
+    def majority_of_nodes(self) -> int:
+        """The majority of all nodes, failed ones included. That many must record an in-sync set."""
+        return sum(not node.flags & HANDSHAKE for node in self.nodes.values()) // 2 + 1
+
     def votes(self, node: Node) -> bool:
         """Whether a node counts for majorities: it is on the voter list, or without one, a primary with slots."""
         listed = self.voter_list.ids

@@ -14,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
-from ..nodes import FAILING, HANDSHAKE
+from ..nodes import FAILING
 from ..retries import RENEWAL, next_attempt
 from ..voters.leases import end_of_lease
 from .durability import evidence, guarding_set, is_recorded, learn
@@ -123,7 +123,7 @@ def _backed(core: Core, number: int) -> float | None:
     """Return None unless a majority has recorded this change of the set, or a later one. Otherwise return when the
     lease from that majority ends."""
     nodes, acks = core.view.nodes, core.leadership.acks
-    needed = sum(not node.flags & HANDSHAKE for node in nodes.values()) // 2 + 1
+    needed = core.view.majority_of_nodes
     needed -= is_recorded(core, core.view.me.shard_id, (core.leadership.term, core.view.myself, number))
     if not needed:
         return _NEVER

@@ -80,8 +80,8 @@ def _begin_term(core: Core) -> None:
 
 
 def _may_reach_majority(core: Core) -> bool:
-    members = [node for node in core.view.nodes.values() if not node.flags & HANDSHAKE]
-    return sum(not node.flags & FAILING for node in members) > len(members) // 2
+    reachable = sum(not node.flags & (FAILING | HANDSHAKE) for node in core.view.nodes.values())
+    return reachable >= core.view.majority_of_nodes
 
 
 def _awaited_copies(core: Core) -> tuple[Copy, ...] | None:
