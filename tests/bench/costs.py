@@ -74,15 +74,17 @@ class Subject:
     def time(self, needs: str, line: str) -> float:
         """Microseconds of one operation: the quickest of some batches, the first of which only warms up."""
         taken, wide = [], "..." in line
+        # On a busy machine every long batch is interrupted, which only the CPU time leaves out.
+        clock = time.thread_time if self.client is None else time.perf_counter
         for _ in range(ROUNDS + 1):
             if line.startswith("-") and self.size <= SMALL:
                 self.run([[b"FLUSHALL"]])
                 self._filled.clear()
                 self.need(needs)
             batch = [_request(line, self.rng, self.size) for _ in range(1 if wide else BATCH)]
-            begun = time.perf_counter()
+            begun = clock()
             self.run(batch)
-            taken.append(time.perf_counter() - begun)
+            taken.append(clock() - begun)
         return min(taken[1:]) / (self.size // 10 if wide else BATCH) * 1e6
 
 
