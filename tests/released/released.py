@@ -29,6 +29,7 @@ FOURTH_COMMIT = "3272ca44761e41e2b32a1dec9d2ddecc73e0305d"
 FIFTH_COMMIT = "783d850f945740515840a6585a4bf38745d9cb99"
 SIXTH_COMMIT = "9e05262bf8a7e89cb71c682754405016a6d25527"
 SEVENTH_COMMIT = "02b1e65ede5e2f2ac9d62e4f09bf6e239a257b58"
+EIGHTH_COMMIT = "335af40e102746121b8b8985383fc061e3173943"
 
 
 @cache
@@ -104,6 +105,13 @@ class SeventhReleasedNode(ReleasedNode):
 
     commit = SEVENTH_COMMIT
     version = "0.6.0"
+
+
+class EighthReleasedNode(ReleasedNode):
+    """A node of the eighth release, the first that sends hints about slow requests; also not compiled."""
+
+    commit = EIGHTH_COMMIT
+    version = "0.7.0"
 
 
 #: The releases without those modules; the second runs only in ``make wire-long``.
