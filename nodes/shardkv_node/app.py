@@ -31,7 +31,7 @@ from shardkv.state.versions import REDIS_VERSION, SHARDKV_VERSION
 from .clients.listeners import Listeners, ListenFault, UnixListener
 from .clients.reactor import Reactor
 from .clients.tls import TlsFault
-from .cluster.migrate import MigrateSender
+from .cluster.migration.by_key import MigrateSender
 from .cluster.nodes_file import NodesFileFault
 from .disk.acl_file import UsersFault, kept_lines, load_users, refuse_bad_users
 from .disk.aof import AppendOnly

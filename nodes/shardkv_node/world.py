@@ -29,7 +29,7 @@ from . import platforms
 from .clients.listeners import ListenFault, resolve
 from .clients.script_debugging import Line, debug_in_a_fork
 from .clients.tls import Tls, TlsFault, UnusableCertificate
-from .cluster.migrate_blocking import carry_now
+from .cluster.migration.by_key_blocking import carry_now
 from .disk import acl_file
 from .disk.durable_files import close, write_atomically
 from .disk.loading import LoadFault
@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from .clients.listeners import Listeners, UnixListener
     from .clients.reactor import Reactor
     from .cluster.cluster import ClusterNode
-    from .cluster.migrate import MigrateSender
+    from .cluster.migration.by_key import MigrateSender
     from .disk.aof import AppendOnly
     from .disk.snapshots import Snapshots
     from .process.logs import Log

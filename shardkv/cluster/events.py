@@ -7,10 +7,10 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, TypeAlias
 
 from .failover.position import Position
+from .migration.slot_state import SlotState
 from .orders import AdminCommand
 from .quorum.in_sync import CopyState as CopyState
 from .settings import Settings
-from .slot_state import SlotState
 
 if TYPE_CHECKING:
     from .bus.messages import Message

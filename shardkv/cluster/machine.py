@@ -86,6 +86,7 @@ from .links import deadline, link_lost, link_up, tend
 from .message_handling import handle_message
 from .migration.handover import tend_doubts
 from .migration.losses import follow_successor, keep
+from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, tend_succession
 from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
@@ -98,7 +99,6 @@ from .replica_reads import ask_offset, lag_deadline, readable_until
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
-from .slot_state import SlotState
 from .view import ClusterView
 from .voters.changes import change_voters
 from .voters.leases import renew_lease_now

@@ -11,11 +11,10 @@ from .cluster import (
     cluster_admin,
     cluster_routing,
     cluster_scan,
-    migration,
     shared_config,
-    slot_migration,
     slot_stats,
 )
+from .cluster.migration import cluster_migration, migrateslots
 from .hashes import expiry as hash_expiry
 from .hashes import extended, hashes, importing
 from .keys import dump, keys, migrate, object, scan, sort

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
-from ..cluster.migration_tasks import MigrationTask
+from ..cluster.migration.tasks import MigrationTask
 from ..cluster.nodes import Node, NodeId
 from ..cluster.proxy.remote_requests import Plan
 from ..cluster.shared_config import SharedConfig

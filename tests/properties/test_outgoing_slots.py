@@ -9,9 +9,9 @@ from random import Random
 import pytest
 
 from shardkv.cluster.nodes import ALL_SLOTS
-from shardkv.commands.cluster.slot_migration import receive
-from shardkv.engine.cluster import outgoing_slots
-from shardkv.engine.cluster.outgoing_slots import OutgoingSlots
+from shardkv.commands.cluster.migration.migrateslots import receive
+from shardkv.engine.cluster.migration import outgoing_slots
+from shardkv.engine.cluster.migration.outgoing_slots import OutgoingSlots
 from shardkv.engine.replication.aof_replay import Replay
 from shardkv.keyspace.slots import key_slot
 from shardkv.persist.aof.records import Recorder

@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from shardkv.cluster import slot_state
+from shardkv.cluster.migration import slot_state
 from shardkv.persist.rdb.events import Aux, Ended, Event, Library, Opened, Select
 from shardkv.persist.rdb.faults import RdbFault
 from shardkv.state.sharding import ledger, revisions

@@ -57,20 +57,20 @@ from .dialling import Dialler
 from .driver import ClusterDriver
 from .engine_lease import EngineLease
 from .following import Following
-from .hidden_slots import HiddenSlots
-from .migration_commands import MigrationCommands
+from .migration.commands import MigrationCommands
+from .migration.hidden_slots import HiddenSlots
+from .migration.import_tasks import SlotImports
+from .migration.jobs import SlotJobs
+from .migration.slot_state_stream import SlotStateStream
 from .name_servers import NameServers
 from .nodes_file import NodesFile
 from .progress import measure_progress
-from .proxy import RequestForwarder
+from .proxy.forwarder import RequestForwarder
+from .proxy.transaction_links import TransactionLinks
 from .routes import apply_routes
 from .settings import settings_of
-from .slot_imports import SlotImports
-from .slot_migration import SlotJobs
-from .slot_state_stream import SlotStateStream
 from .slow_requests import SlowRequests
 from .startup import first_view, lock_nodes_file
-from .transaction_links import TransactionLinks
 
 if TYPE_CHECKING:
     from shardkv.config import Config

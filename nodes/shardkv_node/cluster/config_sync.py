@@ -20,7 +20,7 @@ from shardkv.cluster.shared_config import SharedConfig, pack
 
 from ..disk.shared_config_file import write_shared
 from ..process.faults import start_unless_stopping
-from .migrate_connections import Route
+from .migration.by_key_connections import Route
 
 if TYPE_CHECKING:
     from shardkv.cluster.machine import ClusterMachine

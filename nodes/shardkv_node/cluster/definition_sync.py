@@ -25,7 +25,7 @@ from shardkv.state.session import Session
 from shardkv.state.sharding.definitions import adopt, definitions_of, entries_of
 from shardkv.values.corruption import Malformed
 
-from .proxy import RequestForwarder
+from .proxy.forwarder import RequestForwarder
 
 #: How many shards are asked, so that the restart of a large cluster does not connect all nodes with each other.
 _SOURCES: Final = 8

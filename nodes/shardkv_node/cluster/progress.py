@@ -5,7 +5,7 @@ from __future__ import annotations
 from shardkv.cluster.events import Progress
 from shardkv.engine.engine import Engine
 
-from .slot_state_stream import SlotStateStream
+from .migration.slot_state_stream import SlotStateStream
 
 
 def measure_progress(engine: Engine, slot_states: SlotStateStream, *, is_starting: bool, is_pausing: bool) -> Progress:

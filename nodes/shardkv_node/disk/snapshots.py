@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, BinaryIO, Final, TypeAlias
 
 import trio
 
-from shardkv.cluster import slot_state
+from shardkv.cluster.migration import slot_state
 from shardkv.config.redaction import redact
 from shardkv.engine.engine import Engine
 from shardkv.keyspace.database import Database

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
 from ..nodes import NodeId
-from ..slot_state import SlotState
 from ..view import ClusterView
+from .slot_state import SlotState
 
 
 @dataclass(slots=True)

@@ -22,9 +22,9 @@ from ..bus.messages import Header
 from ..nodes import Node, NodeId
 from ..quorum.leading import leads
 from ..slot_claims import announce, take_slots
-from ..slot_state import SlotState
 from ..view import ClusterView
 from .handover import complete_taking, doubt
+from .slot_state import SlotState
 
 if TYPE_CHECKING:
     from ..core import Core

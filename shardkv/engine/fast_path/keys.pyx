@@ -16,7 +16,7 @@ from ...values.fields cimport (
     BytearrayField, DictField, bytearray_field, dict_field, field_bytearray_data, field_dict_size,
 )
 from ...values.stored import type_name
-from ..cluster.restore_asking import ordinary_value
+from ..cluster.migration.restore_asking import ordinary_value
 from .core cimport FastPath
 from .keyspace cimport KEYS_MAX, is_reported, record_access, table_at
 from .many_keys cimport drop_keys, make_keys, seek_keys

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any, Final
 
-from ...cluster.slot_state import SlotState
+from ...cluster.migration.slot_state import SlotState
 from ...config import Config
 from ...declaration.spec import Command
 from ...keyspace.slots import SLOT_COUNT, key_slot

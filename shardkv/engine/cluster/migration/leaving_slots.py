@@ -6,10 +6,10 @@ created on the other node as soon as its slot is migrating.
 
 from __future__ import annotations
 
-from ...cluster.nodes import bitmap_of
-from ...cluster.view import ClusterView
-from ...keyspace.slots import key_slot
-from ...state.context import Context
+from ....cluster.nodes import bitmap_of
+from ....cluster.view import ClusterView
+from ....keyspace.slots import key_slot
+from ....state.context import Context
 
 
 def leave_slots(ctx: Context, before: ClusterView, view: ClusterView) -> None:

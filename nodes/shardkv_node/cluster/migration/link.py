@@ -13,11 +13,11 @@ from hiredis import ReplyError as PeerError
 
 from shardkv.resp.request_bytes import pack_request
 
-from .migration_job import JobFault
+from .job import JobFault
 
 if TYPE_CHECKING:
-    from ..clients.tls import Stream
-    from .migration_host import MigrationHost
+    from ...clients.tls import Stream
+    from .host import MigrationHost
 
 #: Requests that may be unanswered while the next is made.
 AHEAD: Final = 16

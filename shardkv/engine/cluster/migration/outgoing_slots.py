@@ -22,20 +22,20 @@ from typing import TYPE_CHECKING, Final
 
 import msgpack
 
-from ...cluster.nodes import slots_of
-from ...commands.cluster.imported_writes import command_of, is_replayable
-from ...commands.keys.links import linked_keys
-from ...declaration.flags import KeyUse
-from ...keyspace.slots import SLOT_COUNT, key_slot
-from ...persist.rdb.packing import Packing
-from ...persist.rdb.payload import dump_packed, sealed
-from ...persist.rdb.writer import write_keys
+from ....cluster.nodes import slots_of
+from ....commands.cluster.migration.imported_writes import command_of, is_replayable
+from ....commands.keys.links import linked_keys
+from ....declaration.flags import KeyUse
+from ....keyspace.slots import SLOT_COUNT, key_slot
+from ....persist.rdb.packing import Packing
+from ....persist.rdb.payload import dump_packed, sealed
+from ....persist.rdb.writer import write_keys
 
 if TYPE_CHECKING:
-    from ...declaration.spec import Command
-    from ...keyspace.database import Database
-    from ...state.context import Context
-    from ...state.session import Place
+    from ....declaration.spec import Command
+    from ....keyspace.database import Database
+    from ....state.context import Context
+    from ....state.session import Place
 
 SYNCSLOTS: Final = (b"CLUSTER", b"SYNCSLOTS")
 #: A request is full with this many bytes or items, and a step ends after as many. Both nodes then serve their clients.

@@ -8,7 +8,7 @@ from typing import Any, Protocol
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.orders import AdminCommand
 
-from .dialling import Dialler
+from ..dialling import Dialler
 from .hidden_slots import HiddenSlots
 
 

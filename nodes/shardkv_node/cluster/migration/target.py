@@ -1,4 +1,4 @@
-"""The target's side of atomic slot migrations. ``shardkv/commands/cluster/slot_migration.py`` stores what arrives.
+"""The target's side of atomic slot migrations. CLUSTER SYNCSLOTS stores what arrives.
 
 The keys stay hidden until the target takes their slots, and it deletes them if the import fails. A replica that
 replaces either side deletes the keys that stayed with the other.
@@ -9,17 +9,17 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from shardkv.cluster.migration_tasks import is_serving
+from shardkv.cluster.migration.tasks import is_serving
 from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import TakeSlots
 from shardkv.engine.engine import Engine
 from shardkv.errors import ReplyError
 from shardkv.state.session import Session
 
-from .migration_job import SlotJob, silence_limit
+from .job import SlotJob, silence_limit
 
 if TYPE_CHECKING:
-    from .migration_host import MigrationHost
+    from .host import MigrationHost
 
 
 class Imports:

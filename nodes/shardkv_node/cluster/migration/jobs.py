@@ -1,4 +1,4 @@
-"""Starts, lists and cancels a node's atomic slot migrations. ``migration_source`` and ``migration_target`` run them."""
+"""Starts, lists and cancels a node's atomic slot migrations. ``source.py`` and ``target.py`` run them."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
 from shardkv.state.session import Session
 
-from ..process import clock
-from .migration_job import SlotJob as SlotJob
-from .migration_source import TOO_FAST, Export
-from .migration_target import Imports
+from ...process import clock
+from .job import SlotJob as SlotJob
+from .source import TOO_FAST, Export
+from .target import Imports
 
 if TYPE_CHECKING:
-    from .migration_host import MigrationHost
+    from .host import MigrationHost
 
 
 class SlotJobs:

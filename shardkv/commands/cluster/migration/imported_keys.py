@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from ...cluster.nodes import bitmap_of
-from ...errors import ReplyError
-from ...keyspace.extended_values import is_extended
-from ...keyspace.slots import key_slot
-from ...persist.rdb.codecs import ENCODERS
-from ...persist.rdb.faults import RdbFault
-from ...persist.rdb.key_batches import KeyBatch, load_keys, store_small_keys
-from ...persist.rdb.payload import dump
-from ...state.context import Context
-from ...state.upgrades import RELEASED_MODULE, require_current_replicas
+from ....cluster.nodes import bitmap_of
+from ....errors import ReplyError
+from ....keyspace.extended_values import is_extended
+from ....keyspace.slots import key_slot
+from ....persist.rdb.codecs import ENCODERS
+from ....persist.rdb.faults import RdbFault
+from ....persist.rdb.key_batches import KeyBatch, load_keys, store_small_keys
+from ....persist.rdb.payload import dump
+from ....state.context import Context
+from ....state.upgrades import RELEASED_MODULE, require_current_replicas
 
 
 def store_batches(ctx: Context, payloads: list[bytes], slots: int) -> None:

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from itertools import islice
 from sys import maxsize
 
-from ...keyspace.bulk_delete import delete_keys
-from ...state.context import Context
+from ....keyspace.bulk_delete import delete_keys
+from ....state.context import Context
 
 _KEYS_PER_DEL = 200
 

@@ -1,6 +1,6 @@
 """Atomic slot migration as in Valkey 9: CLUSTER MIGRATESLOTS, and the commands that the source sends to the target.
 
-This module parses the commands; ``shardkv_node.cluster.slot_migration`` does the work. SYNCSLOTS is internal:
+This module parses the commands; ``shardkv_node.cluster.migration.jobs`` does the work. SYNCSLOTS is internal:
 
 - ``BEGIN name source slots...`` empties the slots and starts accepting their keys.
 - ``LOAD db batch ...`` transfers the existing keys, many in each payload. Earlier releases lack it.
@@ -15,20 +15,20 @@ from __future__ import annotations
 
 from typing import Final
 
-from ...cluster import orders
-from ...cluster.migration_tasks import NO_ROOM, is_serving
-from ...cluster.nodes import ranges_of
-from ...declaration.flags import Flags
-from ...declaration.grammar import block, flag, integer, maybe, value
-from ...declaration.spec import command
-from ...errors import ReplyError, SyntaxFault
-from ...keyspace.slots import key_slot
-from ...resp.numbers import integer_of, parse_int
-from ...resp.replies import OK, Reply
-from ...state.context import Context
-from ...state.ports import SlotJobPort
-from ...state.upgrades import require_current_replicas
-from .cluster import after_persisting, cluster_port
+from ....cluster import orders
+from ....cluster.migration.tasks import NO_ROOM, is_serving
+from ....cluster.nodes import ranges_of
+from ....declaration.flags import Flags
+from ....declaration.grammar import block, flag, integer, maybe, value
+from ....declaration.spec import command
+from ....errors import ReplyError, SyntaxFault
+from ....keyspace.slots import key_slot
+from ....resp.numbers import integer_of, parse_int
+from ....resp.replies import OK, Reply
+from ....state.context import Context
+from ....state.ports import SlotJobPort
+from ....state.upgrades import require_current_replicas
+from ..cluster import after_persisting, cluster_port
 from .imported_keys import store_batches
 from .imported_writes import apply_writes
 

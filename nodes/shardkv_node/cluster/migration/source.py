@@ -1,7 +1,7 @@
 """The source's side of an atomic slot migration.
 
 The source keeps serving its slots while it sends each of their keys once, and then the writes to it
-(``shardkv/engine/cluster/outgoing_slots.py``). When the target has caught up, writes to the slots are paused, the last
+(``OutgoingSlots``). When the target has caught up, writes to the slots are paused, the last
 ones are sent, the target takes all slots under one new epoch, and the source releases them. The source is the sole
 owner until then, so an earlier failure loses only the work done. Before the target takes the slots, its replicas have
 all their keys: the source deletes its own, so a failover of the target must not lose them.
@@ -21,17 +21,17 @@ import trio
 
 from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import DoubtSlots, GiveSlots, OfferSlots
-from shardkv.engine.cluster.outgoing_slots import SYNCSLOTS, OutgoingSlots
+from shardkv.engine.cluster.migration.outgoing_slots import SYNCSLOTS, OutgoingSlots
 from shardkv.engine.engine import Engine
 from shardkv.persist.rdb.faults import SaveError
 from shardkv.state.sharding.locks import Claim
 
-from ..process import clock
-from .migration_job import JobFault, SlotJob, ranges_word, silence_limit
-from .migration_link import AHEAD, MigrationLink, connect
+from ...process import clock
+from .job import JobFault, SlotJob, ranges_word, silence_limit
+from .link import AHEAD, MigrationLink, connect
 
 if TYPE_CHECKING:
-    from .migration_host import MigrationHost
+    from .host import MigrationHost
 
 #: With no more bytes of writes left, another round would not make the pause shorter.
 _LITTLE_LAG: Final = 16 * 1024

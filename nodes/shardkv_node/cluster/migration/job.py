@@ -10,11 +10,11 @@ import trio
 
 from shardkv.cluster.nodes import ranges_of
 
-from ..process import clock
+from ...process import clock
 
 if TYPE_CHECKING:
     from shardkv.config import Config
-    from shardkv.engine.cluster.outgoing_slots import OutgoingSlots
+    from shardkv.engine.cluster.migration.outgoing_slots import OutgoingSlots
     from shardkv.state.session import Session
 
 #: The other side may be silent for a node timeout, but at least for so many seconds: a failure loses all work so far.

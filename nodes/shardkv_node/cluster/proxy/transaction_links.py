@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING, Final
 
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
 
-from .proxy import connection_refused
-from .proxy_links import Delivery, Link, LinkProtocol
+from .forwarder import connection_refused
+from .links import Delivery, Link, LinkProtocol
 
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import NodeId
     from shardkv.cluster.view import ClusterView
     from shardkv.engine.cluster.transactions.machine import Machine
 
-    from ..clients.reactor import Reactor
-    from .proxy_pool import Pool
+    from ...clients.reactor import Reactor
+    from .pool import Pool
 
 _UNSENT: Final = b"-CLUSTERDOWN The node cannot be reached\r\n"
 

@@ -7,16 +7,16 @@ from typing import Final
 
 import msgpack
 
-from ...cluster.nodes import bitmap_of
-from ...declaration.flags import Flags
-from ...declaration.parsing import Body
-from ...declaration.spec import Command
-from ...errors import ReplyError, SyntaxFault
-from ...keyspace.slots import key_slot
-from ...persist.aof.records import encode as encode_commands
-from ...resp.encoder import encode
-from ...state.context import Context
-from ...state.session import Session
+from ....cluster.nodes import bitmap_of
+from ....declaration.flags import Flags
+from ....declaration.parsing import Body
+from ....declaration.spec import Command
+from ....errors import ReplyError, SyntaxFault
+from ....keyspace.slots import key_slot
+from ....persist.aof.records import encode as encode_commands
+from ....resp.encoder import encode
+from ....state.context import Context
+from ....state.session import Session
 
 #: These can use other databases, other servers, or keys that they do not name.
 _FAR_REACHING: Final = frozenset({"copy", "move", "migrate", "sort"})

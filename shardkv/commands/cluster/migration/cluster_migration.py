@@ -1,19 +1,19 @@
-"""CLUSTER MIGRATION and TRIMSLOTS: Redis's commands for the atomic slot migrations of ``slot_migration``."""
+"""CLUSTER MIGRATION and TRIMSLOTS: Redis's commands for the atomic slot migrations of ``migrateslots.py``."""
 
 from __future__ import annotations
 
-from ...cluster.migration_tasks import MigrationTask, source_of
-from ...cluster.nodes import ranges_of, slots_of
-from ...cluster.orders import slot_number
-from ...declaration.flags import Flags
-from ...declaration.grammar import block, flag, integer, maybe, one_of, value
-from ...declaration.spec import command
-from ...errors import ReplyError
-from ...resp.numbers import parse_int
-from ...resp.replies import OK, Reply
-from ...state.context import Context
-from ..keys.keys import Elsewhere
-from .cluster import cluster_port
+from ....cluster.migration.tasks import MigrationTask, source_of
+from ....cluster.nodes import ranges_of, slots_of
+from ....cluster.orders import slot_number
+from ....declaration.flags import Flags
+from ....declaration.grammar import block, flag, integer, maybe, one_of, value
+from ....declaration.spec import command
+from ....errors import ReplyError
+from ....resp.numbers import parse_int
+from ....resp.replies import OK, Reply
+from ....state.context import Context
+from ...keys.keys import Elsewhere
+from ..cluster import cluster_port
 
 
 @command(

@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
-from ..errors import ReplyError
-from .machine import ClusterMachine
-from .nodes import NodeId, slots_of
-from .phases import Phase
-from .view import ClusterView
+from ...errors import ReplyError
+from ..machine import ClusterMachine
+from ..nodes import NodeId, slots_of
+from ..phases import Phase
+from ..view import ClusterView
 
 #: Why a target gives up an import. It does not try again.
 NO_ROOM: Final = "The keys of these slots do not fit into the target's maxmemory"

@@ -14,9 +14,9 @@ from hiredis import ProtocolError, Reader, ReplyError
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
-from ..clients.tls import Tls, clear_openssl_errors
-from .migrate import needed_before, refusal_of
-from .migrate_connections import outcome_of, packed
+from ...clients.tls import Tls, clear_openssl_errors
+from .by_key import needed_before, refusal_of
+from .by_key_connections import outcome_of, packed
 
 
 def carry_now(batch: MigrateBatch, tls: Tls | None) -> Outcome:

@@ -17,14 +17,14 @@ from hiredis import pack_command
 from shardkv.cluster.proxy.remote_requests import RemoteRequest
 from shardkv.resp.reply_cutter import NotAReply, ReplyCutter
 
-from ..platforms import seconds_unanswered
+from ...platforms import seconds_unanswered
 
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
 
-    from ..clients.polled import Polled
-    from ..clients.reactor import Reactor
-    from .dialling import Dialler
+    from ...clients.polled import Polled
+    from ...clients.reactor import Reactor
+    from ..dialling import Dialler
 
 RECEIVE: Final = 256 * 1024
 SEND: Final = 1024 * 1024

@@ -19,11 +19,11 @@ from hiredis import ProtocolError, Reader, ReplyError, pack_command
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
-from ..process.periodic import poll
+from ...process.periodic import poll
 
 if TYPE_CHECKING:
-    from ..clients.reactor import Reactor
-    from ..clients.tls import Stream
+    from ...clients.reactor import Reactor
+    from ...clients.tls import Stream
 
 #: The number of cached connections and their idle timeout in seconds, as in Redis.
 KEPT_MAX: Final = 64

@@ -10,16 +10,16 @@ import trio
 
 from shardkv.cluster.nodes import PFAIL
 
-from ..process.periodic import repeat
-from .proxy_links import Link, LinkProtocol
+from ...process.periodic import repeat
+from .links import Link, LinkProtocol
 
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
     from shardkv.cluster.view import ClusterView
     from shardkv.state.session import Session
 
-    from ..clients.reactor import Reactor
-    from .dialling import Dialler
+    from ...clients.reactor import Reactor
+    from ..dialling import Dialler
 
 #: Seconds between checks of the connections.
 LOOK_SECONDS: Final = 0.2

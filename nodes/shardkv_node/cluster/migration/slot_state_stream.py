@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.machine import ClusterMachine
-from shardkv.cluster.slot_state import SlotState
+from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.engine.engine import Engine
 
 

@@ -19,8 +19,8 @@ import trio
 
 from shardkv.cluster.proxy.remote_requests import Pause, Plan, RemoteRequest, Verdict, is_refusal, judge, node_named
 
-from .proxy_links import Delivery, Link, LinkProtocol
-from .proxy_pool import Pool
+from .links import Delivery, Link, LinkProtocol
+from .pool import Pool
 
 if TYPE_CHECKING:
     from shardkv.cluster.nodes import Node, NodeId
@@ -28,8 +28,8 @@ if TYPE_CHECKING:
     from shardkv.config import Config
     from shardkv.state.session import Session
 
-    from ..clients.reactor import Reactor
-    from .dialling import Dialler
+    from ...clients.reactor import Reactor
+    from ..dialling import Dialler
 
 #: Seconds between retries of waiting requests.
 LOOK_SECONDS: Final = 0.02

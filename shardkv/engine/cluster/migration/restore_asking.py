@@ -5,12 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from ...persist.rdb import opcodes
-from ...persist.rdb.faults import RdbFault
-from ...persist.rdb.payload import load, unsealed
+from ....persist.rdb import opcodes
+from ....persist.rdb.faults import RdbFault
+from ....persist.rdb.payload import load, unsealed
 
 if TYPE_CHECKING:
-    from ...config import Config
+    from ....config import Config
 
 
 def ordinary_value(config: Config, payload: bytes) -> Any:

@@ -10,7 +10,7 @@ from itertools import chain
 
 import trio
 
-from shardkv.engine.cluster.slot_deletion import drop_slots
+from shardkv.engine.cluster.migration.slot_deletion import drop_slots
 from shardkv.engine.engine import Engine
 
 #: Keys deleted before yielding to other tasks, and the most slots that they come from.

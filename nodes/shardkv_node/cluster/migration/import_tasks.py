@@ -1,6 +1,6 @@
 """CLUSTER MIGRATION IMPORT: the target asks the owner of slots to migrate them, and asks again until it has them.
 
-Each attempt is an ordinary migration (``slot_migration``) whose name is the task's ID.
+Each attempt is an ordinary migration (``jobs.py``) whose name is the task's ID.
 """
 
 from __future__ import annotations
@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
-from shardkv.cluster.migration_tasks import NO_ROOM, MigrationTask, source_of
+from shardkv.cluster.migration.tasks import NO_ROOM, MigrationTask, source_of
 from shardkv.cluster.nodes import ranges_of
 from shardkv.errors import ReplyError
 
-from ..process import clock
-from .migration_job import JobFault, SlotJob, ranges_word, silence_limit
-from .migration_link import connect
-from .slot_migration import SlotJobs
+from ...process import clock
+from .job import JobFault, SlotJob, ranges_word, silence_limit
+from .jobs import SlotJobs
+from .link import connect
 
 if TYPE_CHECKING:
     from shardkv.config import Config
 
-    from .migration_host import MigrationHost
+    from .host import MigrationHost
 
 RETRY_SECONDS: Final = 1.0
 _POLL_SECONDS: Final = 0.02

@@ -1,7 +1,7 @@
 """Sends MIGRATE's pipelined requests to the target, over cached connections.
 
 On an idle connection the command sends its requests directly, so the target works while this node continues
-(``migrate_connections``). Connecting, authenticating and switching databases run in a task.
+(``by_key_connections.py``). Connecting, authenticating and switching databases run in a task.
 """
 
 from __future__ import annotations
@@ -15,11 +15,11 @@ from hiredis import ReplyError
 
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
-from .migrate_connections import ConnectionCache, Done, Route, outcome_of
+from .by_key_connections import ConnectionCache, Done, Route, outcome_of
 
 if TYPE_CHECKING:
-    from ..clients.reactor import Reactor
-    from ..clients.tls import Tls
+    from ...clients.reactor import Reactor
+    from ...clients.tls import Tls
 
 
 def needed_before(batch: MigrateBatch, database: int) -> list[tuple[bytes, ...]]:

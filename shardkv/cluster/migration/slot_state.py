@@ -8,8 +8,8 @@ from typing import Any, Final
 
 import msgpack
 
-from ..values.corruption import Malformed
-from .nodes import SLOTS, NodeId, bitmap_of_range, ranges_of
+from ...values.corruption import Malformed
+from ..nodes import SLOTS, NodeId, bitmap_of_range, ranges_of
 
 #: The AUX field of a snapshot, and the option of REPLCONF.
 FIELD: Final = b"shardkv-slots"

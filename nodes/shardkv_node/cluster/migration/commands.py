@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from shardkv.cluster.migration_tasks import MigrationTask
+from shardkv.cluster.migration.tasks import MigrationTask
 from shardkv.state.session import Session
 
-from .migration_job import SlotJob
-from .slot_imports import SlotImports
-from .slot_migration import SlotJobs
+from .import_tasks import SlotImports
+from .job import SlotJob
+from .jobs import SlotJobs
 
 
 class MigrationCommands:

@@ -1,0 +1,1 @@
+"""The connections on which ``cluster-proxy`` forwards requests and runs transactions across shards."""

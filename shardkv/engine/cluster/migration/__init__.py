@@ -1,0 +1,1 @@
+"""What the engine does with the keys of slots that arrive or leave."""
