@@ -43,6 +43,14 @@ def emit(document: dict[str, Any]) -> None:
     click.echo(json.dumps(document, indent=2))
 
 
+def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> None:
+    """Prints a command's outcome, as a line of text or as its JSON document."""
+    if as_json:
+        emit({"command": verb, "result": result, **more})
+    else:
+        show(line)
+
+
 @contextmanager
 def errors_as_json(wanted: bool, **heading: Any) -> Iterator[None]:
     """With --json, prints a Failure or declined prompt as a document of ``heading`` and ``error``, then re-raises

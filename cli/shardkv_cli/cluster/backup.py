@@ -25,9 +25,8 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
-from ..render import Progress, errors_as_json, show
+from ..render import Progress, errors_as_json, finish, show
 from .change_options import changing_options, confirmed, look
-from .members import finish
 from .moves import slots_of
 from .one_moment import save_at_one_moment
 from .single_endpoint import has_transactions

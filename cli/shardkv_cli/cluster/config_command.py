@@ -15,9 +15,8 @@ from ..access import Access, access_options, json_option
 from ..address import Address, address_word
 from ..client import Client, connect, each
 from ..exits import Failure, run
-from ..render import errors_as_json, show
+from ..render import errors_as_json, finish, show
 from .configuration import Shared, configuration_of, shared_of
-from .members import finish
 from .survey import NodeReport, survey
 
 #: Each verb with its request, and the arguments that it takes.

@@ -19,10 +19,9 @@ import click
 from ..access import Access
 from ..address import Address, address_word
 from ..exits import Failure, run
-from ..render import Progress, errors_as_json
+from ..render import Progress, errors_as_json, finish
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
-from .members import finish
 from .moving import Mover
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS

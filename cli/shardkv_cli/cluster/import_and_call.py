@@ -22,9 +22,8 @@ from ..exits import PROBLEM, Failure, run
 from ..live.command import ImportOptions, import_live
 from ..module_data import requests_of_server
 from ..numbers import FloatRange
-from ..render import Progress, emit, errors_as_json, show
+from ..render import Progress, emit, errors_as_json, finish, show
 from .change_options import changing_options, confirmed, look, primaries_of
-from .members import finish
 from .moves import slots_of
 from .moving import MIGRATE_TIMEOUT_MS
 from .restore import define

@@ -16,9 +16,9 @@ from ..access import Access, access_options, json_option, wait_option
 from ..address import Address, address_word
 from ..client import all_or_first_failure, connect, each
 from ..exits import Failure, run
-from ..render import Progress, errors_as_json, show
+from ..render import Progress, errors_as_json, finish, show
 from .forming import examine_one, form
-from .members import PATIENCE, attach, finish, join, remove_from_cluster
+from .members import PATIENCE, attach, join, remove_from_cluster
 from .plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from .survey import NodeReport, Survey, read_view, survey
 from .view import NodeLine

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from functools import partial
-from typing import Any, Literal
+from typing import Literal
 
 import click
 import trio
@@ -15,7 +15,7 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
-from ..render import Progress, emit, errors_as_json, show
+from ..render import Progress, errors_as_json, finish, show
 from .change_options import (
     changing_options,
     confirmed,
@@ -42,14 +42,6 @@ from .voters import best_voters, change_voters, voters_without
 PATIENCE = 60.0
 #: How long it may take until all nodes have connected to a new one.
 MEET_SECONDS = 60.0
-
-
-def finish(verb: str, result: str, as_json: bool, line: str, **more: Any) -> None:
-    """Print the outcome."""
-    if as_json:
-        emit({"command": verb, "result": result, **more})
-    else:
-        print_lines(as_json, line)
 
 
 async def until(what: str, condition: Callable[[], Awaitable[bool]], seconds: float = PATIENCE) -> None:

@@ -29,11 +29,10 @@ from ..exits import Failure, run
 from ..files.point_in_time import restore_folders, unix_seconds
 from ..files.rdb_walk import readable
 from ..module_data import requests_for
-from ..render import Progress, errors_as_json
+from ..render import Progress, errors_as_json, finish
 from ..restoring import events_of, restore_request
 from .backup import saved_slots
 from .change_options import changing_options, confirmed, if_unfinished, look, primaries_of, print_lines
-from .members import finish
 from .moves import slots_of
 from .survey import NodeReport, Survey
 

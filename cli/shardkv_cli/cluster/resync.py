@@ -8,9 +8,8 @@ from ..access import Access
 from ..address import Address, address_word
 from ..client import connect
 from ..exits import Failure, run
-from ..render import errors_as_json
+from ..render import errors_as_json, finish
 from .change_options import changing_options, confirmed, find, look
-from .members import finish
 
 
 @click.command("resync")

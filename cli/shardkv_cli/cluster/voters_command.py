@@ -9,9 +9,8 @@ import click
 from ..access import Access
 from ..address import Address, address_word
 from ..exits import run
-from ..render import errors_as_json
+from ..render import errors_as_json, finish
 from .change_options import changing_options, confirmed, find, look
-from .members import finish
 from .survey import NodeReport
 from .voters import best_voters, change_voters
 

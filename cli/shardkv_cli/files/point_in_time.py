@@ -15,9 +15,9 @@ import click
 from shardkv.cluster import nodesconf
 
 from ..cluster.change_options import confirmed, print_lines
-from ..cluster.members import finish
 from ..exits import Failure
 from ..platforms import is_open
+from ..render import finish
 from .aof_files import Report, cut, examine, files_of
 
 

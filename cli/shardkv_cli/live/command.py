@@ -9,8 +9,8 @@ from typing import Final
 from ..access import Access
 from ..address import Address
 from ..cluster.change_options import confirmed, print_lines
-from ..cluster.members import finish
 from ..exits import Failure, run
+from ..render import finish
 from .display import Display
 from .feed import Feed
 from .following import Following, ImportProgress
