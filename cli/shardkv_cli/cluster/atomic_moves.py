@@ -6,8 +6,9 @@ group, which the nodes finish themselves. The next run waits for it and continue
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from math import inf
 from typing import Any, Final
 
 import trio
@@ -16,6 +17,7 @@ from shardkv.errors import ReplyError
 
 from ..client import Client, Reply
 from ..exits import Failure
+from ..waiting import until
 from .moves import Move
 from .survey import read_view
 from .view import show_ranges, to_ranges
@@ -66,14 +68,6 @@ async def keys_by_slot(client: Client, slots: Sequence[int]) -> dict[int, int]:
     return {slot: count for slot, count in zip(slots, counts, strict=True) if isinstance(count, int)}
 
 
-async def wait_until(holds: Callable[[], Awaitable[bool]]) -> None:
-    """Wait until a condition holds."""
-    while True:
-        if await holds():
-            return
-        await trio.sleep(POLL_SECONDS)
-
-
 async def supports_atomic(client: Client) -> bool:
     """Whether a node supports atomic slot migration."""
     return not isinstance(await client.call("CLUSTER", "GETSLOTMIGRATIONS"), ReplyError)
@@ -113,7 +107,7 @@ async def move_atomically(group: Sequence[Move], source: Client, target: Client)
     async def idle() -> bool:
         return not any(job.slots & wanted for job in await jobs_of(source) if job.state not in ENDED)
 
-    await wait_until(idle)  # let a migration from an interrupted run finish
+    await until("the migration of an interrupted run has ended", idle, inf)
     wanted -= await slots_at(target)
     if not wanted:
         return 0

@@ -17,7 +17,7 @@ from ..address import Address, address_word, address_words
 from ..client import Client, all_or_first_failure, connect, each
 from ..exits import Failure, run
 from ..render import Progress, emit, errors_as_json, plan_document, plan_table, plan_warnings, show
-from .forming import NotMet, examine_one, form, until
+from .forming import NotMet, examine_one, form, poll_members
 from .plan import ClusterPlan, Member, PlanError, plan
 from .preflight import require_compatible
 from .single_endpoint import endpoint_port_option, make_single_endpoint, open_endpoints, single_endpoint_option
@@ -71,7 +71,7 @@ async def apply(design: ClusterPlan, access: Access, wait: float, progress: Prog
     """
     try:
         await form(design, access, wait, progress)
-        await until("Replicas in sync", design.replicas, access, wait, progress, copies)
+        await poll_members("Replicas in sync", design.replicas, access, wait, progress, copies)
     except Failure as failure:
         if isinstance(failure, NotMet) and await undo(design, access):
             raise Failure(f"{failure.message} (the nodes were reset, so the same command can be run again)") from None

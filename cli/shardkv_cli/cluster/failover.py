@@ -14,9 +14,9 @@ from ..address import Address, address_word
 from ..client import Closed, NoAnswer, connect
 from ..exits import Failure, run
 from ..render import errors_as_json, finish
+from ..waiting import POLL_SECONDS, until
 from .change_options import changing_options, confirmed, find, if_unfinished, look, print_lines
-from .forming import POLL_SECONDS
-from .members import all_nodes_see, until
+from .members import all_nodes_see
 from .placement import spreading_failovers
 from .risks import electable_shards, failover_obstacle
 from .survey import NodeReport, Survey, read_view, survey

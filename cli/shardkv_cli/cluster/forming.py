@@ -14,13 +14,13 @@ from ..address import Address
 from ..client import Client, Closed, NoAnswer, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure
 from ..render import Progress
+from ..waiting import POLL_SECONDS, TimedOut, until
 from .plan import ClusterPlan, Member, Step
 from .preflight import NETWORK_ADVICE
 from .survey import read_linked, read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
 from .voters import knows_voters, set_voters
 
-POLL_SECONDS = 0.1
 #: Seconds after which a node whose MEET has had no effect is met from the other side.
 INVITE_AFTER = 2.0
 
@@ -40,11 +40,11 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
     try:
         if access.password:
             await invite(members[0].address, members[1:], access)
-        await until("Nodes that have joined", members, access, wait, progress, knows_all(design))
+        await poll_members("Nodes that have joined", members, access, wait, progress, knows_all(design))
     except Failure as failure:
         raise NotMet(failure.message) from None
     await send("Replicas attached", design.attachments(), access, progress)
-    await until("Nodes that agree", members, access, wait, progress, agrees(design))
+    await poll_members("Nodes that agree", members, access, wait, progress, sees_plan(design))
     if design.voters:
         await _give_voters(design, access, wait)
 
@@ -102,7 +102,7 @@ async def send(phase: str, steps: Sequence[Step], access: Access, progress: Prog
         by_member.setdefault(step.member, []).append(step)
     done = 0
 
-    async def obey(member: Member) -> None:
+    async def send_to(member: Member) -> None:
         nonlocal done
         async with connect(member.address, access) as client:
             for step in by_member[member]:
@@ -110,7 +110,7 @@ async def send(phase: str, steps: Sequence[Step], access: Access, progress: Prog
                 done += 1
                 progress.update(phase, done, len(steps))
 
-    all_or_first_failure(await each(list(by_member), obey))
+    all_or_first_failure(await each(list(by_member), send_to))
 
 
 # Returns what a node still lacks, as text; None once it is ready.
@@ -128,7 +128,7 @@ def knows_all(design: ClusterPlan) -> Judge:
     return judge
 
 
-def agrees(design: ClusterPlan) -> Judge:
+def sees_plan(design: ClusterPlan) -> Judge:
     """A node sees roles and slots as planned, and serves. Nodes that had met before need only serve: others can find
     them, so more nodes may be joining, and a keeper may already be changing roles."""
     idle = design.witnesses + design.spares
@@ -161,12 +161,11 @@ def by_view(missing: Callable[[Signature, str], str | None]) -> Judge:
     return judge
 
 
-async def until(
+async def poll_members(
     phase: str, members: Sequence[Member], access: Access, wait: float, progress: Progress, judge: Judge
 ) -> None:
     """Asks the nodes until ``judge`` finds nothing missing at any of them; raises Failure after ``wait`` seconds."""
     missing: dict[Member, str] = dict.fromkeys(members, "has not been checked")
-    deadline = trio.current_time() + wait
 
     async def look(member: Member) -> None:
         try:
@@ -182,11 +181,13 @@ async def until(
             missing[member] = verdict
         progress.update(phase, len(members) - len(missing), len(members))
 
-    while missing:
+    async def are_ready() -> bool:
         # Ready nodes are not rechecked: nothing else changes a cluster during its creation.
         all_or_first_failure(await each(list(missing), look))
-        if missing and trio.current_time() > deadline:
-            member, verdict = next(iter(missing.items()))
-            raise Failure(f"after {wait:g} s {member.address} still {verdict}")
-        if missing:
-            await trio.sleep(POLL_SECONDS)
+        return not missing
+
+    try:
+        await until("all nodes are ready", are_ready, wait)
+    except TimedOut:
+        member, verdict = next(iter(missing.items()))
+        raise Failure(f"after {wait:g} s {member.address} still {verdict}") from None

@@ -17,8 +17,9 @@ from ..address import Address, address_word
 from ..client import all_or_first_failure, connect, each
 from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish, show
+from ..waiting import PATIENCE
 from .forming import examine_one, form
-from .members import PATIENCE, attach, join, remove_from_cluster
+from .members import attach, join, remove_from_cluster
 from .plan import FEWEST_VOTERS, MOST_VOTERS, ClusterPlan, arrange
 from .survey import NodeReport, Survey, read_view, survey
 from .view import NodeLine

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Literal
 
@@ -16,6 +16,7 @@ from ..address import Address, address_word
 from ..client import Client, Refused, all_or_first_failure, connect, each, is_loading
 from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish, show
+from ..waiting import POLL_SECONDS, until
 from .change_options import (
     changing_options,
     confirmed,
@@ -28,7 +29,7 @@ from .change_options import (
 )
 from .configuration import configurations
 from .forecast import forecast_memory, require_room
-from .forming import POLL_SECONDS, NotMet, examine_one, invite
+from .forming import NotMet, examine_one, invite
 from .moves import MoveError, drain
 from .moving import Mover
 from .placement import choose_shard
@@ -39,18 +40,8 @@ from .single_endpoint import match_options
 from .survey import NodeReport, Survey, read_linked, read_view, survey
 from .voters import best_voters, change_voters, voters_without
 
-PATIENCE = 60.0
 #: How long it may take until all nodes have connected to a new one.
 MEET_SECONDS = 60.0
-
-
-async def until(what: str, condition: Callable[[], Awaitable[bool]], seconds: float = PATIENCE) -> None:
-    """Waits until ``condition`` holds; raises Failure after ``seconds``."""
-    deadline = trio.current_time() + seconds
-    while not await condition():
-        if trio.current_time() > deadline:
-            raise Failure(f"timed out after {seconds:g} s waiting until {what}")
-        await trio.sleep(POLL_SECONDS)
 
 
 async def all_nodes_see(seen: Survey, access: Access, node: str, primary: str | None = None) -> bool:

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import replace
 from functools import partial
+from math import inf
 from typing import TypeVar
 
 import trio
@@ -21,7 +22,8 @@ from ..access import Access
 from ..client import Client, Closed, connect, is_loading
 from ..exits import Failure
 from ..render import Progress
-from .atomic_moves import groups, keys_by_slot, move_atomically, supports_atomic, wait_until
+from ..waiting import until
+from .atomic_moves import groups, keys_by_slot, move_atomically, supports_atomic
 from .moves import Move
 from .survey import NodeReport
 from .view import parse_nodes
@@ -117,7 +119,7 @@ class Mover:
         loading = [client for client in clients if not await self._has_loaded(client)]
         for done, client in enumerate(loading):
             progress.update("Nodes loaded", done, len(loading))
-            await wait_until(partial(self._has_loaded, client))
+            await until(f"{client.address} has loaded its data", partial(self._has_loaded, client), inf)
         if loading:
             progress.update("Nodes loaded", len(loading), len(loading))
 
@@ -154,7 +156,8 @@ class Mover:
         heads = [node for node in self._nodes if node.line.is_primary]
         with trio.move_on_after(AGREE_SECONDS):
             for node in heads:
-                await self._again_if_closed(node, partial(wait_until, partial(self._knows, node, owners)))
+                knows = partial(self._knows, node, owners)
+                await self._again_if_closed(node, partial(until, f"{node.address} knows the new owners", knows, inf))
 
     async def _knows(self, node: NodeReport, owners: dict[int, str]) -> bool:
         # A node that lost its last slot may be loading its new primary's data.

@@ -11,13 +11,14 @@ from ..address import Address
 from ..client import Client, connect
 from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
-from ..cluster.members import attach, join, remove_from_cluster, reset, until
+from ..cluster.members import attach, join, remove_from_cluster, reset
 from ..cluster.moves import Move
 from ..cluster.moving import Mover
 from ..cluster.survey import Survey, read_view
 from ..cluster.view import SLOTS
 from ..exits import Failure
 from ..render import Progress
+from ..waiting import until
 from .model import Attach, Forget, HandOver, Join, MoveSlots, Release, Step
 
 #: Seconds allowed for re-adding a removed node, even if the keeper is being stopped.

@@ -7,12 +7,13 @@ import trio
 from ..access import Access
 from ..client import all_or_first_failure, connect, each
 from ..cluster.check import disagreements
-from ..cluster.forming import POLL_SECONDS, form
+from ..cluster.forming import form
 from ..cluster.plan import ClusterPlan, Member, arrange, by_turns
 from ..cluster.survey import NodeReport, Survey
 from ..cluster.voters import knows_voters
 from ..exits import Failure
 from ..render import Progress
+from ..waiting import POLL_SECONDS
 from .home import Shape
 from .keeper import Keeper
 

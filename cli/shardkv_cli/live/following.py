@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack, suppress
 from dataclasses import dataclass, replace
 from functools import partial
+from math import inf
 from pathlib import Path
 from typing import Final
 
@@ -15,8 +16,8 @@ import trio
 
 from ..access import Access
 from ..client import Client, connect, each
-from ..cluster.atomic_moves import wait_until
 from ..exits import Failure
+from ..waiting import until
 from .position import Part, Position, write_position
 from .reading import place_in
 from .shard_importer import ShardImporter
@@ -207,7 +208,7 @@ class Following:
                         await client.ask("CLIENT", "PAUSE", int(seconds * 1000), "WRITE")
                     for gauge, client in zip(self._gauges, clients, strict=True):
                         _, last = place_in(await client.ask("INFO", "replication"), client.address)
-                        await wait_until(partial(gauge.carrier.has, last))
+                        await until("the last writes have arrived", partial(gauge.carrier.has, last), inf)
                 self.held = True
             except (trio.TooSlowError, Failure) as error:
                 reason = error.message if isinstance(error, Failure) else "the last writes took too long to arrive"
