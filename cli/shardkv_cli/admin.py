@@ -7,12 +7,13 @@ import click
 from shardkv import __version__
 
 from .cluster.backup import backup
+from .cluster.call import call
 from .cluster.check import check
 from .cluster.config_command import config
 from .cluster.create import create_cluster
 from .cluster.failover import failover
 from .cluster.fix import fix
-from .cluster.import_and_call import call, import_keys
+from .cluster.import_keys import import_keys
 from .cluster.joining import join_command
 from .cluster.members import add_node, remove_node, replicate
 from .cluster.reshard import rebalance_command, reshard_command
