@@ -12,7 +12,7 @@ from tests.released.released import source
 
 pytestmark = pytest.mark.wire
 
-#: What its examples, documents and entry points import.
+#: What its examples, documents and entry points import, and names that have moved since.
 NAMES = """
 shardkv.cluster.effects: Connect Log Send
 shardkv.cluster.events: Event LinkUp Ordered Received Tick
@@ -24,6 +24,11 @@ shardkv.cluster.view: ClusterView
 shardkv.engine.embedded: Embedded
 shardkv.errors: ReplyError
 shardkv_cli.admin: main
+shardkv_cli.cluster.atomic_moves: groups move_atomically
+shardkv_cli.cluster.import_and_call: call import_keys
+shardkv_cli.cluster.members: finish until
+shardkv_cli.cluster.moves: Move drain rebalance reshard
+shardkv_cli.cluster.moving: Mover
 shardkv_cli.node: main
 """
 

@@ -8,9 +8,9 @@ from dataclasses import replace
 from random import Random
 
 import pytest
-from shardkv_cli.cluster.atomic_moves import groups
 from shardkv_cli.cluster.fix import repairs
-from shardkv_cli.cluster.moves import Move, MoveError, drain, rebalance, reshard, shares_of, slots_of
+from shardkv_cli.cluster.migration.atomic import groups
+from shardkv_cli.cluster.migration.plan import Move, MoveError, drain, rebalance, reshard, shares_of, slots_of
 from shardkv_cli.cluster.survey import NodeReport, Survey
 from shardkv_cli.cluster.view import NodeLine, to_ranges
 

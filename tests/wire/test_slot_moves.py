@@ -21,9 +21,9 @@ import trio
 from redis.cluster import RedisCluster
 from shardkv_cli.access import Access
 from shardkv_cli.address import Address
-from shardkv_cli.cluster import atomic_moves
-from shardkv_cli.cluster.moves import Move
-from shardkv_cli.cluster.moving import Mover
+from shardkv_cli.cluster.migration import atomic
+from shardkv_cli.cluster.migration.mover import Mover
+from shardkv_cli.cluster.migration.plan import Move
 from shardkv_cli.cluster.survey import survey
 from shardkv_cli.render import Progress
 
@@ -550,11 +550,11 @@ def test_a_move_goes_on_when_a_new_primary_waits_long_for_its_first_majority(clu
     place = make([source, *others])[0]
     admin("add-node", *addresses([target]), place, "--yes")
     with source.client() as client:
-        keys = [f"key:{number}" for number in range(500) if key_slot(b"key:%d" % number) < 2 * atomic_moves.GROUP]
+        keys = [f"key:{number}" for number in range(500) if key_slot(b"key:%d" % number) < 2 * atomic.GROUP]
         wait_for(lambda: all(client("SET", key, "value") == "OK" for key in keys), 20)
     reports = {each.line.id: each for each in trio.run(survey, Address("127.0.0.1", source.port), Access()).nodes}
-    moves = [Move(slot, reports[id_of(source)], reports[id_of(target)]) for slot in range(2 * atomic_moves.GROUP)]
-    monkeypatch.setattr(atomic_moves, "GROUP_KEYS", -1)  # two groups
+    moves = [Move(slot, reports[id_of(source)], reports[id_of(target)]) for slot in range(2 * atomic.GROUP)]
+    monkeypatch.setattr(atomic, "GROUP_KEYS", -1)  # two groups
 
     def refuses() -> bool:
         with contextlib.suppress(OSError), target.client(timeout=0.5) as client:  # an early INFO is held too

@@ -27,7 +27,7 @@ from ..client import connect
 from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish, show
 from .change_options import changing_options, confirmed, look
-from .moves import slots_of
+from .migration.plan import slots_of
 from .one_moment import save_at_one_moment
 from .single_endpoint import has_transactions
 from .survey import NodeReport, Survey

@@ -22,7 +22,7 @@ from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
-from .moving import Mover
+from .migration.mover import Mover
 from .survey import NodeReport, Survey, survey
 from .view import SLOTS
 

@@ -14,8 +14,8 @@ from ..address import Address
 from ..client import all_or_first_failure, connect, each
 from ..exits import Failure
 from ..render import show_bytes
-from .atomic_moves import keys_by_slot
-from .moves import Move
+from .migration.atomic import keys_by_slot
+from .migration.plan import Move
 from .survey import NodeReport
 from .view import parse_info
 

@@ -23,8 +23,8 @@ from ..module_data import requests_of_server
 from ..numbers import FloatRange
 from ..render import Progress, errors_as_json, finish, show
 from .change_options import changing_options, confirmed, look, primaries_of
-from .moves import slots_of
-from .moving import MIGRATE_TIMEOUT_MS
+from .migration.by_key import MIGRATE_TIMEOUT_MS
+from .migration.plan import slots_of
 from .restore import define
 from .survey import NodeReport, Survey
 from .view import keys_in, parse_info

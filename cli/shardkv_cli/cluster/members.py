@@ -30,8 +30,8 @@ from .change_options import (
 from .configuration import configurations
 from .forecast import forecast_memory, require_room
 from .forming import NotMet, examine_one, invite
-from .moves import MoveError, drain
-from .moving import Mover
+from .migration.mover import Mover
+from .migration.plan import MoveError, drain
 from .placement import choose_shard
 from .plan import FEWEST_VOTERS, Member
 from .preflight import NETWORK_ADVICE, require_compatible

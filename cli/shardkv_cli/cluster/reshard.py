@@ -15,8 +15,8 @@ from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
 from .forecast import Forecast, forecast_memory, require_room
-from .moves import Move, MoveError, rebalance, reshard, slots_of, summary
-from .moving import Mover
+from .migration.mover import Mover
+from .migration.plan import Move, MoveError, rebalance, reshard, slots_of, summary
 from .survey import NodeReport, Survey
 from .view import parse_info, show_ranges, to_ranges
 

@@ -33,7 +33,7 @@ from ..render import Progress, errors_as_json, finish
 from ..restoring import events_of, restore_request
 from .backup import saved_slots
 from .change_options import changing_options, confirmed, if_unfinished, look, primaries_of, print_lines
-from .moves import slots_of
+from .migration.plan import slots_of
 from .survey import NodeReport, Survey
 
 #: Requests, and about how many bytes, that a node gets before its replies are read.

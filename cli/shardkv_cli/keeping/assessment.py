@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterator
 
 from ..address import Address
 from ..cluster.check import examine
-from ..cluster.moves import slots_of
+from ..cluster.migration.plan import slots_of
 from ..cluster.risks import KINDS
 from ..cluster.survey import NodeReport, Survey
 from .model import ClusterModel, Member

@@ -12,8 +12,8 @@ from ..client import Client, connect
 from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
 from ..cluster.members import attach, join, remove_from_cluster, reset
-from ..cluster.moves import Move
-from ..cluster.moving import Mover
+from ..cluster.migration.mover import Mover
+from ..cluster.migration.plan import Move
 from ..cluster.survey import Survey, read_view
 from ..cluster.view import SLOTS
 from ..exits import Failure

@@ -12,8 +12,8 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import connect, each
-from ..cluster.atomic_moves import GROUP
 from ..cluster.forecast import forecast_memory
+from ..cluster.migration.atomic import GROUP
 from ..cluster.survey import Survey, survey
 from ..cluster.view import SLOTS
 from ..exits import Failure

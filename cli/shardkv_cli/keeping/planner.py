@@ -22,7 +22,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from ..cluster.atomic_moves import GROUP
+from ..cluster.migration.atomic import GROUP
 from ..cluster.placement import overlap, uneven_primaries
 from .balancing import Shift, first_share, shift
 from .model import Attach, ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Release, Step

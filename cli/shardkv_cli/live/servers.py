@@ -16,7 +16,7 @@ from ..access import Access
 from ..address import Address
 from ..client import Client, Reply, connect
 from ..cluster.change_options import look, primaries_of
-from ..cluster.moves import slots_of
+from ..cluster.migration.plan import slots_of
 from ..cluster.survey import Survey
 from ..cluster.view import key_counts, parse_info
 from ..exits import Failure

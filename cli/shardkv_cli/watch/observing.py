@@ -15,7 +15,7 @@ import trio
 from ..access import Access
 from ..address import Address
 from ..client import Client, Refused, Reply, connect, each
-from ..cluster.atomic_moves import ENDED, Job, jobs_in
+from ..cluster.migration.atomic import ENDED, Job, jobs_in
 from ..cluster.survey import read_view
 from ..cluster.view import NodeLine, parse_info, parse_nodes
 from ..exits import Failure

@@ -1,0 +1,188 @@
+"""Moves slots: atomically if both nodes support that, and otherwise key by key."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AsyncExitStack
+from dataclasses import replace
+from functools import partial
+from math import inf
+from typing import TypeVar
+
+import trio
+
+from ...access import Access
+from ...client import Client, Closed, connect, is_loading
+from ...exits import Failure
+from ...render import Progress
+from ...waiting import until
+from ..survey import NodeReport
+from ..view import parse_nodes
+from .atomic import groups, keys_by_slot, move_atomically, supports_atomic
+from .by_key import BATCH, MIGRATE_TIMEOUT_MS, announce_owner, migrate_keys, open_slot
+from .plan import Move
+
+AGREE_SECONDS = 20.0
+
+T = TypeVar("T")
+
+
+class Mover:
+    """Connections to all nodes for the duration of a move. A context manager."""
+
+    def __init__(self, nodes: Sequence[NodeReport], access: Access, batch: int = BATCH) -> None:
+        self._nodes = [node for node in nodes if node.failure is None]
+        self._access = access
+        self._batch = batch
+        self._stack = AsyncExitStack()
+        self._clients: dict[str, Client] = {}
+        self._databases = 1
+        self.moved = 0
+        self.keys = 0
+
+    async def __aenter__(self) -> Mover:
+        for node in self._nodes:
+            await self._connect(node)
+        reply = await next(iter(self._clients.values())).ask("CONFIG", "GET", "cluster-databases")
+        if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], bytes):
+            self._databases = int(reply[1])
+        return self
+
+    async def __aexit__(self, *exc: object) -> None:
+        await self._stack.aclose()
+
+    async def _connect(self, node: NodeReport) -> None:
+        patient = replace(self._access, timeout=self._access.timeout + MIGRATE_TIMEOUT_MS / 1000)
+        self._clients[node.line.id] = await self._stack.enter_async_context(connect(node.address, patient))
+
+    def client(self, node: NodeReport) -> Client:
+        """The connection to a node. Raises Failure for one that can't be reached."""
+        try:
+            return self._clients[node.line.id]
+        except KeyError:
+            raise Failure(f"{node.address} cannot be reached: {node.failure}") from None
+
+    async def carry_out(self, moves: Sequence[Move], progress: Progress, phase: str = "Slots moved") -> None:
+        """Perform the moves in order. A Failure names what remains to be done."""
+        await self._load(moves, progress)
+        done, keys = 0, await self._keys_of(moves)
+        for group in groups(moves, keys):
+            if await self._again_if_closed(group[0].target, partial(self._can_be_atomic, group)):
+                progress.update(phase, done, len(moves))
+                try:
+                    moved = await self._again_if_closed(group[0].target, partial(self._move_group, group))
+                except Failure as failure:
+                    raise Failure(
+                        f"{failure.message} ({done} of {len(moves)} slots were moved: run the same command again)"
+                    ) from None
+                done += len(group)
+                self.moved += len(group)
+                self.keys += moved or sum(keys.get(move.slot, 0) for move in group)  # a second try finds them gone
+                continue
+            for move in group:
+                progress.update(phase, done, len(moves))
+                try:
+                    await self.move(move)
+                except Failure as failure:
+                    raise Failure(
+                        f"{failure.message} ({done} of {len(moves)} slots were moved; slot {move.slot} is open: run "
+                        "the same command again, or fix)"
+                    ) from None
+                done += 1
+        await self._await_agreement(moves)
+        progress.update(phase, len(moves), len(moves))
+
+    async def _again_if_closed(self, node: NodeReport, step: Callable[[], Awaitable[T]]) -> T:
+        """Run a step that can be repeated. With ``durability quorum``, a node that has got its first slots disconnects
+        the clients that wait for it if a majority is slow to accept it. The migration goes on meanwhile."""
+        try:
+            return await step()
+        except Closed:
+            await self._connect(node)
+            return await step()
+
+    async def _move_group(self, group: Sequence[Move]) -> int:
+        return await move_atomically(group, self.client(group[0].source), self.client(group[0].target))
+
+    async def _load(self, moves: Sequence[Move], progress: Progress) -> None:
+        """Wait for nodes that are loading, since they cannot migrate or report their capabilities."""
+        clients = dict.fromkeys(self.client(node) for move in moves for node in (move.source, move.target))
+        loading = [client for client in clients if not await self._has_loaded(client)]
+        for done, client in enumerate(loading):
+            progress.update("Nodes loaded", done, len(loading))
+            await until(f"{client.address} has loaded its data", partial(self._has_loaded, client), inf)
+        if loading:
+            progress.update("Nodes loaded", len(loading), len(loading))
+
+    @staticmethod
+    async def _has_loaded(client: Client) -> bool:
+        return not is_loading(await client.call("CLUSTER", "COUNTKEYSINSLOT", 0))
+
+    async def _keys_of(self, moves: Sequence[Move]) -> dict[int, int]:
+        """How many keys each of the slots holds."""
+        by_source: dict[str, list[Move]] = {}
+        for move in moves:
+            by_source.setdefault(move.source.line.id, []).append(move)
+        keys: dict[int, int] = {}
+        for same in by_source.values():
+            keys |= await keys_by_slot(self.client(same[0].source), [move.slot for move in same])
+        return keys
+
+    async def _can_be_atomic(self, group: Sequence[Move]) -> bool:
+        """Whether both nodes support atomic migration and no slot is open. A key-by-key move must be finished that
+        way."""
+        source, target = group[0].source, group[0].target
+        slots = {move.slot for move in group}
+        for node in (source, target):
+            own = node.own
+            if own is not None and slots & dict((*own.migrating, *own.importing)).keys():
+                return False
+            if not await supports_atomic(self.client(node)):
+                return False
+        return True
+
+    async def _await_agreement(self, moves: Sequence[Move]) -> None:
+        """Wait for all primaries to see the new owners. Any that do not in time will learn it by gossip."""
+        owners = {move.slot: move.target.line.id for move in moves}
+        heads = [node for node in self._nodes if node.line.is_primary]
+        with trio.move_on_after(AGREE_SECONDS):
+            for node in heads:
+                knows = partial(self._knows, node, owners)
+                await self._again_if_closed(node, partial(until, f"{node.address} knows the new owners", knows, inf))
+
+    async def _knows(self, node: NodeReport, owners: dict[int, str]) -> bool:
+        # A node that lost its last slot may be loading its new primary's data.
+        text = await self.client(node).call("CLUSTER", "NODES")
+        if not isinstance(text, bytes):
+            return True
+        reported = {
+            slot: line.id
+            for line in parse_nodes(text.decode())
+            for first, last in line.slots
+            for slot in range(first, last + 1)
+        }
+        return all(reported.get(slot) == owner for slot, owner in owners.items())
+
+    async def move(self, move: Move) -> None:
+        """Move one slot, or finish moving it."""
+        source, target = self.client(move.source), self.client(move.target)
+        await open_slot(target, move.slot, "IMPORTING", move.source.line.id)
+        await open_slot(source, move.slot, "MIGRATING", move.target.line.id)
+        await self.move_keys(move.slot, move.source, move.target)
+        await self.settle(move.slot, move.target, first=(target, source))
+        self.moved += 1
+
+    async def move_keys(self, slot: int, source: NodeReport, target: NodeReport, *, replace: bool = True) -> None:
+        """Move the keys that a slot has at ``source``, of all databases. ``replace`` is as for ``migrate_keys``."""
+        client = self.client(source)
+        for database in range(self._databases):
+            if self._databases > 1:
+                await client.ask("SELECT", database)
+            self.keys += await migrate_keys(
+                client, target.address, slot, database, self._access, self._batch, replace=replace
+            )
+
+    async def settle(self, slot: int, owner: NodeReport, first: Sequence[Client] = ()) -> None:
+        """Announce a slot's owner to all primaries, the new owner first."""
+        others = [self._clients[node.line.id] for node in self._nodes if node.line.is_primary]
+        await announce_owner(slot, owner.line.id, first, others)
