@@ -2,8 +2,7 @@
 
 Each method becomes a C function in Lua and follows two rules. Errors go through ``_raise``, which always raises the
 same exception and leaves the text in ``_raised`` for the sandbox, so that no Python object reaches a script. And memory
-is checked before a value is passed to Lua (``Room``), because Lua's error for a failed allocation would jump across
-Python's frames and hang the process.
+is checked before a value is passed to Lua (see ``memory``).
 """
 
 from __future__ import annotations
@@ -11,13 +10,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 from hashlib import sha1
-from typing import Any, Final, NoReturn, Protocol
+from typing import Any, Final, NoReturn
 
 from ..errors import ReplyError
 from ..resp.numbers import format_double
-from .bytecode import keep_frames
 from .convert import Converter, MakeTable, error_bytes, number_word, weight
+from .memory import LuaMemory
 from .port import ScriptPort
+from .rewriting import UnsafeFunction, rewrite
 
 CONSTANTS: Final[dict[bytes, int]] = {
     b"LOG_DEBUG": 0,
@@ -39,19 +39,13 @@ NAMES: Final = (
 EVAL_ONLY: Final = (b"replicate_commands", b"breakpoint", b"debug")
 #: Callbacks used only by the sandbox.
 _OWN: Final = (
-    b"take", b"poll", b"speaks_resp3", b"format_double", b"memfind", b"keep_frames", b"register_function",
+    b"take", b"poll", b"speaks_resp3", b"format_double", b"memfind", b"rewrite", b"register_function",
     b"check_time_soon", b"no_memory",
 )  # fmt: skip
 #: These callbacks check Lua's memory themselves, or take none of it. All others are called only if there is room.
 _UNCHECKED: Final = (b"call", b"pcall", b"take", b"poll", b"speaks_resp3", b"memfind", b"check_time_soon", b"no_memory")
 
-#: Standard Lua functions that the sandbox reimplements in Lua.
-GUARDED: Final = frozenset(
-    b"pcall xpcall next pairs rawget rawset getmetatable setmetatable collectgarbage loadstring load create resume "
-    b"wrap rep reverse lower upper find match gmatch gfind gsub insert remove sort foreach maxn".split()
-)
-
-#: Strings up to this size always fit (``host.RESERVE``).
+#: Strings up to this size always fit (``memory.RESERVE``).
 _SMALL: Final = 16384
 
 _NOT_WORDS: Final = ReplyError("ERR Lua redis lib command arguments must be strings or integers")
@@ -64,25 +58,16 @@ class Raised(Exception):
     """The exception for all API errors. Each interpreter has one instance."""
 
 
-class Room(Protocol):
-    """Checks Lua's remaining memory."""
-
-    def has_room(self, size: int) -> bool:
-        """Whether Lua can allocate this many bytes, after a garbage collection if necessary."""
-
-
 class Api:
     """The functions of one interpreter. ``port`` is the node; ``resp3`` what the script has set."""
 
-    def __init__(self, port: ScriptPort, table: MakeTable, room: Room, used: Callable[[], int]) -> None:
+    def __init__(self, port: ScriptPort, table: MakeTable, memory: LuaMemory) -> None:
         self.port = port
         self.resp3 = False
         self.raised = Raised()
         self._convert = Converter(table).to_lua
         self._table = table
-        self._room = room
-        self._used = used
-        self.ceiling = 0  #: below this usage, small values need no check
+        self._memory = memory
         self._text = b""
         self._call = port.call
 
@@ -97,22 +82,23 @@ class Api:
         """Raise the error for exceeding the memory limit."""
         self._raise(NO_MEMORY)
 
-    def take(self) -> bytes:
-        """The text of what was raised last."""
-        return self._text if self._room.has_room(len(self._text)) else error_bytes(NO_MEMORY)
+    def take(self, exception: BaseException) -> bytes:
+        """The text that a script gets in place of an exception."""
+        text = self._text if exception is self.raised else error_bytes(ReplyError(f"ERR internal error: {exception!r}"))
+        return text if self._memory.has_room(len(text)) else error_bytes(NO_MEMORY)
 
     # ---- commands
 
     def call(self, *words: Any) -> Any:
         """redis.call: an error is raised."""
-        if self._used() > self.ceiling and not self._room.has_room(0):
+        if not self._memory.has_room(0):
             self._raise(NO_MEMORY)
         reply = self._perform(words)
         kind = type(reply)
         if kind is int:
             return reply
         if kind is bytes:
-            if len(reply) > _SMALL and not self._room.has_room(len(reply)):
+            if len(reply) > _SMALL and not self._memory.has_room(len(reply)):
                 self._raise(NO_MEMORY)
             return reply
         if reply is None:
@@ -123,7 +109,7 @@ class Api:
 
     def pcall(self, *words: Any) -> Any:
         """redis.pcall: an error is a table."""
-        if self._used() > self.ceiling and not self._room.has_room(0):
+        if not self._memory.has_room(0):
             self._raise(NO_MEMORY)
         reply = self._perform(words)
         if type(reply) is int:
@@ -131,7 +117,7 @@ class Api:
         return self._given(reply)
 
     def _given(self, reply: Any) -> Any:
-        if not self._room.has_room(weight(reply)):
+        if not self._memory.has_room(weight(reply)):
             self._raise(NO_MEMORY)
         return self._convert(reply, self.resp3)
 
@@ -215,7 +201,7 @@ class Api:
         level, *rest = parts
         if not isinstance(level, int | float) or isinstance(level, bool):
             self._raise(ReplyError("ERR First argument must be a number (log level)."))
-        if not 0 <= int(level) <= 3:
+        if not -1 < level < 4:
             self._raise(ReplyError("ERR Invalid log level."))
         words = [part if isinstance(part, bytes) else lua_text(part) for part in rest if _is_text(part)]
         self.port.log(int(level), b" ".join(words))
@@ -273,11 +259,14 @@ class Api:
         at = text.find(wanted, begin - 1)
         return at + 1 if at >= 0 else None
 
-    def keep_frames(self, dump: bytes, replaced: bytes) -> bytes | None:
-        """Patch compiled code to keep the stack frames that error messages need (see ``bytecode``)."""
-        patched = keep_frames(dump, GUARDED.union(replaced.split()))
-        self._need(len(patched or b""))
-        return patched
+    def rewrite(self, dump: bytes) -> tuple[bytes | None, bytes | None]:
+        """The bytecode to run in place of this one, if any (see ``rewriting``), and the reason if it is refused."""
+        try:
+            rewritten = rewrite(dump)
+        except UnsafeFunction as reason:
+            return None, str(reason).encode()
+        self._need(len(rewritten or b""))
+        return rewritten, None
 
     def functions(self) -> dict[bytes, Callable[..., Any]]:
         """All callbacks for the sandbox, by name."""
@@ -290,7 +279,7 @@ class Api:
 
     def _need(self, size: int) -> None:
         """Raise unless Lua has room for this many bytes and for a few small values."""
-        if self._used() + size > self.ceiling and not self._room.has_room(size):
+        if not self._memory.has_room(size):
             self._raise(NO_MEMORY)
 
 

@@ -7,7 +7,7 @@ of lupa's. Positions are counted from 1.
 from __future__ import annotations
 
 import re
-from math import isfinite
+from math import inf, isfinite
 from typing import Any, Final
 
 from lupa.lua51 import lua_type
@@ -42,7 +42,10 @@ def text_number(text: bytes) -> float | None:
     if found := _DECIMAL.fullmatch(text):
         return float(found[1])
     if found := _HEXADECIMAL.fullmatch(text):
-        return float.fromhex(found[1].decode())
+        try:
+            return float.fromhex(found[1].decode())
+        except OverflowError:
+            return -inf if found[1].startswith(b"-") else inf
     if found := _UNUSUAL.fullmatch(text):
         return float(found[1])
     return None

@@ -1,108 +1,177 @@
-"""Rewrites some tail calls in Lua bytecode so that they keep the caller's frame.
-
-The sandbox's guarded functions are written in Lua, so ``return string.rep()`` replaces the script's frame and an error
-loses its line number. In Redis they are C functions, and the frame stays. To match that, tail calls to guarded names
-(or to the result of a call) are turned into plain calls. This is safe because the compiler emits a RETURN of all
-results after every tail call.
+"""Reads, edits and writes the bytecode of Lua 5.1. ``rewriting`` says which edits a script gets.
 
 The input is always what ``string.dump`` made in this process, never anything from outside.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from array import array
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import accumulate
 from struct import Struct
 from typing import Final
 
+MOVE, LOADK, GETTABLE, JMP, TEST, CALL, TAILCALL, FORLOOP, FORPREP = 0, 1, 6, 22, 26, 28, 29, 31, 32
+SETLIST, VARARG = 34, 37
+
 _HEADER: Final = 12
-_INT: Final = Struct("<i")
-_SIZE: Final = Struct("<Q")
-
-_MOVE, _GETGLOBAL, _GETTABLE, _SELF, _CALL, _TAILCALL = 0, 5, 6, 11, 28, 29
+_INT: Final = Struct("i")
+_SIZE: Final = Struct("N")
+_DOUBLE: Final = Struct("d")
 _NIL, _BOOLEAN, _NUMBER, _STRING = 0, 1, 3, 4
-_CONSTANT: Final = 256  #: operands from here on are constants
+_CONSTANT_BYTES: Final = {_NIL: 0, _BOOLEAN: 1, _NUMBER: _DOUBLE.size}
+_REGISTERS_MAX: Final = 250
+_WIDE_MAX: Final = 2**18 - 1  #: the largest operand that takes the bits of both B and C
+_NO_JUMP: Final = _WIDE_MAX // 2  #: the operand of a jump to the next instruction
 
 
-class _Walker:
-    """Walks a bytecode dump and patches it in place."""
-
-    def __init__(self, dump: bytes, names: frozenset[bytes]) -> None:
-        self.data = bytearray(dump)
-        self.names = names
-        self.at = _HEADER
-        self.changed = False
-
-    def _int(self) -> int:
-        (value,) = _INT.unpack_from(self.data, self.at)
-        self.at += 4
-        return int(value)
-
-    def _string(self) -> bytes:
-        (size,) = _SIZE.unpack_from(self.data, self.at)
-        start = self.at + 8
-        self.at = start + size
-        return bytes(self.data[start : self.at - 1]) if size else b""
-
-    def function(self) -> None:
-        """Process a function and its nested functions."""
-        self._string()
-        self.at += 12  # first and last line; upvalues, parameters, varargs, stack
-        count = self._int()
-        code = self.at
-        self.at += 4 * count
-        constants = self._constants()
-        self._keep_frames(code, count, constants)
-        for _ in range(self._int()):
-            self.function()
-        lines = self._int()
-        self.at += 4 * lines
-        for _ in range(self._int()):
-            self._string()
-            self.at += 8
-        for _ in range(self._int()):
-            self._string()
-
-    def _constants(self) -> list[bytes | None]:
-        constants: list[bytes | None] = []
-        for _ in range(self._int()):
-            kind = self.data[self.at]
-            self.at += 1
-            text = None
-            if kind == _STRING:
-                text = self._string()
-            else:
-                self.at += {_NIL: 0, _BOOLEAN: 1, _NUMBER: 8}[kind]
-            constants.append(text)
-        return constants
-
-    def _keep_frames(self, code: int, count: int, constants: list[bytes | None]) -> None:
-        instructions = memoryview(self.data)[code : code + 4 * count].cast("I").tolist()
-        for place, instruction in enumerate(instructions):
-            if instruction & 63 == _TAILCALL and self._is_guarded(instructions[:place], instruction, constants):
-                self.data[code + 4 * place] = instruction & 0xC0 | _CALL
-                self.changed = True
-
-    def _is_guarded(self, before: list[int], call: int, constants: list[bytes | None]) -> bool:
-        """Whether the callee has a guarded name or is the result of a call."""
-        register = call >> 6 & 255
-        for instruction in reversed(before):
-            if instruction >> 6 & 255 != register:
-                continue
-            kind = instruction & 63
-            if kind == _MOVE:
-                register = instruction >> 23  # a local; what matters is where that came from
-                continue
-            if kind == _GETGLOBAL:
-                return constants[instruction >> 14] in self.names
-            if kind in (_GETTABLE, _SELF):
-                operand = instruction >> 14 & 511
-                return operand >= _CONSTANT and constants[operand - _CONSTANT] in self.names
-            return kind == _CALL
-        return False
+class TooComplex(Exception):
+    """An edit needs more registers or constants, or a longer jump, than Lua's instructions can name."""
 
 
-def keep_frames(dump: bytes, names: Iterable[bytes]) -> bytes | None:
-    """The dump of a function with such calls made plain ones, or None if it has none."""
-    walker = _Walker(dump, frozenset(names))
-    walker.function()
-    return bytes(walker.data) if walker.changed else None
+def instruction(operation: int, a: int, b: int = 0, c: int = 0) -> int:
+    """Encode an instruction with the operands A, B and C."""
+    return operation | a << 6 | c << 14 | b << 23
+
+
+def operands(word: int) -> tuple[int, int, int]:
+    """The operands A, B and C of an instruction."""
+    return word >> 6 & 255, word >> 23, word >> 14 & 511
+
+
+def operation_of(word: int) -> int:
+    """The operation code of an instruction."""
+    return word & 63
+
+
+def wide(operation: int, a: int, operand: int) -> int:
+    """Encode an instruction with A and one wide operand. Raises TooComplex."""
+    if not 0 <= operand <= _WIDE_MAX:
+        raise TooComplex
+    return instruction(operation, a, c=operand)
+
+
+def skip(count: int) -> int:
+    """Encode a jump over the next ``count`` instructions."""
+    return wide(JMP, 0, _NO_JUMP + count)
+
+
+class _Reader:
+    def __init__(self, dump: bytes) -> None:
+        self._dump = dump
+        self._at = _HEADER
+
+    def take(self, size: int) -> bytes:
+        self._at += size
+        return self._dump[self._at - size : self._at]
+
+    def integer(self) -> int:
+        value: int = _INT.unpack_from(self._dump, self._at)[0]
+        self._at += _INT.size
+        return value
+
+    def words(self) -> array[int]:
+        return array("I", self.take(4 * self.integer()))
+
+    def string(self) -> bytes:
+        """A string with its length, as it is written."""
+        return self.take(_SIZE.size + _SIZE.unpack_from(self._dump, self._at)[0])
+
+    def constant(self) -> bytes:
+        kind = self.take(1)
+        return kind + (self.string() if kind[0] == _STRING else self.take(_CONSTANT_BYTES[kind[0]]))
+
+
+class Prototype:
+    """A compiled function. A *place* is an index into its ``code``."""
+
+    def __init__(self, reader: _Reader) -> None:
+        self._source = reader.string()
+        self.first_line, self._last_line = reader.integer(), reader.integer()
+        self._upvalues, self.parameters, self._vararg_flags, self._registers = reader.take(4)
+        self.code = reader.words()
+        self._constants = [reader.constant() for _ in range(reader.integer())]
+        self.nested = [Prototype(reader) for _ in range(reader.integer())]
+        self._lines = reader.words()
+        self._locals = [(reader.string(), reader.integer(), reader.integer()) for _ in range(reader.integer())]
+        self._upvalue_names = [reader.string() for _ in range(reader.integer())]
+
+    def places_of(self, *operations: int) -> Iterator[int]:
+        """The places of the instructions with one of these operations."""
+        words = enumerate(self.code)
+        for place, word in words:
+            operation = word & 63
+            if operation in operations:
+                yield place
+            elif operation == SETLIST and not operands(word)[2]:
+                next(words)  # In a long table constructor, the next word is a number and no instruction.
+
+    def add_registers(self, count: int) -> int:
+        """Add registers to the function, and return the first. Raises TooComplex."""
+        if self._registers + count > _REGISTERS_MAX:
+            raise TooComplex
+        self._registers += count
+        return self._registers - count
+
+    def add_constant(self, value: bytes | float) -> int:
+        """Add a string or a number to the constants, and return its index."""
+        if isinstance(value, bytes):
+            self._constants.append(bytes([_STRING]) + _SIZE.pack(len(value) + 1) + value + b"\0")
+        else:
+            self._constants.append(bytes([_NUMBER]) + _DOUBLE.pack(value))
+        return len(self._constants) - 1
+
+    def replace(self, edits: Mapping[int, Sequence[tuple[int, int]]]) -> None:
+        """Replace some instructions, which are no jumps, with several. Each new instruction comes with the place whose
+        line number it gets. Raises TooComplex, and then changes nothing."""
+        lengths = array("I", [1]) * len(self.code)
+        for place, new in edits.items():
+            lengths[place] = len(new)
+        moved = array("I", accumulate(lengths, initial=0))
+        code, lines, done = array("I"), array("I"), 0
+        for place, new in sorted(edits.items()):
+            code += self.code[done:place] + array("I", [word for word, _ in new])
+            lines += self._lines[done:place] + array("I", [self._lines[origin] for _, origin in new])
+            done = place + 1
+        code += self.code[done:]
+        for place in self.places_of(JMP, FORLOOP, FORPREP):
+            word = self.code[place]
+            distance = moved[place + 1 + (word >> 14) - _NO_JUMP] - moved[place + 1]
+            code[moved[place]] = wide(operation_of(word), operands(word)[0], _NO_JUMP + distance)
+        self.code, self._lines = code, lines + self._lines[done:]
+        self._locals = [(name, moved[start], moved[end]) for name, start, end in self._locals]
+
+    def prepend(self, word: int) -> None:
+        """Add a first instruction, to which no jump leads."""
+        self.code.insert(0, word)
+        self._lines.insert(0, self._lines[0])
+        self._locals = [(name, start + 1, end + 1) for name, start, end in self._locals]
+
+    def write(self, out: list[bytes]) -> None:
+        """Append the function and its nested functions, in the format of ``string.dump``."""
+        integer = _INT.pack
+        out += self._source, integer(self.first_line), integer(self._last_line)
+        out.append(bytes([self._upvalues, self.parameters, self._vararg_flags, self._registers]))
+        out += integer(len(self.code)), self.code.tobytes(), integer(len(self._constants)), *self._constants
+        out.append(integer(len(self.nested)))
+        for function in self.nested:
+            function.write(out)
+        out += integer(len(self._lines)), self._lines.tobytes(), integer(len(self._locals))
+        out += [name + integer(start) + integer(end) for name, start, end in self._locals]
+        out += integer(len(self._upvalue_names)), *self._upvalue_names
+
+
+class Chunk:
+    """A dump, taken apart. ``functions`` has the main function, and then all that are nested in it."""
+
+    def __init__(self, dump: bytes) -> None:
+        self._header = dump[:_HEADER]
+        self.functions = [Prototype(_Reader(dump))]
+        for function in self.functions:
+            self.functions += function.nested
+
+    def dump(self) -> bytes:
+        """The bytes for ``loadstring``."""
+        out = [self._header]
+        self.functions[0].write(out)
+        return b"".join(out)

@@ -3,9 +3,7 @@
 ``sandbox.lua``, ``patterns.lua`` and ``platforms.lua`` are the scripts' environment. This module owns the interpreter
 and passes values in and out. It handles three risks:
 
-- The allocator enforces ``lua-memory-limit``. A failed allocation is an error inside a protected call but aborts the
-  process outside one. So values are pushed only if they fit (``has_room``), and ``REFERENCES`` registry slots are
-  preallocated, because each table passed to Python needs one.
+- The allocator enforces ``lua-memory-limit``, but no allocation may fail while Python has control (see ``memory``).
 - No Python object should reach a script. If one did, all its attributes would be blocked.
 - A script's garbage is collected after it ends, if there is a lot.
 """
@@ -30,14 +28,11 @@ from .functions import Function
 from .libraries import install
 from .library_state import LibraryState
 from .lua_sources import source
+from .memory import LuaMemory
 from .port import ScriptPort
 
-#: Kept free for allocations by Lua and lupa between two checks.
-RESERVE: Final = 256 * 1024
 #: So many keys or arguments are passed quickly even if Lua gives them the same hash.
 FEW_WORDS: Final = 200
-#: One call of Lua into Python has fewer arguments than this.
-REFERENCES: Final = 8192
 #: Garbage under this is left to Lua's own collector.
 COLLECT_ABOVE: Final = 16 * 1024 * 1024
 #: Stack slots that nested tables in a reply may take (Lua's C stack, less what one more value needs).
@@ -78,12 +73,10 @@ class Sandbox:
             unpack_returned_tuples=True,
             max_memory=0,
         )
-        self._load("references.lua")(REFERENCES)
-        self._used = self._lua.get_memory_used
-        self.limit = 0  #: as it was set
-        self._limit = 0  #: as it is enforced
+        self._memory = LuaMemory(self._lua)
+        self.limit = 0
         self._collect_above = COLLECT_ABOVE
-        self.api = Api(port, self._lua.table_from, self, self._lua.get_memory_used)
+        self.api = Api(port, self._lua.table_from, self._memory)
         names = [name for name in NAMES if not (functions and name in EVAL_ONLY)]
         self.compiled_calls = port.compiled_calls()
         quicken = (
@@ -103,23 +96,26 @@ class Sandbox:
                 b"platforms": self._load("platforms.lua"),
                 b"quicken": quicken,
                 b"compiled": compiled,
-                b"libraries": install(self._lua, self.api.no_memory, compiled),
+                b"libraries": install(self._lua, self._memory, self.api.no_memory, compiled),
             }
         )
         callbacks = self.api.functions() | {b"poll": self._poll}
-        own = self._lua.table_from(callbacks | ({b"read_clock": read_clock} if read_clock else {}))
-        parts = self._load("sandbox.lua")(own, self.api.raised, options)
+        own = self._callbacks(callbacks | ({b"read_clock": read_clock} if read_clock else {}))
+        parts = self._load("sandbox.lua")(own, options)
         self._compile, self._run, self._load_library, self._urge, self._attach, self._new_handle = parts[:-1]
         self._make_state = parts[-1](self._load("library_state.lua")) if functions else None
-        self._collect_garbage()
+        self._memory.collect_garbage()
         self.set_limit(limit)
 
     def _load(self, name: str) -> Any:
         return self._lua.compile(source(name), name=_CHUNK)
 
+    def _callbacks(self, functions: dict[bytes, Callable[..., Any]]) -> Any:
+        return self._lua.table_from({name: self._memory.callback(each) for name, each in functions.items()})
+
     def attach(self, debugger: Debugger) -> None:
         """From now on this interpreter belongs to a debugging session."""
-        self._attach(self._load("debugger.lua"), self._lua.table_from(debugger.functions()))
+        self._attach(self._load("debugger.lua"), self._callbacks(debugger.functions()))
         self.urge = do_nothing  # type: ignore[method-assign]  # no other client is waiting, and the debugger owns the hook
 
     # ---- memory
@@ -127,48 +123,30 @@ class Sandbox:
     def set_limit(self, limit: int) -> None:
         """``lua-memory-limit``: bytes beside the interpreter's own, 0 for no limit."""
         self.limit = limit
-        self._limit = max(limit, 4 * RESERVE) if limit else 0
-        self._lua.set_max_memory(self._limit)
-        self.api.ceiling = self._limit - RESERVE if self._limit else 1 << 62
+        self._memory.set_limit(limit)
         if self.compiled_calls is not None:
-            self.compiled_calls.set_ceiling(self.api.ceiling)
+            self.compiled_calls.set_ceiling(self._memory.ceiling)
 
     @property
     def memory(self) -> int:
         """Bytes that the interpreter holds."""
         return self._lua.get_memory_used(total=True) or 0
 
-    def has_room(self, size: int) -> bool:
-        """Whether Lua can allocate this many bytes, after a garbage collection if necessary."""
-        limit = self._limit
-        if not limit or self._lua.get_memory_used() + size + RESERVE <= limit:
-            return True
-        self._collect_garbage()
-        return bool(self._lua.get_memory_used() + size + RESERVE <= limit)
-
-    def _collect_garbage(self) -> None:
-        """A collection may allocate smaller tables for Lua, which must not be refused here."""
-        enforced = self._lua.get_max_memory()
-        self._lua.set_max_memory(0)
-        self._lua.gccollect()
-        self._lua.set_max_memory(enforced or 0)
-
     def _poll(self) -> bytes | None:
-        """None, or the error that stops the running script. A stopped script may exceed the limit until it has ended:
-        even passing the error to Lua takes memory, and a refusal there would jump across Python's frames."""
+        """None, or the error that stops the running script."""
         error = self.api.poll()
-        if error is not None and self._limit:
-            self._lua.set_max_memory(max(self._limit, self._lua.get_memory_used()) + RESERVE)
+        if error is not None:
+            self._memory.grant_grace()
         return error
 
     def collect(self) -> None:
         """Run a full garbage collection, which frees unreferenced compiled code."""
-        self._collect_garbage()
+        self._memory.collect_garbage()
         self._collect_above = max(COLLECT_ABOVE, 2 * self._lua.get_memory_used())
 
     def tidy_up(self) -> None:
         """After a script: restore the limit that ``_poll`` may have raised, and collect garbage if there is a lot."""
-        self._lua.set_max_memory(self._limit)
+        self._memory.end_grace()
         if self._lua.get_memory_used() > self._collect_above:
             self.collect()
 
@@ -178,12 +156,14 @@ class Sandbox:
         """Compile source to a function. ``name`` is the chunk name, with Lua's prefix. Raises ReplyError with
         ``complaint`` and Lua's message.
         """
-        if not self.has_room(20 * len(code)):
-            raise ReplyError(_NO_ROOM_TO_COMPILE)
         try:
-            result = self._compile(code, name)
+            with self._memory:
+                if not self._memory.has_room(20 * len(code)):
+                    raise ReplyError(_NO_ROOM_TO_COMPILE)
+                self._memory.keep_references(1)
+                result = self._compile(code, name)
         except LuaError as error:
-            self._collect_garbage()
+            self._memory.collect_garbage()
             raise ReplyError(f"{complaint}{error}") from None
         except Raised:
             raise ReplyError(_NO_ROOM_TO_COMPILE) from None
@@ -209,7 +189,7 @@ class Sandbox:
 
     def state_of(self, callbacks: Iterable[Any]) -> LibraryState:
         """The state of a library that has just been loaded, and has registered these. Raises ReplyError."""
-        return LibraryState(self._make_state, callbacks, self.has_room)
+        return LibraryState(self._make_state, callbacks, self._memory)
 
     def run(self, function: Any, name: str, words: list[bytes], keys: int, resp3: bool) -> Any:
         """Run a function with keys and arguments, and return its reply.
@@ -220,10 +200,13 @@ class Sandbox:
         """
         self.api.resp3 = False
         size = 2 * sum(map(len, words)) + 64 * len(words)
-        if self._used() + size > self.api.ceiling and not self.has_room(size):
+        if not self._memory.has_room(size):
             return ScriptError("ERR not enough memory for the keys and arguments of the script")
         try:
-            result = self._run(function, resp3, self._table_of(words[:keys]), self._table_of(words[keys:]))
+            its_keys, its_arguments = self._table_of(words[:keys]), self._table_of(words[keys:])
+            self._memory.restore()
+            result = self._run(function, resp3, its_keys, its_arguments)
+            del its_keys, its_arguments  # so that ``outcome`` can collect them
         except LuaError as error:
             return self.aborted(NO_MEMORY.text.removeprefix("ERR ") if type(error) is LuaMemoryError else str(error))
         kind = type(result)
@@ -238,8 +221,8 @@ class Sandbox:
 
     def aborted(self, message: str) -> ScriptError:
         """The reply for an error that Lua raised outside of the script's own code."""
-        self._collect_garbage()
-        self._lua.set_max_memory(self._limit)  # see ``_poll``
+        self._memory.collect_garbage()
+        self._memory.end_grace()
         return ScriptError(f"ERR {message}")
 
     def outcome(self, name: str, result: Any) -> Any:

@@ -52,7 +52,13 @@ class JsonLibrary:
 
     def new(self, *_: Any) -> Any:
         """Another instance, with settings of its own."""
-        return JsonLibrary(self._crossing, self._runtime, self._null, self._compile_json).table
+        return self._crossing.build(self._make_another, kept=3)
+
+    def _make_another(self) -> Any:
+        other = JsonLibrary(self._crossing, self._runtime, self._null, self._compile_json)
+        # The table refers to the instance. Neither garbage collector could free a cycle through both languages.
+        table, other.table = other.table, None
+        return table
 
     def encode_sparse_array(self, *arguments: Any) -> tuple[Any, ...]:
         """Set whether sparse arrays become objects, and the ratio and length that make an array sparse."""

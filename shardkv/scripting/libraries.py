@@ -9,6 +9,7 @@ from .bit_library import bit_table
 from .json_library import JsonLibrary
 from .lua_functions import Crossing
 from .math_library import math_table
+from .memory import LuaMemory
 from .msgpack_library import msgpack_table
 from .struct_library import struct_table
 
@@ -22,11 +23,13 @@ return null
 """
 
 
-def install(runtime: Any, exhausted: Callable[[], NoReturn] | None = None, compiled: Any = None) -> Any:
+def install(
+    runtime: Any, memory: LuaMemory, exhausted: Callable[[], NoReturn] | None = None, compiled: Any = None
+) -> Any:
     """The libraries for one runtime: a Lua table of their tables by name, which scripts must not be able to change.
     ``debug``, ``math``, ``python`` and ``newproxy`` must still be among the runtime's globals; for ``exhausted`` see
     ``Crossing``. The functions in ``compiled`` (``CompiledCalls.libraries``) replace those of the same names."""
-    crossing = Crossing(runtime, exhausted)
+    crossing = Crossing(runtime, memory, exhausted)
     libraries = {
         b"cmsgpack": msgpack_table(crossing, runtime),
         b"struct": struct_table(crossing, runtime),

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 from lupa.lua51 import LuaError
 
 from ..errors import ReplyError
+from .memory import LuaMemory
 
 _NO_MEMORY = "ERR not enough memory for the state of the library"
 
@@ -15,13 +16,16 @@ _NO_MEMORY = "ERR not enough memory for the state of the library"
 class LibraryState:
     """Of a library that has just been loaded. ``make`` is the function of the Lua file. Raises ReplyError."""
 
-    def __init__(self, make: Any, callbacks: Iterable[Any], has_room: Callable[[int], bool]) -> None:
-        self._has_room = has_room
+    def __init__(self, make: Any, callbacks: Iterable[Any], memory: LuaMemory) -> None:
+        self._memory = memory
         try:
-            add, self._save, self._restore = make()
-            for callback in callbacks:
-                add(callback)
-            self._initial: bytes | None = self._save()
+            with memory:
+                add, self._save, self._restore = make()
+                memory.keep_references(2)
+                for callback in callbacks:
+                    add(callback)
+                    memory.keep_references(1)
+                self._initial: bytes | None = self._save()
         except LuaError:
             raise ReplyError(_NO_MEMORY) from None
 
@@ -37,9 +41,10 @@ class LibraryState:
     def restore(self, state: bytes) -> None:
         """Take on a state, not the empty one, that the same library had in any interpreter. Raises ReplyError."""
         try:
-            if self._has_room(len(state)):
-                self._restore(state)
-                return
+            with self._memory:
+                if self._memory.has_room(len(state)):
+                    self._restore(state)
+                    return
         except LuaError:
             pass
         raise ReplyError(_NO_MEMORY)

@@ -6,9 +6,8 @@ Three effects of calling Python through lupa must be hidden from scripts:
   return hook raises a plain Lua value from its frame, as ``luaL_error`` does. Message, position and function name match
   C's even for ``return f(x)``, where a Lua wrapper would lose the caller's frame. This costs nothing until there is an
   error.
-- Lua handles a failed allocation with ``longjmp``. Jumping over Python frames leaves the interpreter's lock held and
-  hangs the process. So every call first checks for a memory reserve, and larger values are checked with
-  ``Crossing.afford``.
+- No allocation may fail while Python has control (see ``memory``). So every call first checks for a memory reserve, and
+  larger values are checked with ``Crossing.must_afford``.
 - An object without a Lua equivalent is wrapped, which exposes all of Python. So functions return only None, booleans,
   numbers, bytes, Lua objects, and tuples of these for multiple results.
 
@@ -24,8 +23,7 @@ from typing import Any, Final, NoReturn
 
 from lupa.lua51 import LuaError, LuaRuntime
 
-#: Bytes that must be free when a Python function is entered: enough for whatever lupa allocates by itself.
-RESERVE: Final = 256 * 1024
+from .memory import RESERVE, LuaMemory
 
 _SMALL: Final = RESERVE // 4
 
@@ -91,7 +89,11 @@ local function define(into, name, call)
     into[name] = as_function(call)
 end
 
-return arm, define
+local function call(f)
+    return f()
+end
+
+return arm, define, call
 """
 
 # Hooks are per Lua thread. A chunk runs on the current thread, but a Lua function runs on the thread that created it,
@@ -137,27 +139,26 @@ class ArgumentFault(Exception):
 class Crossing:
     """Puts Python functions into one runtime, and raises their errors there."""
 
-    def __init__(self, runtime: LuaRuntime, exhausted: Callable[[], NoReturn] | None = None) -> None:
+    def __init__(self, runtime: LuaRuntime, memory: LuaMemory, exhausted: Callable[[], NoReturn] | None = None) -> None:
         """``exhausted`` lets the host raise out-of-memory errors itself, since arming needs Lua memory."""
         self._runtime = runtime
         self._refuse = exhausted
         as_function = runtime.eval(b"python.as_function")
-        self._arm, self._define = runtime.execute(_ARM, as_function, name=b"=crossing")
-        self._used, self._limit = runtime.get_memory_used, runtime.get_max_memory
-        self._bounded = runtime.get_max_memory() is not None
+        self._arm, self._define, self._call = runtime.execute(_ARM, as_function, name=b"=crossing")
+        self._memory = memory
 
     def define(self, table: Any, name: bytes, call: Callable[..., Any]) -> None:
         """Make ``call`` the function ``name`` of a Lua table. It may raise ``LuaFault`` and ``ArgumentFault``."""
 
         def entry(*arguments: Any) -> Any:
-            if self._bounded and self._used() > self._limit() - RESERVE:
-                return self._handle_low_memory(call, arguments)
+            if not self._memory.has_room(0):
+                return self._exhausted()
             result = self._perform(call, *arguments)
-            if type(result) is bytes and len(result) > _SMALL and not self.afford(len(result)):
-                return self._perform(self._made_room, result)
+            if type(result) is bytes and len(result) > _SMALL and not self._memory.has_room(len(result)):
+                return self._fail(OUT_OF_MEMORY, here=False)
             return result
 
-        self._define(table, name, entry)
+        self._define(table, name, self._memory.callback(entry))
 
     def define_small(
         self, table: Any, name: bytes, call: Callable[..., Any], quick: Callable[..., Any] | None = None
@@ -165,26 +166,30 @@ class Crossing:
         """Like ``define``, for a function that returns numbers and so allocates nothing in Lua. ``quick`` is a fast
         path that never raises; if it returns None, ``call`` runs.
         """
+        perform = self._memory.callback(partial(self._perform, call))
         if quick is None:
-            self._define(table, name, partial(self._perform, call))
+            self._define(table, name, perform)
             return
 
         def entry(*arguments: Any) -> Any:
-            result = quick(*arguments)
-            return self._perform(call, *arguments) if result is None else result
+            try:
+                result = quick(*arguments)
+                return perform(*arguments) if result is None else result
+            finally:
+                del arguments  # see ``LuaMemory.callback``
 
         self._define(table, name, entry)
 
-    def afford(self, size: int) -> bool:
-        """Whether Lua has room for values of ``size`` bytes. Values of a few kilobytes need no check."""
-        return not self._bounded or self._used() + size < self._limit() - RESERVE
+    def build(self, make: Callable[[], Any], kept: int) -> Any:
+        """Call a function after which Python keeps ``kept`` new tables or functions. It runs on Lua's main thread,
+        because lupa uses each object through the thread that has made it, and a coroutine may be freed."""
+        self._memory.keep_references(kept)
+        return self._call(make)
 
     def must_afford(self, size: int) -> None:
         """Raise Lua's out-of-memory error unless there is room after a garbage collection."""
-        if not self.afford(size):
-            self._runtime.gccollect()
-            if not self.afford(size):
-                raise LuaFault(OUT_OF_MEMORY, here=False)
+        if not self._memory.has_room(size):
+            raise LuaFault(OUT_OF_MEMORY, here=False)
 
     def _perform(self, call: Callable[..., Any], *arguments: Any) -> Any:
         try:
@@ -198,18 +203,9 @@ class Crossing:
             text = str(error).encode("latin-1")
             return self._fail(text, here=False) if text else None
 
-    def _made_room(self, result: bytes) -> bytes:
-        self.must_afford(len(result))
-        return result
-
-    def _handle_low_memory(self, call: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
-        """Less than the reserve is left."""
-        self._runtime.gccollect()
-        return self._perform(call, *arguments) if self.afford(0) else self._exhausted()
-
     def _fail(self, value: Any, *, number: int | None = None, here: bool = True) -> None:
         """Have ``value`` raised when the running function, which must return now, returns."""
-        if not self.afford(0):
+        if not self._memory.has_room(len(value) if type(value) is bytes else 0):
             return self._exhausted()
         self._arm_it(value, number, here, False)
 
@@ -219,7 +215,7 @@ class Crossing:
         """
         if self._refuse is not None:
             self._refuse()
-        self._runtime.set_max_memory(self._limit() + RESERVE)
+        self._memory.grant_grace()
         self._arm_it(OUT_OF_MEMORY, None, False, True)
 
     def _arm_it(self, *what: Any) -> None:

@@ -340,7 +340,7 @@ local function captures(m, from, ends, whole)
 end
 
 local function begin_of(s, init)
-  init = tonumber(init) or 1
+  init = tools.c_integer(init) or 1
   if init < 0 then
     init = #s + init + 1
     if init < 1 then
@@ -391,7 +391,7 @@ local function replacement(m, from, ends, repl)
       elseif find(c, "^%d") then
         return tostring(capture(m, tonumber(c), from, ends))
       end
-      return c
+      return c == "" and "\0" or c
     end))
   end
   if not value then
@@ -405,7 +405,7 @@ end
 function own.gsub(s, p, facts, repl, most)
   local m = matcher(s, facts)
   local out, size, count, i = {}, 0, 0, 1
-  most = most or #s + 1
+  most = tools.c_int(most) or #s + 1
   while count < most do
     m.level = 0
     local ends = step(m, i, 1)
@@ -453,21 +453,18 @@ local function results(name, ok, ...)
   error(e, 0)
 end
 
---- Subject and pattern as strings. Raises unless they are strings or numbers.
-local function text_of(value)
-  return type(value) == "number" and tostring(value) or value
-end
+local TEXTS = {string = true, number = true}
 
---- Let the native function validate its arguments. It treats missing trailing ones as "no value", not nil.
-local function judged(native, s, p, ...)
-  if select("#", ...) > 0 and (...) ~= nil then
-    return pcall(native, s, p, ...)
-  elseif p ~= nil then
-    return pcall(native, s, p)
-  elseif s ~= nil then
-    return pcall(native, s)
+--- The subject and the pattern as strings. If an argument has the wrong type, the native function has the error.
+--- It must not see valid arguments here, because nothing would bound its work.
+local function texts(name, others_valid, ...)
+  local s, p = ...
+  if others_valid and type(s) == "string" and type(p) == "string" then
+    return s, p
+  elseif not (TEXTS[type(s)] and TEXTS[type(p)] and others_valid) then
+    complain(select(2, pcall(natives[name], ...)), name, 1)
   end
-  return pcall(native)
+  return tostring(s), tostring(p)
 end
 
 local replaced = {}
@@ -482,20 +479,15 @@ end
 
 local native_match, native_gsub = natives.match, natives.gsub
 
-function replaced.find(s, p, init, plain)
+function replaced.find(...)
+  local s, p, init, plain = ...
   if type(s) == "string" and (init == nil or init == 1) then
     local longest = plain and type(p) == "string" and LIMIT / #p or direct[p]
     if longest and #s <= longest then
       return find(s, p, init, plain)
     end
   end
-  if type(s) ~= "string" or type(p) ~= "string" then
-    local ok, e = judged(natives.find, s, p, init, plain)
-    if not ok then
-      complain(e, "find", 0)
-    end
-    s, p = text_of(s), text_of(p)
-  end
+  s, p = texts("find", init == nil or tonumber(init), ...)
   if plain or not find(p, "[%^%$%*%+%?%.%(%[%%%-]") then
     if #s * #p > LIMIT then
       local at = memfind(s, p, begin_of(s, init))
@@ -509,29 +501,18 @@ function replaced.find(s, p, init, plain)
   return results("find", pcall(find_or_match, "find", s, p, init))
 end
 
-function replaced.match(s, p, init)
+function replaced.match(...)
+  local s, p, init = ...
   local longest = direct[p]
   if longest and init == nil and type(s) == "string" and #s <= longest then
     return native_match(s, p)
   end
-  if type(s) ~= "string" or type(p) ~= "string" then
-    local ok, e = judged(natives.match, s, p, init)
-    if not ok then
-      complain(e, "match", 0)
-    end
-    s, p = text_of(s), text_of(p)
-  end
+  s, p = texts("match", init == nil or tonumber(init), ...)
   return results("match", pcall(find_or_match, "match", s, p, init))
 end
 
-function replaced.gmatch(s, p)
-  if type(s) ~= "string" or type(p) ~= "string" then
-    local ok, e = judged(natives.gmatch, s, p)
-    if not ok then
-      complain(e, "gmatch", 0)
-    end
-    s, p = text_of(s), text_of(p)
-  end
+function replaced.gmatch(...)
+  local s, p = texts("gmatch", true, ...)
   local ok, facts = pcall(too_much, s, p, false)
   if not ok then
     complain(facts, "gmatch", 0)
@@ -547,13 +528,13 @@ function replaced.gmatch(s, p)
     i = ends > from and ends or ends + 1
     return captures(m, from, ends, true)
   end
-  return function()
+  return tools.as_library_function(function()
     local fine, found, count = pcall(following)
     if not fine then
       complain(found, "gmatch", 0)
     end
     return unpack(found, 1, count)
-  end
+  end)
 end
 
 local function gsub(s, p, repl, most)
@@ -569,20 +550,15 @@ end
 
 local REPLACEMENTS = {string = true, number = true, table = true, ["function"] = true}
 
-function replaced.gsub(s, p, repl, most)
+function replaced.gsub(...)
+  local s, p, repl, most = ...
   local longest = direct[p]
   if longest and most == nil and type(s) == "string" and #s <= longest then
     if type(repl) == "string" and not find(repl, "%", 1, true) then
       return native_gsub(s, p, repl)
     end
   end
-  if type(s) ~= "string" or type(p) ~= "string" or not REPLACEMENTS[type(repl)] then
-    local ok, e = judged(natives.gsub, s, p, repl, most)
-    if not ok then
-      complain(e, "gsub", 0)
-    end
-    s, p = text_of(s), text_of(p)
-  end
+  s, p = texts("gsub", REPLACEMENTS[type(repl)] and (most == nil or tonumber(most)), ...)
   return results("gsub", pcall(gsub, s, p, repl, most))
 end
 

@@ -7,8 +7,8 @@ and Windows prints it as "-nan(ind)".
 Each is found by a probe, and only the functions that it affects are replaced: on Linux for x86-64 none is. The
 operators `%` and `..` belong to the interpreter and stay as they are.
 
-The chunk changes the tables `base` and `strings` of sandbox.lua, and returns the names of the replaced functions.
-With `all` it replaces them whatever the probes say, so that tests can compare them with the native ones.
+The chunk changes the tables `base` and `strings` of sandbox.lua.
+With `all` it replaces the functions whatever the probes say, so that tests can compare them with the native ones.
 ]]
 
 local base, strings, complain, all = ...
@@ -25,11 +25,9 @@ local NAN_DIFFERS = tostring(0 / 0) ~= "-nan"
 --- Numbers from 0 up to this are formatted alike everywhere.
 local ORDINARY = 2 ^ 31
 
-local replaced = {}
-
 local function replace(library, name, needed, fn)
   if needed or all then
-    library[name], replaced[#replaced + 1] = fn, name
+    library[name] = fn
   end
 end
 
@@ -226,5 +224,3 @@ for _, name in ipairs({"sub", "byte"}) do
     return results(name, pcall(native, text, position(first), position(last)))
   end)
 end
-
-return replaced

@@ -3,23 +3,24 @@
 It runs before any script does, and it alone sees what scripts must not: the `python` table, `debug`, and the real
 tables behind the read-only ones. It returns the few functions that `host.py` calls.
 
-It relies on four mechanisms.
+It relies on five mechanisms.
 
 1. Read-only tables. Lua 5.1 has none, so what scripts see of a library is an empty table (a *face*) whose metatable
    reads from the real one and rejects writes. Each function that bypasses metatables to read (next, pairs, rawget ...)
    or write (rawset, setmetatable, table.insert ...) is replaced by one that handles faces.
-2. Python errors. A Python callback is a C function that raises RAISED, always the same object, and keeps the
-   text for `take`. Wherever a script can catch an error, RAISED is turned into what Redis would have raised, so no
-   script ever holds a Python object.
+2. Python errors. A Python callback is a C function that raises an exception object, whose text `take` gives. Wherever
+   a script can catch an error, that object is turned into what Redis would have raised, so no script ever holds one.
 3. Time. A hook runs every COUNT instructions; every PATIENCE times, or always when so much memory is in use that
    single instructions can be slow, it checks the clock. Work that C does in one instruction is charged by `charge`,
    and after a slow command the host calls `urge`. All of these call `look`, which polls Python every SLICE seconds.
    Once Python stops the script, every instruction raises. Coroutines have their own hooks, hence the wrapped
    coroutine.resume.
 4. Line numbers. An error names the line that caused it, found by skipping the frames of this file (OWN).
+5. Guards. This is plain Lua 5.1.5, and some calls would end the process. They never reach it: see `unpack`, `compile`
+   and the coroutines.
 ]]
 
-local functions, RAISED, options = ...
+local functions, options = ...
 local python = python
 local debug, string, table, coroutine, os = debug, string, table, coroutine, os
 local getinfo, sethook = debug.getinfo, debug.sethook
@@ -28,11 +29,12 @@ local setmetatable, getmetatable, setfenv, loadstring = setmetatable, getmetatab
 local native_pcall, native_xpcall, native_pairs, unpack = pcall, xpcall, pairs, unpack
 local concat, gsub, match, sub, native_rep = table.concat, string.gsub, string.match, string.sub, string.rep
 local clock, collect, dump = os.clock, collectgarbage, string.dump
+local tonumber, modf = tonumber, math.modf
 
 local OWN = getinfo(1, "S").source
 -- Internal chunks, which never appear in error locations.
 local INTERNAL = {[OWN] = true, ["=crossing"] = true, ["=cjson.lua"] = true, ["=cmsgpack.lua"] = true}
-local OWN_PREFIX = OWN:sub(2) .. ":"  -- in messages
+local OWN_POSITION = "^" .. OWN:sub(2) .. ":%d+:"  -- in messages
 local COUNT, COUNT_HEAVY, COUNT_DOOMED = 200, 20, 1
 local HEAVY = 8 * 1024            -- kilobytes in use above which single instructions can be slow
 local LARGE = 2 * 1024            -- above this they can take milliseconds, so every hook checks the clock
@@ -55,6 +57,12 @@ local take, poll, format_double = py.take, py.poll, py.format_double
 
 local reals = {}  -- face -> the table behind it
 local metas = {}  -- face -> what getmetatable shows of it
+
+-- What indexing a string finds: the string library, and what the instructions of rewriting.py look up.
+local string_methods = setmetatable({["(select)"] = select}, {__mode = "k"})
+
+-- These strings must exist at all times. Lua and lupa use them where a failed allocation would end the process.
+debug.getregistry().pinned = {"C stack overflow", "error in error handling", "debug"}
 
 -- ---- time
 
@@ -137,9 +145,31 @@ end
 
 -- ---- errors
 
---- What redis.call has raised, as the table that a script sees.
-local function error_table()
-  return {err = take(), ignore_error_stats_update = true}
+local OUT_OF_MEMORY = "not enough memory"
+local null = options.libraries.cjson.null  -- the only userdata that scripts may hold
+
+local function is_exception(e)
+  return type(e) == "userdata" and e ~= null
+end
+
+--- An error as a script may see it. What redis.call has raised becomes a table.
+local function caught(e)
+  if is_exception(e) then
+    return {err = take(e), ignore_error_stats_update = true}
+  end
+  return e
+end
+
+local recent_closures, last_closure = setmetatable({}, {__mode = "v"}), 0
+
+--- Let a tail call of a function that was made for a script keep the caller's frame, as with a library function. Only
+--- the latest ones are remembered, because a table does not shrink.
+local function as_library_function(closure)
+  last_closure = last_closure % 64 + 1
+  string_methods[recent_closures[last_closure] or closure] = nil
+  recent_closures[last_closure] = closure
+  string_methods[closure] = true
+  return closure
 end
 
 --- The frame to report in an error: the script's, not one of ours or of C.
@@ -153,9 +183,7 @@ local function culprit(level)
 end
 
 local function on_error(e)
-  if e == RAISED then
-    e = error_table()
-  end
+  e = caught(e)
   local info = culprit(3)
   if type(e) ~= "table" or reals[e] then
     e = {err = "ERR " .. tostring(e)}
@@ -170,6 +198,9 @@ end
 --- Re-raise a native function's error, as if it had been called in the place of our caller, or of the
 --- function `up` levels above it.
 local function complain(e, name, up)
+  if e == OUT_OF_MEMORY then
+    error(e, 0)
+  end
   local info = getinfo(2 + up, "n")
   if info and info.name and info.name ~= "" then
     name = info.name
@@ -212,19 +243,20 @@ local function face_of(real, missing, meta)
   return face
 end
 
-local function outcome(ok, e, ...)
+local function outcome(ok, ...)
   if ok then
-    return true, e, ...
+    return true, ...
   end
-  if e == RAISED then
-    return false, take()
+  local e = ...
+  if is_exception(e) then
+    return false, take(e)
   end
   if type(e) == "table" then
     local text = rawget(e, "err")
     if type(text) == "string" or type(text) == "number" then
       e = text
     end
-  elseif type(e) == "string" and sub(e, 1, #OWN_PREFIX) == OWN_PREFIX then
+  elseif type(e) == "string" and match(e, OWN_POSITION) then
     local info = getinfo(3, "Sl")  -- error("...", 2) refers to the caller of pcall
     e = (info and info.currentline > 0 and info.short_src .. ":" .. info.currentline or "?") .. match(e, ":%d+(:.*)")
   end
@@ -238,12 +270,61 @@ local function rethrow(name, ok, ...)
   complain((...), name, 1)
 end
 
+--- Passes on any number of results. A tail call of `rethrow` would hide the caller's name from `complain`.
+local function results(...)
+  return ...
+end
+
+--- An argument as the 64-bit integer that Lua's library makes of it on x86-64, or nil if it is no number.
+local function c_integer(value)
+  local number = tonumber(value)
+  return number and (number > -2 ^ 63 and number < 2 ^ 63 and modf(number) or -2 ^ 63)
+end
+
+--- The same, cut to a C int.
+local function c_int(value)
+  local number = c_integer(value)
+  return number and (number % 2 ^ 32 + 2 ^ 31) % 2 ^ 32 - 2 ^ 31
+end
+
 -- ---- the base library
 
 local base = {
   _VERSION = _VERSION, assert = assert, error = error, gcinfo = gcinfo, ipairs = ipairs, rawequal = rawequal,
-  select = select, tonumber = tonumber, tostring = tostring, type = type, unpack = unpack,
+  select = select, tonumber = tonumber, tostring = tostring, type = type,
 }
+
+local C_STACK = 8000  -- the arguments and results of a C function, together
+local SMALL = {}  -- the set of some small integers, which is quicker to ask than `type`
+for number = 1, 256 do
+  SMALL[number] = true
+end
+
+--- Lua's own function overruns its stack if the size of the range does not fit a C int (CVE-2025-46817).
+base.unpack = compiled and compiled.own.unpack or function(...)
+  local t, from, to = ...
+  if type(t) == "table" then
+    if from == nil and to == nil and #t < 1000 then
+      return unpack(t)
+    elseif SMALL[from] and SMALL[to == nil and #t or to] then
+      return unpack(t, from, to)
+    end
+  end
+  local first = type(t) == "table" and (from == nil and 1 or c_int(from))
+  local last = first and c_int(to == nil and #t or to)
+  if not last then
+    return (rethrow("unpack", native_pcall(unpack, ...)))
+  elseif first > last then
+    return
+  elseif last - first + 1 + select("#", ...) > C_STACK then
+    error("too many results to unpack", 2)
+  elseif to ~= nil then
+    return unpack(t, first, last)
+  elseif from ~= nil then  -- each argument takes the room of a result
+    return unpack(t, first)
+  end
+  return unpack(t)
+end
 
 function base.pcall(...)
   if select("#", ...) == 0 then
@@ -252,29 +333,25 @@ function base.pcall(...)
   return outcome(native_pcall(...))
 end
 
-function base.xpcall(f, handler)
-  if handler == nil then
-    error("bad argument #2 to 'xpcall' (value expected)", 2)
+function base.xpcall(...)
+  local f, handler = ...
+  if type(handler) ~= "function" then
+    return results(rethrow("xpcall", native_pcall(native_xpcall, ...)))
   end
   return native_xpcall(f, function(e)
     if doomed then
       return e
     end
-    if e == RAISED then
-      e = error_table()
-    end
-    return handler(e)
+    return handler(caught(e))
   end)
 end
 
-function base.next(t, key)
-  if reals[t] then
-    return next(reals[t], key)
-  end
+function base.next(...)
+  local t, key = ...
   if type(t) == "table" then
-    return next(t, key)
+    return next(reals[t] or t, key)
   end
-  return (rethrow("next", native_pcall(next, t, key)))
+  return (rethrow("next", native_pcall(next, ...)))
 end
 
 function base.pairs(...)
@@ -289,51 +366,52 @@ function base.pairs(...)
   return next, t, nil
 end
 
-function base.rawget(t, key)
-  local real = reals[t]
-  if real then
-    return rawget(real, key)
+function base.rawget(...)
+  local t, key = ...
+  if type(t) ~= "table" or key == nil then
+    return (rethrow("rawget", native_pcall(rawget, ...)))
   end
-  if type(t) ~= "table" then
-    return (rethrow("rawget", native_pcall(rawget, t, key)))
-  end
-  return rawget(t, key)
+  return rawget(reals[t] or t, key)
 end
 
-function base.rawset(t, ...)
+function base.rawset(...)
+  local t = ...
   if reals[t] then
     error(READONLY, 0)
+  elseif type(t) ~= "table" or select("#", ...) < 3 then
+    return (rethrow("rawset", native_pcall(rawset, ...)))
   end
-  local ok, e = native_pcall(rawset, t, ...)
-  if not ok then
-    complain(e, "rawset", 0)
-  end
-  return t
+  return rawset(...)
 end
 
-function base.getmetatable(t)
-  if reals[t] then
+function base.getmetatable(...)
+  local t = ...
+  if t == nil then
+    return (rethrow("getmetatable", native_pcall(getmetatable, ...)))
+  elseif reals[t] then
     return metas[t]
-  end
-  local meta = getmetatable(t)
-  if type(t) == "userdata" then
+  elseif type(t) == "userdata" then
     return nil
   end
+  local meta = getmetatable(t)
   return metas[meta] or meta
 end
 
-function base.setmetatable(t, meta)
-  if reals[t] then
+function base.setmetatable(...)
+  if reals[(...)] then
     error(READONLY, 0)
   end
-  local ok, e = native_pcall(setmetatable, t, meta)
+  local ok, result = native_pcall(setmetatable, ...)
   if not ok then
-    complain(e, "setmetatable", 0)
+    complain(result, "setmetatable", 0)
   end
-  return t
+  return result
 end
 
 function base.collectgarbage(what, argument)
+  if type(what) == "string" then
+    what = match(what, "^%Z*")  -- Lua ignores what follows a NUL
+  end
   -- Allow only queries and collections: stopping the collector would affect later scripts.
   if what == nil or what == "collect" or what == "step" then
     charge(collect("count") * 200)
@@ -349,49 +427,59 @@ function base.collectgarbage(what, argument)
 end
 
 local env  -- the globals of scripts, set below
-local replaced  -- the names of the functions that platforms.lua has replaced, set below
+local TEXT_MAX = 2 ^ 30  -- Lua counts the lines and brackets of a text in a C int (CVE-2025-46819)
 
 --- Compile text. Bytecode would start with ESC: after a leading space it is a syntax error, as it is for Redis.
 local function compile(text, name)
-  if text:sub(1, 1) == "\27" then
+  if #text > TEXT_MAX then
+    return nil, "the text is too long to compile"
+  elseif text:sub(1, 1) == "\27" then
     text = " " .. text
   end
   charge(#text * 20)
   local fn, message = loadstring(text, name)
   if fn then
-    local kept = py.keep_frames(dump(fn), replaced)
-    if kept then
-      fn = loadstring(kept)
+    local rewritten, refusal = py.rewrite(dump(fn))
+    if refusal then
+      return nil, getinfo(fn, "S").short_src .. ": " .. refusal
+    elseif rewritten then
+      fn, message = loadstring(rewritten)
     end
-    return setfenv(fn, env)
   end
-  return nil, message
+  if not fn then
+    return nil, message
+  end
+  return setfenv(fn, env)
 end
 
-function base.loadstring(text, name)
-  if type(text) == "number" then
-    text = tostring(text)
-  end
-  if type(text) ~= "string" or (name ~= nil and type(name) ~= "string") then
-    return (rethrow("loadstring", native_pcall(loadstring, text, name)))
-  end
-  return compile(text, name or text)
+local function is_text(value)
+  return type(value) == "string" or type(value) == "number"
 end
 
-function base.load(reader, name)
-  if type(reader) ~= "function" or (name ~= nil and type(name) ~= "string") then
-    return (rethrow("load", native_pcall(load, reader, name)))
+function base.loadstring(...)
+  local text, name = ...
+  if not is_text(text) or (name ~= nil and not is_text(name)) then
+    return (rethrow("loadstring", native_pcall(loadstring, ...)))
+  end
+  return compile(tostring(text), name or text)
+end
+
+--- The pieces are joined first. A reader that ran inside Lua's parser could free the chunk's name (CVE-2025-49844).
+function base.load(...)
+  local reader, name = ...
+  if type(reader) ~= "function" or (name ~= nil and not is_text(name)) then
+    return (rethrow("load", native_pcall(load, ...)))
   end
   local pieces, size = {}, 0
   while true do
     local ok, piece = native_pcall(reader)
     if not ok then
-      return nil, piece == RAISED and error_table() or piece
+      return nil, caught(piece)
     end
     if piece == nil or piece == "" then
       break
     end
-    if type(piece) ~= "string" and type(piece) ~= "number" then
+    if not is_text(piece) then
       return nil, "reader function must return a string"
     end
     size = size + 1
@@ -402,15 +490,38 @@ end
 
 -- ---- coroutines
 
-local native_create, native_resume = coroutine.create, coroutine.resume
+local native_create, native_resume, native_yield = coroutine.create, coroutine.resume, coroutine.yield
 local status = coroutine.status
-local threads = {create = nil, resume = nil, running = coroutine.running, status = status, yield = coroutine.yield}
+local threads = {running = coroutine.running, status = status}
 
-local function resumed(ok, e, ...)
-  if not ok and e == RAISED then
-    e = error_table()
+-- Lua ends the process if it has no memory to grow the stack of a coroutine that is not running. A suspended one has
+-- room for 20 values. So more than FEW are passed as PACKED and a table, which the coroutine itself unpacks.
+local FEW, PACKED = 16, {}
+
+local function received(...)
+  local first, values, count = ...
+  if first == PACKED then
+    return unpack(values, 1, count)
   end
-  return ok, e, ...
+  return ...
+end
+
+function threads.yield(...)
+  return received(native_yield(...))
+end
+
+local function new_thread(name, f)
+  if type(f) ~= "function" or string_methods[f] or getinfo(f, "S").what == "C" then
+    complain("bad argument #1 to '?' (Lua function expected)", name, 1)
+  end
+  return native_create(function(...) return f(received(...)) end)
+end
+
+local function resumed(ok, ...)
+  if ok then
+    return true, ...
+  end
+  return false, caught((...))
 end
 
 --- Give a coroutine its hook for as long as it runs. Lua would keep that entry even after the coroutine is collected.
@@ -432,18 +543,21 @@ end
 
 local function resume_watched(thread, ...)
   if status(thread) ~= "suspended" then  -- Lua refuses this, and a coroutine that runs must keep its hook
-    return native_resume(thread, ...)
+    return native_resume(thread)
+  end
+  local count = select("#", ...)
+  if count > C_STACK - 3 then
+    error("too many arguments to resume", 3)
   end
   watch(thread)
+  if count > FEW then
+    return unwatch(thread, native_resume(thread, PACKED, {...}, count))
+  end
   return unwatch(thread, native_resume(thread, ...))
 end
 
 function threads.create(f)
-  local ok, thread = native_pcall(native_create, f)
-  if not ok then
-    complain(thread, "create", 0)
-  end
-  return thread
+  return (new_thread("create", f))
 end
 
 function threads.resume(thread, ...)
@@ -453,24 +567,18 @@ function threads.resume(thread, ...)
   return resumed(resume_watched(thread, ...))
 end
 
-local function wrapped(ok, e, ...)
+local function wrapped(ok, ...)
   if ok then
-    return e, ...
+    return ...
   end
-  if e == RAISED then
-    e = error_table()
-  end
-  error(e, 3)
+  error(caught((...)), 3)
 end
 
 function threads.wrap(f)
-  local ok, thread = native_pcall(native_create, f)
-  if not ok then
-    complain(thread, "wrap", 0)
-  end
-  return function(...)
+  local thread = new_thread("wrap", f)
+  return as_library_function(function(...)
     return wrapped(resume_watched(thread, ...))
-  end
+  end)
 end
 
 -- ---- strings
@@ -480,23 +588,20 @@ for name, fn in native_pairs(string) do
   strings[name] = fn
 end
 
-function strings.rep(s, n, ...)
-  if type(s) == "string" and type(n) == "number" then
-    if s == "" or n < 1 then
-      return ""
+function strings.rep(...)
+  local s, n = ...
+  if type(s) ~= "string" or type(n) ~= "number" or not (n >= 0 and n < 2 ^ 31) then
+    s, n = is_text(s) and tostring(s), c_int(n)
+    if not (s and n) then
+      return (rethrow("rep", native_pcall(native_rep, ...)))
     end
-    if #s * n > 100000 then
-      charge(#s * n)
-    end
-    return native_rep(s, n)
   end
-  if n == nil then
-    if s == nil then
-      return (rethrow("rep", native_pcall(native_rep)))
-    end
-    return (rethrow("rep", native_pcall(native_rep, s)))
+  if s == "" then
+    return ""
+  elseif #s * n > 100000 then
+    charge(#s * n)
   end
-  return (rethrow("rep", native_pcall(native_rep, s, n, ...)))
+  return native_rep(s, n)
 end
 
 --- A function whose work grows with the length of its first argument.
@@ -523,67 +628,96 @@ for name, fn in native_pairs(table) do
 end
 local native_insert, native_remove, native_sort = table.insert, table.remove, table.sort
 
-function tables.insert(t, ...)
+local MANY = 10000  -- the elements that C may move or sort without a charge
+
+--- Whether C may walk over this many indexes, and if so, charge for it. A negative position or a table with holes can
+--- ask for billions, far more than there are elements in memory. Such a loop must run in Lua, where it can be killed.
+local function may_walk(count)
+  if count > collect("count") * 64 then
+    return false
+  end
+  charge(count * 10)
+  return true
+end
+
+function tables.insert(...)
+  local t, place, value = ...
   if reals[t] then
     error(READONLY, 0)
   end
-  local count = select("#", ...)
-  if type(t) == "table" then
-    if count == 1 then
-      native_insert(t, (...))
-      return
-    end
-    local size = #t
-    if size > 10000 then
-      charge(size * 10)
-    end
+  local count = type(t) == "table" and select("#", ...)
+  if count == 2 then
+    return native_insert(t, place)
   end
-  local ok, e = native_pcall(native_insert, t, ...)
-  if not ok then
-    complain(e, "insert", 0)
-  end
-end
-
---- Passes on any number of results. A tail call of `rethrow` would hide the caller's name from `complain`.
-local function results(...)
-  return ...
-end
-
-function tables.remove(t, place, ...)
-  if type(t) == "table" then
-    local size = #t
-    if place ~= nil and size > 10000 then
-      charge(size * 10)
+  if count ~= 3 or type(place) ~= "number" or not (place >= 1 and place < 2 ^ 31 and place % 1 == 0) then
+    place = count == 3 and c_int(place)
+    if not place then
+      return (rethrow("insert", native_pcall(native_insert, ...)))
     end
   end
-  if place == nil then
-    return results(rethrow("remove", native_pcall(native_remove, t)))
+  if #t - place < MANY or may_walk(#t - place) then
+    return native_insert(t, place, value)
   end
-  return results(rethrow("remove", native_pcall(native_remove, t, place, ...)))
+  for index = #t, place, -1 do
+    rawset(t, index + 1, rawget(t, index))
+  end
+  rawset(t, place, value)
 end
 
-function tables.sort(t, less)
-  if type(t) == "table" and less == nil and #t > 10000 then
-    less = function(a, b) return a < b end  -- in C nothing could interrupt it
+function tables.remove(...)
+  local t, place = ...
+  if type(t) ~= "table" or place ~= nil and not tonumber(place) then
+    return (rethrow("remove", native_pcall(native_remove, ...)))
+  end
+  local first = place and #t > MANY and c_int(place)
+  if not first or first < 1 or #t - first < MANY or may_walk(#t - first) then
+    return native_remove(t, place)
+  end
+  local removed = rawget(t, first)
+  for index = first, #t do
+    rawset(t, index, rawget(t, index + 1))
+  end
+  return removed
+end
+
+--- A function for C to call once for each element of `t`. Only one that is written in Lua can be interrupted.
+local function interruptible(f, t)
+  if #t > MANY and getinfo(f, "S").what == "C" then
+    return function(a, b) return f(a, b) end
+  end
+  return f
+end
+
+function tables.sort(...)
+  local t, less = ...
+  if type(t) ~= "table" or less ~= nil and type(less) ~= "function" then
+    return (rethrow("sort", native_pcall(native_sort, ...)))
+  elseif #t > MANY then
+    less = interruptible(less or function(a, b) return a < b end, t)
   end
   local ok, e = native_pcall(native_sort, t, less)
   if not ok then
-    if type(e) == "string" and (e:find("^bad argument") or e == "invalid order function for sorting") then
+    if e == "invalid order function for sorting" then
       complain(e, "sort", 0)
     end
     error(e, 0)
   end
 end
 
-function tables.foreach(t, f)
-  return results(rethrow("foreach", native_pcall(table.foreach, reals[t] or t, f)))
+for _, name in native_pairs({"foreach", "foreachi"}) do
+  local native = table[name]
+  tables[name] = function(...)
+    local t, f = ...
+    if type(t) ~= "table" or type(f) ~= "function" then
+      return (rethrow(name, native_pcall(native, ...)))
+    end
+    return native(reals[t] or t, interruptible(f, t))
+  end
 end
 
-function tables.maxn(t)
-  if type(t) == "table" then
-    charge(1000)
-  end
-  return (rethrow("maxn", native_pcall(table.maxn, t)))
+function tables.maxn(...)
+  charge(1000)
+  return (rethrow("maxn", native_pcall(table.maxn, ...)))
 end
 
 -- ---- the end of a script
@@ -602,14 +736,27 @@ end
 
 -- ---- putting it together
 
-local patterns = compiled and compiled.string
-  or options.patterns(string, {charge = charge, complain = complain, pcall = native_pcall, memfind = py.memfind})
+local patterns = compiled and compiled.string or options.patterns(string, {
+  charge = charge, complain = complain, pcall = native_pcall, memfind = py.memfind,
+  as_library_function = as_library_function, c_integer = c_integer, c_int = c_int,
+})
 for name, fn in native_pairs(patterns) do
   strings[name] = fn
 end
 strings.gfind = strings.gmatch
-replaced = concat(options.platforms(base, strings, complain), " ")
+options.platforms(base, strings, complain)
 local format_portably = strings.format
+
+for name, fn in native_pairs(strings) do
+  string_methods[name] = fn
+end
+for _, library in native_pairs({base, strings, tables, threads}) do
+  for _, fn in native_pairs(library) do
+    if type(fn) == "function" then
+      string_methods[fn] = true
+    end
+  end
+end
 
 local function no_global(_, name)
   error("Script attempted to access nonexistent global variable '" .. tostring(name) .. "'", 2)
@@ -622,7 +769,7 @@ base.coroutine = face_of(threads)
 base.os = face_of({clock = py.read_clock and function() return py.read_clock(clock()) end or clock})
 
 local string_meta = getmetatable("")
-string_meta.__index = strings
+string_meta.__index = string_methods
 metas[string_meta] = face_of({__index = string_face})
 
 local globals_meta = face_of({__index = no_global})
@@ -801,8 +948,6 @@ local function encoded(value, resp3)
 end
 
 -- ---- running
-
-local OUT_OF_MEMORY = "not enough memory"
 
 --- The result for host.py, except for plain values: true, the bytes of a reply and the codes of the errors in it, if any; or
 --- true, nil, the error and its location.

@@ -3,6 +3,8 @@
 import os
 import shutil
 import sys
+import tarfile
+from importlib.metadata import version
 
 import pytest
 
@@ -26,6 +28,11 @@ client = EngineClient()
 client("XADD", "x", "1-1", "a", 1)
 client.db.get(b"x").nodes = ()
 client("XADD", "x", "2-1", "a", 1)
+"""
+#: Overruns the stack of plain Lua.
+LUA_OVERFLOW = """
+from lupa.lua51 import LuaRuntime
+LuaRuntime().execute(f"(function({', '.join(f'p{n}' for n in range(100))}, ...) return ... end)()")
 """
 
 
@@ -65,6 +72,27 @@ def run_sanitized(sanitized_tree, tmp_path):
     return run_python
 
 
+@pytest.fixture
+def sanitized_lupa(sanitized_tree, tmp_path):
+    """Puts a lupa into that copy which is built from its source distribution, with ASan and only Lua 5.1."""
+    pip, release = (sys.executable, "-m", "pip", "-q"), version("lupa")
+    options = ("--no-deps", "--no-build-isolation")
+    run_nicely(
+        *pip, "download", *options, "--no-binary=lupa", "-d", tmp_path, f"lupa=={release}", LUPA_NO_LUAJIT="true"
+    )
+    with tarfile.open(tmp_path / f"lupa-{release}.tar.gz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    source = tmp_path / f"lupa-{release}"
+    for lua in (source / "third-party").glob("lua*"):
+        if lua.name != "lua51":
+            shutil.rmtree(lua)
+    variables = {"CFLAGS": "-O1 -g -fsanitize=address", "LUPA_WITH_LUA_DLOPEN": "true"}
+    run_nicely(*pip, "install", *options, "--target", tmp_path / "built", source, **variables)
+    shutil.copytree(tmp_path / "built/lupa", sanitized_tree / "lupa", dirs_exist_ok=True)
+    yield
+    shutil.rmtree(sanitized_tree / "lupa")
+
+
 def pytest_on(*patterns):
     paths = [sorted((TREE / "tests").glob(pattern)) for pattern in patterns]
     assert all(paths)
@@ -99,3 +127,11 @@ def test_the_properties_of_the_compiled_code_give_no_report(run_sanitized):
 @pytest.mark.long
 def test_long_fuzzing_and_mixed_load_give_no_report(run_sanitized):
     run_sanitized(*pytest_on(*LOAD_AND_FUZZING), "-m", "long", "-n", "2")
+
+
+@pytest.mark.long
+@pytest.mark.usefixtures("sanitized_lupa")
+def test_generated_scripts_give_no_report_in_lua(run_sanitized):
+    run_sanitized(*pytest_on("spec/test_script_guards.py", "properties/test_generated_scripts.py"), "-n", "2")
+    with pytest.raises(AssertionError, match="ERROR: AddressSanitizer"):
+        run_sanitized("-c", LUA_OVERFLOW)

@@ -82,7 +82,8 @@ def test_script_flush_frees_the_memory_of_scripts(kv: EngineClient) -> None:
         line = next(line for line in kv("INFO", "memory").splitlines() if line.startswith("used_memory_vm_eval:"))
         return int(line.partition(":")[2])
 
-    kv("EVAL", "return 1", 0)
+    for number in range(200):  # Lua's registry grows once, and stays so.
+        kv("EVAL", f"return {number}", 0)
     kv("SCRIPT", "FLUSH")
     before = held()
     for number in range(1000):
@@ -522,9 +523,10 @@ def test_config_resetstat_resets_the_count_of_evicted_scripts(kv: EngineClient) 
 
 
 def test_python_can_hold_every_argument_of_a_call_without_allocating_in_lua(kv):
-    kv("EVAL", "return 1", 0)
+    for number in range(9000):  # Python holds each of these too.
+        kv("SCRIPT", "LOAD", f"return {number}")
     lua = kv.engine.scripts._for_eval._lua
     before = lua.get_memory_used()
-    held = [lua.globals() for _ in range(8100)]  # A call has at most 8,000 arguments.
+    held = [lua.globals() for _ in range(8000)]  # A call has at most 8,000 arguments.
     assert lua.get_memory_used() == before
     held.clear()

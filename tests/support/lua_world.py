@@ -8,6 +8,7 @@ from typing import Any, Final
 from lupa.lua51 import LuaRuntime
 
 from shardkv.scripting.libraries import install
+from shardkv.scripting.memory import LuaMemory
 from tests.support.oracle import Redis
 
 #: Turns the outcome of a function into a string: every value to the last digit, and errors with their text.
@@ -47,7 +48,9 @@ class LuaWorld:
         self.runtime: Any = LuaRuntime(
             encoding=None, unpack_returned_tuples=True, register_eval=False, max_memory=max_memory
         )
-        tables = install(self.runtime)
+        memory = LuaMemory(self.runtime)
+        memory.set_limit(max_memory)
+        tables = install(self.runtime, memory)
         for name in tables:
             self.runtime.globals()[name] = tables[name]
 

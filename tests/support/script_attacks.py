@@ -93,6 +93,7 @@ ESCAPES: Final[dict[str, str]] = {
         return rawget(string, 'source') and 'escaped'""",
     "in KEYS and ARGV": "KEYS.escaped = 1 ARGV[7] = 'x' KEYS[1] = 'y'",
     "a stopped collector": "collectgarbage('stop') collectgarbage('setpause', 100000)",
+    "a collector stopped by a longer word": "collectgarbage('stop\\0')",
     "RESP3": "redis.setresp(3)",
     "nowhere to replicate to": "redis.set_repl(redis.REPL_NONE) redis.call('set', 'unreplicated', 1)",
     "another database": "redis.call('select', 7)",
@@ -133,6 +134,8 @@ BOMBS: Final[dict[str, str]] = {
     "replacing over and over": "return (('a'):rep(300000):gsub('a*b', ''))",
     "a sort": "local t = {} for i = 1, 500000 do t[i] = i * 7919 % 500009 end while true do table.sort(t) end",
     "insertions at the front": "local t = {} while true do table.insert(t, 1, 1) end",
+    "an insertion far below zero": "table.insert({}, -2^31, 1)",
+    "a long pattern on a number": "return string.find(1, ('a*'):rep(300000))",
     "joins": "local t = {} for i = 1, 100000 do t[i] = 'xxxxxxxxxx' end while true do table.concat(t) end",
     "collections": "local t = {} for i = 1, 300000 do t[i] = {} end while true do collectgarbage() end",
     "a table with a long way to its first entry": """

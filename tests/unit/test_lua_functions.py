@@ -8,17 +8,25 @@ import pytest
 from lupa.lua51 import LuaMemoryError, LuaRuntime
 
 from shardkv.scripting.lua_functions import ArgumentFault, Crossing, LuaFault
+from shardkv.scripting.memory import LuaMemory
 
 MEBIBYTE = 1 << 20
 
 
 @pytest.fixture
 def runtime() -> Any:
-    return LuaRuntime(encoding=None, unpack_returned_tuples=True, register_eval=False, max_memory=8 * MEBIBYTE)
+    return LuaRuntime(encoding=None, unpack_returned_tuples=True, register_eval=False, max_memory=0)
 
 
 @pytest.fixture
-def crossing(runtime: Any) -> Crossing:
+def memory(runtime: Any) -> LuaMemory:
+    made = LuaMemory(runtime)
+    made.set_limit(8 * MEBIBYTE)
+    return made
+
+
+@pytest.fixture
+def crossing(runtime: Any, memory: LuaMemory) -> Crossing:
     def work(what: object = None, *more: object) -> object:
         if what == b"fault":
             raise LuaFault(b"it broke")
@@ -30,7 +38,7 @@ def crossing(runtime: Any) -> Crossing:
             raise LuaFault(runtime.table_from({b"err": b"CODE x"}), here=False)
         return (what, *more)
 
-    made = Crossing(runtime)
+    made = Crossing(runtime, memory)
     lib = runtime.table()
     made.define(lib, b"work", work)
     runtime.globals()[b"lib"] = lib
@@ -101,9 +109,9 @@ def test_the_hook_that_was_set_before_is_set_again(runtime: Any, crossing: Cross
 
 
 def test_a_script_that_fills_its_memory_to_the_brim_ends_and_the_process_lives(
-    runtime: Any, crossing: Crossing
+    runtime: Any, memory: LuaMemory, crossing: Crossing
 ) -> None:
-    runtime.set_max_memory(4 * MEBIBYTE)
+    memory.set_limit(4 * MEBIBYTE)
     code = b"""
     local kept = {}
     for i = 1, 100000 do kept[i] = false end
@@ -121,14 +129,14 @@ def test_a_script_that_fills_its_memory_to_the_brim_ends_and_the_process_lives(
     """
     with pytest.raises(LuaMemoryError):
         run(runtime, code)
-    runtime.set_max_memory(8 * MEBIBYTE)
+    memory.set_limit(8 * MEBIBYTE)
     runtime.gccollect()
     runtime.execute(b"debug.sethook()")
     assert run(runtime, b"return lib.work(1)") == 1
 
 
-def test_without_room_the_error_cannot_be_caught_for_good(runtime: Any, crossing: Crossing) -> None:
-    runtime.set_max_memory(4 * MEBIBYTE)
+def test_without_room_the_error_cannot_be_caught_for_good(runtime: Any, memory: LuaMemory, crossing: Crossing) -> None:
+    memory.set_limit(4 * MEBIBYTE)
     code = b"""
     local kept = {}
     repeat

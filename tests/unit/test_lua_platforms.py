@@ -24,9 +24,9 @@ NUMBERS = [
 def differences() -> Any:
     """Returns those of some calls, such as ``format("%d", 1)``, whose outcomes differ."""
     lua = LuaRuntime(encoding=None)
-    replaced = lua.eval("{tonumber = tonumber}")
-    names = compiled(lua, "platforms.lua")(replaced, replaced, lua.eval("function(e) error(e, 0) end"), True)
-    assert sorted(names.values()) == [b"byte", b"format", b"sub", b"tonumber", b"tostring"]
+    replaced = lua.eval("{}")
+    compiled(lua, "platforms.lua")(replaced, replaced, lua.eval("function(e) error(e, 0) end"), True)
+    assert sorted(replaced) == [b"byte", b"format", b"sub", b"tonumber", b"tostring"]
     native = lua.eval("setmetatable({tonumber = tonumber, tostring = tostring}, {__index = string})")
     outcome = lua.eval("function(f, name, words) return pcall(f[name], loadstring('return ' .. words)()) end")
 

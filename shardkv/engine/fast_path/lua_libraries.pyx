@@ -1,4 +1,4 @@
-"""The libraries of scripts, through Lua's C API: cjson, cmsgpack, struct, bit, math.random and patterns.
+"""The libraries of scripts, through Lua's C API: cjson, cmsgpack, struct, bit, math.random, patterns and unpack.
 
 The versions in ``shardkv/scripting`` define their results and errors. No hook interrupts a C function, so each one
 counts its work with ``spend``, which checks the script's time limit. Their memory is Lua's, so ``lua-memory-limit``
@@ -165,6 +165,20 @@ cdef size_t count_entries(lua_State *L, double *largest, double beyond_int) noex
     return count
 
 
+cdef int unpack_range(lua_State *L) noexcept nogil:
+    """``unpack``. The size of the range is computed with 64 bits, so that it cannot overflow."""
+    if lua_type(L, 1) != LUA_TABLE:
+        return luaL_argerror(L, 1, lua_pushfstring(L, b"table expected, got %s", lua_typename(L, lua_type(L, 1))))
+    cdef int64_t index, first = <int32_t>optional_integer(L, 2, 1)
+    cdef int64_t last = <int32_t>(<int64_t>lua_objlen(L, 1) if is_absent(L, 3) else integer_argument(L, 3))
+    cdef int64_t count = max(last - first + 1, 0)
+    if count > INT_MAX or (count and not lua_checkstack(L, <int>count)):
+        return luaL_error(L, b"too many results to unpack")
+    for index in range(first, last + 1):
+        lua_rawgeti(L, 1, <int>index)
+    return <int>count
+
+
 include "lua_library_parts/json.pxi"
 include "lua_library_parts/msgpack.pxi"
 include "lua_library_parts/struct.pxi"
@@ -200,6 +214,7 @@ cdef int open_libraries(lua_State *L) noexcept nogil:
     add_library(L, b"own")
     add_function(L, b"pace", pace, 0)
     add_function(L, b"compile_json", compile_json, 0)
+    add_function(L, b"unpack", unpack_range, 0)
     if has_known_layout(L):
         add_function(L, b"make_table", make_table, 0)
     add_library(L, b"cmsgpack")

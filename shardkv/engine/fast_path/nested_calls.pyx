@@ -31,7 +31,7 @@ from ...values.fields cimport (
 
 cdef enum:
     STACK_WORDS = 64  #: The number of words that have room on the C stack.
-    RESERVED_BYTES = 16 * 1024  #: Bytes that Lua always has room for (``scripting.host.RESERVE``).
+    RESERVED_BYTES = 16 * 1024  #: Bytes that Lua always has room for (``scripting.memory.RESERVE``).
     ELEMENT_BYTES = 64  #: Bytes that an element of a reply takes in Lua beside its text.
     SAMPLED = 16  #: One in this many consecutive calls is timed.
     BYTES_PER_TIME_CHECK = 1024 * 1024  #: Bytes of replies between checks of the script's time limit.
