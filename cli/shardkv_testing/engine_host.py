@@ -5,7 +5,6 @@ from __future__ import annotations
 import errno
 import gc
 import os
-import secrets
 import time
 import weakref
 from collections import deque
@@ -53,7 +52,7 @@ class Client:
         """``came`` is called when there is something to read for it, or its connection has ended."""
         self.host = host
         self.session = session
-        self.parser = RequestParser(max_bulk=host.engine.config.proto_max_bulk_len, probe=host.probe)
+        self.parser = RequestParser(max_bulk=host.engine.config.proto_max_bulk_len)
         self.parser.authenticated = session.authenticated
         self.came = came
         self.unread: deque[bytes] = deque()
@@ -77,7 +76,6 @@ class EngineHost:
         self.reachable = True
         self.lock = RLock()
         self.news = Condition(self.lock)  #: signalled when a client has data to read
-        self.probe = secrets.token_bytes(16)
         self.log: deque[str] = deque(maxlen=LOG_LINES)
         self._lines = list(cmdline.parse(words_of(options)).lines) if options else []
         self.clients: dict[Session, Client] = {}

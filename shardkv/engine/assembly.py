@@ -125,7 +125,7 @@ def assemble(
         config, world, rng, readiness, time, stats, sessions, history, primary, sharding, propagation, names
     )
     ctx.replication = replication = Replication(
-        config, world, rng, readiness, time, stats, sessions, sharding, propagation, waiting, clients, keys, downstream
+        config, world, readiness, time, stats, sessions, sharding, propagation, waiting, clients, keys, downstream
     )
 
     checks = ScriptChecks(config, readiness, sharding, access, routes, replication)

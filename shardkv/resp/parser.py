@@ -1,37 +1,32 @@
 """Parses a client's byte stream into requests.
 
-``hiredis.Reader`` is fast but lax: it accepts integers, nulls and nested arrays, has no limits, and does not report its
-position. So each chunk is first screened for headers that would make it allocate too much, and its result is verified
-before use. Anything that fails verification is parsed again by ``CarefulParser``, the reference parser, which also
-handles requests that span chunks.
+Most chunks are complete requests whose words contain no CRLF. Such a chunk is split into lines, and a request is taken
+only if its headers are exactly those that its words would be encoded with. The first request that is not, and all after
+it, go to ``CarefulParser``, the reference parser, which also handles requests that span chunks.
 
-To find hiredis's position, an unguessable probe request is fed after the chunk. If the probe is returned as the last
-request, the chunk ended on a request boundary. Otherwise an incomplete request consumed it.
+Neither allocates anything for a length that a client has only announced. ``hiredis.Reader`` does, so it must never get
+a client's bytes.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sized
+from collections.abc import Callable, Iterable
 from itertools import chain
 from typing import Final
-
-from hiredis import HiredisError, Reader, pack_command
 
 from ..extensions import SharedField
 from .reference_parser import CarefulParser
 
-_MANY: Final = re.compile(rb"\*[0-9]{6}").search
-_MANY_ODD: Final = re.compile(rb"[~|][0-9]{6}").search
-#: The first request has an argument of 100 KB or more. The careful parser skips its bytes; screening would read them.
+#: The first request has an argument of 100 KB or more. The careful parser skips its bytes; splitting would read them.
 _BEGINS_LARGE: Final = re.compile(rb"\*[0-9]\r\n(?:\$[0-9]{1,3}\r\n[^\r]{0,999}\r\n){1,8}\$[0-9]{6}").match
 
 _SMALL: Final = 512
 _LINES_MAX: Final = 4096
 _SIZE: Final = [b"$%d" % size for size in range(_SMALL)]
-
-_BELOW_10: Final = bytes(range(10))
-_BELOW_100: Final = bytes(range(100))
+#: The number of lines of a request, by its first line.
+_LINES: Final = {b"*%d" % count: 1 + 2 * count for count in range(1, 64)}
+_IS_COUNT: Final = re.compile(rb"\*[1-9][0-9]{0,8}").fullmatch
 
 
 class RequestParser:
@@ -43,16 +38,12 @@ class RequestParser:
     until those have run: **call** ``feed(b"")`` **after running them**.
     """
 
-    __slots__ = ("_careful", "_probe", "_probe_words", "_reader", "authenticated", "between_requests", "max_bulk")
+    __slots__ = ("_careful", "authenticated", "between_requests", "max_bulk")
 
-    def __init__(self, *, max_bulk: int = 512 * 1024 * 1024, probe: bytes = b"a probe for tests") -> None:
-        """``probe``: unguessable bytes. A client that guessed them could only confuse its own connection."""
+    def __init__(self, *, max_bulk: int = 512 * 1024 * 1024) -> None:
         self.max_bulk = max_bulk
-        self._probe_words = [probe]
-        self._probe = pack_command((probe,))
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)
-        self._reader: Reader | None = None
         self.between_requests: SharedField[bool] = True  #: on a request boundary, with no error
 
     @property
@@ -85,29 +76,11 @@ class RequestParser:
         if data[:1] != b"*":
             lines = _plain_lines(data)
             return self._feed_carefully(data) if lines is None else lines
-        if _BEGINS_LARGE(data) or _reserves_memory(data):
+        if _BEGINS_LARGE(data):
             return self._feed_carefully(data)
-        requests: list[list[bytes]] = []
-        reader = self._reader = self._reader or Reader()
-        reader.feed(data + self._probe)
-        gets = reader.gets
-        try:
-            while request := gets():  # an empty list or a null ends it too; the careful parser goes on from there
-                requests.append(request)
-        except HiredisError:
-            pass  # its message differs from Redis's; the reference parser reports the error
-        if requests and requests[-1] == self._probe_words:
-            del requests[-1]
-            if _only_bulks(data, requests) or _proven_end(data, requests) == len(data):
-                return requests
-        self._reader = None  # it is in the middle of a request, or is broken
-        end = _proven_end(data, requests)
-        if not 0 <= end <= len(data) and requests:
-            del requests[-1]  # the probe has completed it
-            end = _proven_end(data, requests)
-        if not 0 <= end <= len(data):
-            requests, end = [], 0
-        self._run_careful(data[end:], requests)
+        requests, end = _plain_requests(data)
+        if end < len(data):
+            self._run_careful(data[end:], requests)
         return requests
 
     def _feed_carefully(self, data: bytes) -> list[list[bytes]]:
@@ -132,7 +105,7 @@ def _single(data: bytes) -> list[bytes] | None:
     """The words of ``data`` if it is exactly one request of up to four words, the most common chunk; else None.
 
     The lines are compared with the canonical encoding of these words. Unrolled, this takes a third of the time of a
-    loop, or of hiredis with verification.
+    loop.
     """
     parts = data.split(b"\r\n", 10)
     count = len(parts)
@@ -177,75 +150,36 @@ def _plain_lines(data: bytes) -> list[list[bytes]] | None:
     if data[-2:] != b"\r\n" or len(data) > _LINES_MAX or 34 in data or 39 in data or 0 in data or 42 in data:
         return None
     lines = data.split(b"\r\n")
-    if data.count(10) != len(lines) - 1:
+    if data.count(10) != len(lines) - 1 or 11 in data or 12 in data:  # Only ``split`` ends a word at VT and FF.
         return None
     return [words for line in lines if (words := line.split())]
 
 
-def _reserves_memory(data: bytes) -> bool:
-    """Whether a header asks for 100,000 elements: hiredis makes the list before it has seen one of them."""
-    if _MANY(data) is not None:
-        return True
-    return (126 in data or 124 in data) and _MANY_ODD(data) is not None
+def _plain_requests(data: bytes) -> tuple[list[list[bytes]], int]:
+    """The valid requests at the start of ``data`` whose words contain no CRLF, and the position after them."""
+    lines = data.split(b"\r\n")
+    requests: list[list[bytes]] = []
+    sizes: list[bytes] = []
+    at, complete = 0, len(lines) - 1
+    while at < complete:
+        first = lines[at]
+        end = at + (_LINES.get(first) or (1 + 2 * int(first[1:]) if _IS_COUNT(first) else len(lines)))
+        if end > complete:
+            break
+        requests.append(lines[at + 2 : end : 2])
+        sizes += lines[at + 1 : end : 2]
+        at = end
+    if sizes != _sizes_of(chain.from_iterable(requests)):  # Comparing all at once is faster.
+        at = 0
+        for number, words in enumerate(requests):
+            end = at + 1 + 2 * len(words)
+            if lines[at + 1 : end : 2] != _sizes_of(words):
+                del requests[number:]
+                break
+            at = end
+    return requests, len(data) - sum(map(len, lines[at:])) - 2 * (complete - at)
 
 
-def _proven_end(data: bytes, requests: list[list[bytes]]) -> int:
-    """Where the last of ``requests`` ends, if encoding them gives the start of ``data`` to the byte; else -1."""
-    end = _counted_end(data, requests)
-    if end >= 0:
-        return end
-    try:
-        encoded = b"".join([pack_command(tuple(request)) for request in requests])  # type: ignore[arg-type]  # stub: a tuple of one
-    except (TypeError, HiredisError):
-        return -1
-    return len(encoded) if data.startswith(encoded) else -1
-
-
-def _only_bulks(data: bytes, requests: list[list[bytes]]) -> bool:
-    """Whether the data can only hold arrays of bulk strings. Other RESP types start a line with another marker.
-
-    Integers, nulls and nested arrays make the join fail. Searching for a marker as an integer is three times faster
-    than as bytes; only a match needs the check for a line start.
-    """
-    # In this order: + = ( ~ | % >
-    if (
-        (43 in data and b"\n+" in data)
-        or (61 in data and b"\n=" in data)
-        or (40 in data and b"\n(" in data)
-        or (126 in data and b"\n~" in data)
-        or (124 in data and b"\n|" in data)
-        or (37 in data and b"\n%" in data)
-        or (62 in data and b"\n>" in data)
-    ):
-        return False
-    try:
-        b"".join(chain.from_iterable(requests))
-    except TypeError:
-        return False
-    return True
-
-
-def _counted_end(data: bytes, requests: list[list[bytes]]) -> int:
-    """The same by arithmetic, which is three times faster; -1 when it proves nothing.
-
-    With none of ``+ ( = ~ | % >`` in ``data`` and bytes for every word, hiredis can only have met arrays and bulk
-    strings, whose headers it takes in canonical form only; so lengths and counts determine where the requests end. (The
-    two bytes after a bulk string are skipped unread, here as in the careful parser.)
-    """
-    # In this order: + = ( ~ | % > (as integers the search for one is three times cheaper).
-    if 43 in data or 61 in data or 40 in data or 126 in data or 124 in data or 37 in data or 62 in data:
-        return -1
-    try:
-        words = list(chain.from_iterable(requests))
-        counted: list[Sized] = [*requests, *words]
-        sizes = bytes(list(map(len, counted)))
-        joined = b"".join(words)  # raises for a word that is not bytes
-    except (TypeError, ValueError):  # ValueError: longer than 255
-        return -1
-    return (
-        len(joined)
-        + 4 * len(requests)
-        + 6 * len(words)
-        + len(sizes.translate(None, _BELOW_10))
-        + len(sizes.translate(None, _BELOW_100))
-    )
+def _sizes_of(words: Iterable[bytes]) -> list[bytes]:
+    """The header of each word."""
+    return [_SIZE[size] if size < _SMALL else b"$%d" % size for size in map(len, words)]

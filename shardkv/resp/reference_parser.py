@@ -22,6 +22,9 @@ MAX_ARGUMENTS: Final = 2**31 - 1
 MAX_ARGUMENTS_UNAUTHENTICATED: Final = 10
 MAX_BULK_UNAUTHENTICATED: Final = 16384
 
+#: The room for reading a bulk string in place is at most this multiple of what has arrived of its request.
+_READ_AHEAD: Final = 32
+
 _WAIT: Final = -1
 _TOO_LONG: Final = -2
 
@@ -176,7 +179,7 @@ class CarefulParser:
         """Read up to ``most`` bytes of the partial bulk string in place, without its CRLF. Returns their number."""
         bulk = self._bulk
         start = bulk.tell()
-        end = start + min(self.bulk_left - 2, most)
+        end = start + min(self.bulk_left - 2, most, _READ_AHEAD * self.pending)
         if bulk.seek(0, SEEK_END) < end:
             bulk.seek(end - 1)
             bulk.write(b"\0")

@@ -7,14 +7,14 @@ stopping and everything that needs the script's stack frames.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Any, Final, Protocol
-
-import hiredis
 
 from ..errors import NotAnInteger, ReplyError
 from ..resp.encoder import encode
 from ..resp.numbers import parse_int
+from ..resp.parser import RequestParser
 from .debug_format import human
 
 BREAKPOINTS_MAX: Final = 64
@@ -83,8 +83,8 @@ class Debugger:
         self._talk = talk
         self._stopwatch, self._patience = stopwatch, patience
         self._since = stopwatch()
-        self._reader = hiredis.Reader()
-        self._unread = 0
+        self._parser = RequestParser()
+        self._commands: deque[list[bytes]] = deque()
         self._logs: list[bytes] = []
         self._breakpoints: list[int] = []
         self._line = 0
@@ -217,23 +217,18 @@ class Debugger:
         """Send the pending output and read the next command; None if the client has disconnected."""
         if self._logs:
             self.send()
-        while True:
-            try:
-                words = self._reader.gets()
-            except hiredis.ProtocolError:
-                raise _Fault(_BROKEN) from None
-            if words is not False:
-                if not (isinstance(words, list) and words and all(isinstance(word, bytes) for word in words)):
-                    raise _Fault(_BROKEN)
-                self._unread = 0
-                return words
+        while not self._commands:
+            if self._parser.fault is not None:
+                raise _Fault(_BROKEN)
             data = self._talk.receive()
             if not data:
                 return None
-            self._unread += len(data)
-            if self._unread > UNREAD_MAX:
+            if self._parser.pending + len(data) > UNREAD_MAX:
                 raise _Fault(_TOO_LONG)
-            self._reader.feed(data)
+            if self._parser.between_requests and not data.startswith(b"*"):  # The debugger has no inline commands.
+                raise _Fault(_BROKEN)
+            self._commands += self._parser.feed(data)
+        return self._commands.popleft()
 
     def _carry_out(self, words: list[bytes]) -> tuple[bytes, ...] | None:
         verb, rest = words[0].lower(), words[1:]

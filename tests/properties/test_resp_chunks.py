@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import tracemalloc
 from itertools import pairwise
+from random import Random
 
+import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
@@ -143,3 +146,34 @@ def test_requests_come_back(requests: list[list[bytes]]) -> None:
     stream = b"".join(map(multibulk, requests))
     assert outcome(stream, [], True) == (requests, None, 0)
     assert outcome(stream, [100, 200], True) == (requests, None, 0)
+
+
+def random_stream(rng: Random) -> bytes:
+    """Requests, headers of any type that announce any length, and noise."""
+
+    def piece() -> bytes:
+        marker = rng.choice((b"*", b"$", bytes([rng.choice(b">~|%=!(:")]), rng.randbytes(1)))
+        header = b"%b%d\r\n" % (marker, rng.randrange(10 ** rng.randint(1, 8)))
+        noise = rng.randbytes(rng.randrange(6))
+        chosen = rng.choice((header, header, b"*1\r\n", multibulk([noise] * rng.randint(1, 5)), noise, b"a\r\n"))
+        return chosen * rng.choice((1, 1, 1, 1, 2, 50))
+
+    return b"".join(piece() for _ in range(rng.randint(1, 6)))
+
+
+@pytest.mark.parametrize("count", [3000, pytest.param(300_000, marks=pytest.mark.long)])
+def test_bytes_cost_no_more_than_a_fixed_multiple_of_their_length(count: int, seed: int) -> None:
+    rng = Random(seed if count > 3000 else 0)
+    for stream in (b"*1\r\n>50000000\r\n", *(random_stream(rng) for _ in range(count))):
+        parser, cut = RequestParser(), rng.choice((0, rng.randint(0, len(stream))))
+        tracemalloc.start()
+        try:
+            parser.feed(stream[:cut])
+            parser.feed(stream[cut:])
+            if parser.awaited > 2:
+                parser.read_awaited(lambda room: 0, 1024 * 1024)
+            peak = tracemalloc.get_traced_memory()[1]
+        finally:
+            tracemalloc.stop()
+        assert peak < 8192 + 100 * len(stream), stream
+        assert outcome(stream, [cut], True) == truth(stream, True), stream

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import errno
-import secrets
 import socket
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -77,7 +76,6 @@ class Acceptor:
         self._take = take
         self._clients = clients
         self._reserve = Reserve(engine)
-        self._probe = secrets.token_bytes(16)
         self._listeners: dict[int, socket.socket] = {}
         self._families: dict[int, socket.AddressFamily] = {}
         self._secured: dict[int, Welcome] = {}  #: listeners whose clients speak TLS
@@ -200,7 +198,7 @@ class Acceptor:
                 self._engine.clients.disconnect(session)
                 sock.close()
                 return
-        parser = RequestParser(max_bulk=self._config.proto_max_bulk_len, probe=self._probe)
+        parser = RequestParser(max_bulk=self._config.proto_max_bulk_len)
         parser.authenticated = session.authenticated
         if not isinstance(taken, socket.SocketType):
             taken.on_established = partial(self._log_in_by_certificate, session, parser)

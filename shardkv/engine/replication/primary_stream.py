@@ -142,7 +142,7 @@ class PrimaryFeed:
             self._upstream.half = b"".join(self._upstream.raw)  # of one request
             self._upstream.raw = []
             self._upstream.raw_size = 0
-            self._upstream.parser = RequestParser(probe=self._upstream.probe)
+            self._upstream.parser = RequestParser()
 
     def _resume(self) -> None:
         requests = self._upstream.held

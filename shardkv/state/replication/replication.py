@@ -44,7 +44,7 @@ from .shutdown import Stopping
 from .upstream import Upstream
 
 if TYPE_CHECKING:
-    from random import Random
+    pass
 
 
 #: The seconds before a replica in a cluster first repeats a refused handshake. Writes may be waiting for that replica.
@@ -61,7 +61,6 @@ class Replication:
         self,
         config: Config,
         world: World,
-        rng: Random,
         readiness: Readiness,
         time: BatchTime,
         stats: Stats,
@@ -75,7 +74,6 @@ class Replication:
     ) -> None:
         self._config = config
         self._world = world
-        self._rng = rng
         self._readiness = readiness
         self._time = time
         self._stats = stats
@@ -192,7 +190,7 @@ class Replication:
         self._waiting.end_all(_FORCED, None if self._sharding.cluster is not None else redirection((host, port)))
         self.acks.forget_all()
         if self.feed_in is None:
-            self.feed_in = Upstream(self._clients.open(address="", is_primary=True), self._rng.randbytes(16))
+            self.feed_in = Upstream(self._clients.open(address="", is_primary=True))
             self._stats.connections -= 1
         self._return_to_loaded_history(self.feed_in.session)
         self.feed_in.restart()

@@ -19,25 +19,23 @@ class Upstream:
         "held",
         "parser",
         "paused",
-        "probe",
         "raw",
         "raw_size",
         "received",
         "session",
     )
 
-    def __init__(self, session: Session, probe: bytes) -> None:
+    def __init__(self, session: Session) -> None:
         self.session: SharedField[Session] = session
         session.reply_off = True
         session.refresh()
-        self.probe = probe  #: see ``RequestParser``
         self.ack_wanted = False
         self.fsynced: SharedField[int | None] = None  #: a recent ``Transport.aof_offset``, for the compiled rounds
         self.restart()
 
     def restart(self) -> None:
         """Discard unapplied data: a new link sends them again."""
-        self.parser = RequestParser(probe=self.probe)
+        self.parser = RequestParser()
         self.half: SharedField[bytes] = b""  #: the start of a request that the fast path will apply
         self.raw: list[bytes] = []  #: bytes given to the parser and not applied yet
         self.raw_size: SharedField[int] = 0
