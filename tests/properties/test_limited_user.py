@@ -2,6 +2,8 @@
 
 Requests are generated from the command grammars and then mutated by repeating, swapping or inserting words, so that
 keys appear in unexpected positions. Every key access in the database is recorded, regardless of the reply.
+
+In the tests of keywords, the keys, consumers and values of a request are spelled like its command's own options.
 """
 
 from __future__ import annotations
@@ -16,16 +18,18 @@ from hypothesis import strategies as st
 
 from shardkv.commands.keys.migrate import Outcome
 from shardkv.declaration.flags import Flags
-from shardkv.declaration.grammar import Arg
+from shardkv.declaration.grammar import Arg, Kind
 from shardkv.declaration.spec import Command
 from shardkv.errors import ReplyError
 from shardkv.keyspace.database import Database
+from shardkv.keyspace.slot_tags import tag_of_slot
 from shardkv.keyspace.slots import key_slot
 from shardkv.keyspace.table import KeyTable
 from tests.compat.machine.draw import request
 from tests.compat.machine.pools import ALL_KEYS, KEYS
-from tests.support.command_tables import SERVER_COMMANDS
-from tests.support.engine_client import EngineClient
+from tests.faults.boundaries.cases import command_examples
+from tests.support.command_tables import ALL_COMMANDS, SERVER_COMMANDS
+from tests.support.engine_client import EngineClient, FastPathClient, decode
 
 #: Every type has keys on both sides of this pattern.
 PATTERN: Final = "~?1"
@@ -236,3 +240,94 @@ def test_a_wait_does_not_end_with_a_key_that_was_forbidden_meanwhile(limited: Li
     assert b"secret" not in limited.client.taken()
     limited.owner("ACL", "SETUSER", "limited", *LIMITED)
     assert limited.owner("LLEN", "l1") == 1
+
+
+# ---- keywords as names
+
+
+def _spelled(rng: Random, arg: Arg, names: list[bytes]) -> list[bytes]:
+    """The words of one argument, in which every free text is one of the names."""
+    words = [] if arg.token is None else [arg.token.encode()]
+    if arg.parts:
+        parts = [rng.choice(arg.parts)] if arg.kind is Kind.ONE_OF else arg.parts
+        return words + [word for part in parts for word in _spelled(rng, part, names)]
+    if arg.kind is not Kind.TOKEN:
+        words.append(rng.choice(names) if arg.kind in (Kind.KEY, Kind.STRING, Kind.PATTERN) else b"1")
+    return words
+
+
+def with_keywords(rng: Random, command: Command, valid: list[bytes]) -> list[bytes]:
+    """A valid request in which options are repeated, words are replaced with keywords, or a number is spelled oddly."""
+    tokens = [*_tokens(command.grammar), b"other"]
+    names = [rng.choice((bytes.lower, bytes.upper))(rng.choice(tokens)) for _ in range(2)]
+    options = [arg for arg in command.grammar if any(_tokens((arg,)))]
+    words, first = list(valid), len(command.name.split("|"))
+    for _ in range(rng.randint(1, 3)):
+        place = rng.randrange(first, len(words))
+        if options and rng.random() < 0.6:
+            place = rng.choice([len(words), *(at for at in range(first, len(words)) if words[at] in tokens)])
+            words[place:place] = _spelled(rng, rng.choice(options), names)
+        elif words[place].isdigit():
+            words[place] = rng.choice((b"+%b", b"000000000%b", b"%b.0", b" %b", b"%b0")) % words[place]
+        else:
+            words[place] = rng.choice(names)
+    return words
+
+
+def _check_keywords(setup: list[list[bytes]], requests: list[list[bytes]]) -> int:
+    """Check that each request uses only the keys of COMMAND GETKEYS, and is refused without any one of them. Returns
+    the number of requests that have used a key."""
+    owner, compiled, seen, reached = EngineClient(), FastPathClient(), list[bytes](), 0
+    owner.pipeline(*setup, ("TS.QUERYINDEX", "a=b"))  # The index of labels looks at all keys when it is built.
+    for words in requests:
+        found = decode(owner.raw("COMMAND", "GETKEYS", *words))
+        keys = sorted(set(found)) if isinstance(found, list) else []
+        if not all(key.replace(b":", b"").isalnum() for key in keys):  # No rule could name exactly these.
+            continue
+        for missing in keys:
+            for each in (owner, compiled):
+                assert _as_user(each, [key for key in keys if key != missing], words).startswith(b"-NOPERM"), words
+        for word in words:  # A slot gets a table of its own with its first key.
+            if not isinstance(owner.db.values[slot := key_slot(word)], Watchful):
+                owner("SET", b"{%b} filler" % tag_of_slot(slot), 1)
+                owner.db.values[slot] = cast(KeyTable, Watchful(owner.db.values[slot], seen))
+        seen.clear()
+        _as_user(owner, keys, words)
+        assert set(seen) <= set(keys), words
+        reached += bool(seen)
+    return reached
+
+
+def _as_user(owner: EngineClient, keys: list[bytes], words: list[bytes]) -> bytes:
+    """The reply to a request of a user who may use only these keys."""
+    owner("ACL", "SETUSER", "limited", "on", "nopass", "+@all", "resetkeys", *(b"~" + key for key in keys))
+    client = type(owner)(engine=owner.engine)
+    client("AUTH", "limited", "")
+    reply = client.raw(*words)
+    owner.engine.clients.disconnect(client.session)
+    return reply
+
+
+@pytest.mark.parametrize("scale", [1, pytest.param(20, marks=pytest.mark.long)])
+def test_names_that_are_spelled_like_keywords_hide_no_key(scale: int, seed: int) -> None:
+    reached = 0
+    for example in command_examples():
+        command = ALL_COMMANDS[example.name.lower().replace(" ", "|")]
+        if command.keys and command.group != "pubsub" and command.name not in OUTLASTING:
+            rng = Random(f"{seed if scale > 1 else 0}/{example.words}")
+            count = 1 if command.simple_range else 100
+            requests = [with_keywords(rng, command, example.words) for _ in range(count * scale)]
+            reached += _check_keywords(example.setup, requests)
+    assert reached > 1000
+
+
+@pytest.mark.parametrize(
+    ("line", "keys"),
+    [
+        ("SORT list STORE limit STORE balance", ["list", "balance"]),
+        ("SORT list STORE store ALPHA", ["list", "store"]),
+        ("XREADGROUP COUNT 9 GROUP billing streams streams payments >", ["payments"]),
+    ],
+)
+def test_an_argument_is_not_taken_for_the_option_of_its_name(line: str, keys: list[str]) -> None:
+    assert EngineClient()("COMMAND", "GETKEYS", *line.split()) == keys

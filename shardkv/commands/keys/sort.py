@@ -31,7 +31,8 @@ _PUSHED_AT_ONCE: Final = 1024
 #: Maps an element to the value that a pattern refers to, or None.
 Lookup: TypeAlias = Callable[[bytes], bytes | None]
 
-_SKIPPED: Final = {b"LIMIT": 2, b"GET": 1, b"BY": 1}
+#: The number of arguments of each option that has any.
+_SKIPPED: Final = {b"LIMIT": 2, b"GET": 1, b"BY": 1, b"STORE": 1}
 
 
 @dataclass(slots=True)
@@ -145,7 +146,7 @@ def pattern_keys(words: list[bytes], elements: Sequence[bytes]) -> list[bytes]:
             before, _, behind = words[at + 1].partition(b"*")
             name, _, wanted = behind.partition(b"->")
             names += [before + element + (name if wanted else behind) for element in elements]
-        at += 1 + _SKIPPED.get(word, word == b"STORE")
+        at += 1 + _SKIPPED.get(word, 0)
     return names
 
 

@@ -6,6 +6,7 @@ from functools import partial
 from itertools import islice
 from typing import Any, Final
 
+from ...cluster.proxy.waiting import stream_options
 from ...declaration.flags import READ, AtKeyword, Flags, KeySpec, Range
 from ...declaration.grammar import block, flag, integer, key, maybe, value
 from ...declaration.spec import command
@@ -127,6 +128,12 @@ class _Request:
         self.deadline = ctx.now + milliseconds if milliseconds else None
 
 
+def _key_positions(words: list[bytes]) -> list[int]:
+    """The keys of XREADGROUP. Its key spec would take a group or a consumer named STREAMS for the keyword."""
+    first = stream_options(words).get(b"STREAMS", len(words))
+    return list(range(first, first + (len(words) - first) // 2))
+
+
 def _group_of(held: StreamValue | None, name: bytes, group_name: bytes) -> Group:
     group = None if held is None else held.groups.get(group_name)
     if group is None:
@@ -235,6 +242,7 @@ def _read(ctx: Context, request: _Request, streams: list[StreamValue | None]) ->
     since="5.0.0",
     complexity=("O(M) for M entries returned from each stream; each XADD then costs O(N) for N blocked readers"),
     keys=(KeySpec(READ, AtKeyword("STREAMS", 4), Range(-1, 1, 2)),),  # as XREAD, after GROUP's arguments
+    find_keys=_key_positions,
     raw=True,  # as XREAD
 )
 def xreadgroup(ctx: Context, words: list[bytes]) -> Any:
