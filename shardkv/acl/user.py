@@ -9,7 +9,7 @@ from typing import Final
 
 from ..config.quoting import to_text
 from ..extensions import SharedField
-from .selector import Reason, Selector, Use
+from .selector import READ, Reason, Selector, Use
 
 #: A dummy hash to compare with, so that an unknown user takes as long as a wrong password.
 _DUMMY_HASH: Final = "0" * 64
@@ -98,6 +98,12 @@ class User:
                 return None
             furthest = max(furthest, refusal)
         return furthest
+
+    def readable(self, keys: list[bytes]) -> list[bytes]:
+        """Those of the keys that some selector allows to read. If it allows all keys, this is the same list."""
+        if any(selector.reads_every_key for selector in self.selectors):
+            return keys
+        return [key for key in keys if any(selector.allows_key(key, READ) for selector in self.selectors)]
 
     def is_granted_by_name(self, command: str) -> bool:
         """Whether a rule allows this very command, rather than a category that has it."""

@@ -284,3 +284,19 @@ def test_a_client_that_waits_for_a_flush_is_invalidated_before_its_reply(
     cache("SET", "a", 1)
     cache("GET", "a")
     assert cache.raw(*words).startswith(b">2\r\n$10\r\ninvalidate") == first
+
+
+@pytest.mark.parametrize("redirects", [False, True])
+def test_a_broadcast_names_only_the_keys_that_the_user_may_read(kv: EngineClient, redirects: bool) -> None:
+    kv("ACL", "SETUSER", "app", "on", "nopass", "+@all", "~own", "%W~written", "(%R~read)")
+    app, target, owner = (kv.other(resp3=True) for _ in range(3))
+    app("AUTH", "app", "")
+    app("CLIENT", "TRACKING", "ON", "BCAST", *(("REDIRECT", target.session.id) if redirects else ()))
+    owner("CLIENT", "TRACKING", "ON", "BCAST")
+    listener = target if redirects else app
+    kv("MSET", "own", 1, "read", 1, "secret", 1, "written", 1)
+    assert told(listener) == [["own", "read"]]
+    assert told(owner) == [["own", "read", "secret", "written"]]
+    kv("ACL", "SETUSER", "app", "resetkeys")
+    kv("SET", "own", 2)
+    assert told(listener) == []

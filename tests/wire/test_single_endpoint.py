@@ -398,6 +398,19 @@ def test_a_cache_is_invalidated_for_keys_of_other_shards(connect: Connect, mode:
     assert client.read() == Push((b"invalidate", None))
 
 
+def test_a_broadcast_hides_the_forbidden_keys_of_other_shards(connect: Connect) -> None:
+    client, owner = connect(0, resp3=True), connect(0)
+    owner.must("ACL", "SETUSER", "caching", "on", "nopass", "+@all", "~a")
+    try:
+        client.must("AUTH", "caching", "any")
+        client.must("CLIENT", "TRACKING", "ON", "BCAST")
+        for key in ("{a}secret", A):
+            owner.must("SET", key, 1)
+        assert client.read() == Push((b"invalidate", [b"a"]))
+    finally:
+        owner.must("ACL", "DELUSER", "caching")
+
+
 def test_a_subscriber_hears_the_events_of_all_shards_once(connect: Connect) -> None:
     listeners, other = [connect(0), connect(1)], connect(1)
     other.must("CONFIG", "SET", "notify-keyspace-events", "E$g")

@@ -229,7 +229,8 @@ class Messages:
             self._invalidate(session.id, keys)
 
     def end_round(self) -> None:
-        """Send what is still deferred, and the collected invalidations of the clients in broadcast mode."""
+        """Send what is still deferred, and the collected invalidations of the clients in broadcast mode. Each hears
+        only of the keys that its user may read."""
         self.flush_deferred()
         if self._round_open:
             self._round_open = False
@@ -237,6 +238,9 @@ class Messages:
             shared, data = None, b""  # the clients of a prefix get the same list of keys
             for client, keys in self.tracking.broadcasts():
                 session = self._sessions[client]
+                user = session.user
+                if user is not None and not user.unrestricted and not (keys := user.readable(keys)):
+                    continue
                 if not session.resp3 or session.blocked is not None or self.tracking.clients[client].redirect:
                     self._invalidate(client, keys)
                     continue

@@ -129,7 +129,7 @@ class _Play:
             self._admins[0].must("CONFIG", "SET", "maxmemory", _fact(self._admins[0], "used_memory") + ROOM)
 
     def _connect(self, speaker: Speaker) -> Twin:
-        pair, mode = self._pair, self._requests.tracking()
+        pair, mode = self._pair, self._requests.tracking(speaker)
         secure = self._rng.random() < 0.3 and type(pair.node) is Node  # a cluster's TLS port is no endpoint port
         links = (
             Client(pair.node.host, pair.tls_port, tls=pair.tls) if secure else pair.node.client(),

@@ -127,17 +127,19 @@ class Requests:
             ]
         return words
 
-    def tracking(self) -> Request:
+    def tracking(self, speaker: Speaker) -> Request:
         """A request that chooses a mode of client-side caching."""
         # Redis does not tell a NOLOOP client of the keys that are evicted just before its command.
         modes = [*TRACKING, "ON NOLOOP"] if self._eviction != "squeeze" else TRACKING
+        if speaker.user != "default":  # Before 8.10, Redis also broadcasts the keys that a user may not read.
+            modes = [mode for mode in modes if "BCAST" not in mode]
         return ["CLIENT", "TRACKING", *self.one_of(modes)]
 
     def pipeline(self, speaker: Speaker) -> list[Request]:
         """What a client sends at once. Only the last request may block."""
         rng, requests = self._rng, []
         if speaker.resp3 and not (speaker.in_multi or self._pages) and rng.random() < 0.02:  # pages go at any time
-            return [["CLIENT", "TRACKING", "OFF"], self.tracking()]
+            return [["CLIENT", "TRACKING", "OFF"], self.tracking(speaker)]
         for _ in range(rng.choice((1, 1, 1, 2, 2, 4, 8, 40))):
             luck = rng.random()
             if speaker.in_multi and luck < 0.3:
