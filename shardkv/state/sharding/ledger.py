@@ -107,6 +107,11 @@ class Ledger:
         self.records[id].grants[anchor] = grant
         self.entries.append((_GRANT, id, anchor, grant))
 
+    def amend(self, id: bytes, **named: Any) -> None:
+        """Change named fields of a record."""
+        self.records[id].named.update(named)
+        self.entries.append((_NAME, id, named))
+
     def end(self, id: bytes) -> None:
         """A transaction is complete."""
         del self.records[id]

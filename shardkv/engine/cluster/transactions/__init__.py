@@ -20,6 +20,9 @@ A primary that finds a record without a coordinator runs the plan again from its
 the owner of its home, and releases it only if that does not know the transaction. A slot does not move while it has
 locks, so a slot of each shard, its *anchor*, finds that shard for as long as the transaction runs.
 
+A script may be what has ended its coordinator. So its record counts the attempts, and each is logged before it begins.
+After the second, the transaction ends where it is.
+
 A key that a script has not declared is locked on demand, out of order, and a new grant is logged before it is used.
 The transaction that holds that key is *wounded*: it releases its locks if it has not written. Scripts that may lock on
 demand take the cluster's one *script lock* first, so that only one of them runs at a time. If two transactions that

@@ -56,6 +56,8 @@ _ANSWER_MS: Final = 500
 #: A shard gets a millisecond more to answer for each so many keys.
 _KEYS_PER_MS: Final = 50
 _DEFERRED_MAX: Final = 1000
+#: A script that has lost its coordinator this often is not run again, because it may be what ends the nodes.
+_ATTEMPTS_MAX: Final = 2
 
 SHARD_DOWN: Final = encode_error("CLUSTERDOWN A shard of this transaction is not available; nothing was changed")
 KEYS_LOCKED: Final = encode_error("TRYAGAIN The keys of this transaction stay locked by another; nothing was changed")
@@ -132,6 +134,8 @@ class Transaction:
         self.script_since: int | None = None  #: when the running script began
         self.waits_for = -1  #: the slot whose owner the transaction is waiting for
         self.scripts_started = 0
+        self._earlier_attempts = 0  #: in the recovery of a script, the attempts that its record had counted
+        self._is_counted = False  #: the record counts this recovery too
         self.varies_seeds = True  #: each script gets its own random seed; False for records of earlier releases
         self.wants_to_write = False
         #: The databases and keys that KEYS or SCAN has found since the last write other than their deletion.
@@ -228,6 +232,7 @@ class Transaction:
         self.absent, self.reserved, self.varies_seeds = record.absent, record.reserved, record.varies_seeds
         self.phase, self._unlogged = Phase.WRITING, True
         self.is_local = False
+        self._earlier_attempts = record.attempts if _script_names(record.request) else 0
         if self.slot == self.home and all(key == SCRIPT_LOCK or key_slot(key) == self.slot for key in self.places):
             self.host.locks.fence(self.id)
 
@@ -245,6 +250,30 @@ class Transaction:
         transaction = cls(host, record.request, id, record.home)
         transaction._become_successor(record)
         return transaction
+
+    def count_attempt(self) -> Waits[None]:
+        """In the recovery of a script, log that it is about to run, or raise Failed after too many attempts."""
+        if not self._earlier_attempts or self._is_counted:
+            return
+        host = self.host
+        if self._earlier_attempts >= _ATTEMPTS_MAX:
+            host.ctx.world.log(
+                "warning",
+                f"The script {', '.join(_script_names(self.request))} of the transaction {self.id.hex()} is not run "
+                f"again, because it has lost its node in {self._earlier_attempts} attempts. Its writes so far remain",
+            )
+            raise self._record_loss()
+        while not host.writable:
+            yield from self._sleep()
+        host.ledger.amend(self.id, attempts=self._earlier_attempts + 1)
+        self._is_counted = True
+        yield from host.wait_until_logged(self.times_deposed)
+
+    def _discount_attempt(self) -> None:
+        """A script that waits for an unavailable shard cannot be what ends its node, and the wait may be long."""
+        if self._is_counted and self.host.writable:
+            self.host.ledger.amend(self.id, attempts=self._earlier_attempts)
+            self._is_counted = False
 
     def end(self) -> Waits[None]:
         """Log the end, and release this shard's locks with it."""
@@ -439,6 +468,7 @@ class Transaction:
                 elif whole:
                     self.shards += anchors
             keys = [key for key in keys if key not in self.places]
+        yield from self.count_attempt()
 
     def _demand_at(
         self, node: NodeId | None, keys: list[bytes], whole: bool, detours: dict[bytes, NodeId]
@@ -464,6 +494,7 @@ class Transaction:
             self._accept_grant(answer, keys, detours)
         elif not queued:
             detours.clear()
+            self._discount_attempt()
             yield from self._sleep()
         return None
 
@@ -545,9 +576,12 @@ class Transaction:
             for anchor, answer in zip(anchors, answers, strict=False):
                 self._take_replies(anchor, answer, groups, replies, first)
             if groups:
+                self._discount_attempt()
                 yield from self._sleep()
         if self.lost:
             raise self._record_loss()
+        if self._earlier_attempts:
+            yield from self.count_attempt()
         return replies
 
     def log_input(self, value: bytes) -> Waits[bytes]:
@@ -603,6 +637,10 @@ def slot_of_scripts(request: Request) -> int:
             slots = set(map(key_slot, request.keys))
             return slots.pop() if len(slots) == 1 and not request.whole else -1
     return -1
+
+
+def _script_names(request: Request) -> list[str]:
+    return [source.name for *_, source in request.commands if source is not None]
 
 
 def _watches_of(keys: Iterable[bytes], watches: Iterable[Watch]) -> list[Watch]:

@@ -231,6 +231,8 @@ class Job:
                 waiter = self.token if blocks else b""
                 yield from transaction.acquire(keys, detours, waiter, self.patience, in_order=in_order)
                 self._check_gates(transaction)
+            else:
+                yield from transaction.count_attempt()
             replies = yield from self._execute(transaction)
             if blocks and replies[0] in NULLS:
                 yield from self._wait_at_owners(transaction)

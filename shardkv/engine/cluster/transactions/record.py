@@ -40,6 +40,7 @@ class Record:
     reserved: dict[bytes, None]
     version: int = 1
     varies_seeds: bool = False
+    attempts: int = 1  #: how often a coordinator has begun to run its scripts
 
     def to_stored(self) -> Stored:
         """Convert the record to the form that the ledger stores."""
