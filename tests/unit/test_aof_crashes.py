@@ -510,3 +510,21 @@ def test_writes_go_on_while_a_base_is_installed_and_are_confirmed_only_in_files_
     trio.run(install)
     assert len(list((tmp_path / "appendonlydir").iterdir())) == 3
     assert _recovered(tmp_path, True).kv("GET", "a") == "2"
+
+
+def test_the_log_is_synced_while_lookups_of_names_hold_all_of_trios_threads(tmp_path: Path) -> None:
+    logged = Logged(tmp_path, Disk(), "everysec")
+
+    async def write() -> None:
+        limiter = trio.to_thread.current_default_thread_limiter()
+        while limiter.available_tokens:
+            limiter.acquire_on_behalf_of_nowait(object())
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(logged.log.run)
+            logged.do("INCR", "a")
+            assert not logged.is_confirmed()
+            await trio.to_thread.run_sync(wait_for, logged.is_confirmed, 30, limiter=trio.CapacityLimiter(1))
+            nursery.cancel_scope.cancel()
+
+    trio.run(write)
+    logged.log.close()

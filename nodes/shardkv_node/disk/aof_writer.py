@@ -19,7 +19,7 @@ from shardkv.persist.aof.state import AofState
 from shardkv.persist.aof.synced import SyncedWrites, SyncPoint
 
 from ..process import clock
-from .background import POLL_SECONDS
+from .background import POLL_SECONDS, in_disk_thread
 from .durable_files import Disk
 
 if TYPE_CHECKING:
@@ -384,6 +384,6 @@ class AofWriter:
 async def _in_thread(work: Callable[[int], str], descriptor: int) -> str:
     """Run a function in a thread, or directly if none can be started."""
     try:
-        return await trio.to_thread.run_sync(work, descriptor)
+        return await in_disk_thread(work, descriptor)
     except RuntimeError:
         return work(descriptor)

@@ -1,6 +1,6 @@
 """Runs file operations in threads, so that the event loop does not wait for the disk.
 
-These are plain threads and not trio's, because code that cannot await must be able to start them and to wait for them.
+Most are plain threads and not trio's, because code that cannot await must be able to start them and to wait for them.
 """
 
 from __future__ import annotations
@@ -9,9 +9,11 @@ import threading
 from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, TypeVar
 
 import trio
+
+T = TypeVar("T")
 
 #: The seconds between two checks of whether a thread has finished.
 POLL_SECONDS: Final = 0.002
@@ -35,6 +37,12 @@ def start_thread(work: Callable[[], object]) -> Future[object]:
     except RuntimeError:
         run()
     return future
+
+
+async def in_disk_thread(work: Callable[[int], T], descriptor: int) -> T:
+    """Run a file operation in a thread. It does not queue for trio's shared limiter, which lookups of host names can
+    use up. Raises RuntimeError if the system refuses a thread."""
+    return await trio.to_thread.run_sync(work, descriptor, limiter=trio.CapacityLimiter(1))
 
 
 class StepRunner:

@@ -21,6 +21,7 @@ from shardkv.persist.aof.manifest import Manifest
 from shardkv.persist.aof.records import Recorder
 
 from ..process import clock
+from .background import in_disk_thread
 from .durable_files import Disk, close, discard, write_all
 from .saving_child import Children, Outcome, Report
 from .snapshot_files import temporary_path, write_file
@@ -133,7 +134,7 @@ class Backup:
                 write_all(self._increment, self._recorder.give())
                 descriptor = os.dup(self._increment)  # SEAL may close the other one meanwhile
                 try:
-                    await trio.to_thread.run_sync(self._disk.sync, descriptor)
+                    await in_disk_thread(self._disk.sync, descriptor)
                 finally:
                     close(descriptor)
         except OSError as error:
