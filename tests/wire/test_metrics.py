@@ -98,6 +98,7 @@ def test_the_numbers_are_those_of_info(start_node: Start) -> None:
     assert value(found, "redis_db_keys", db="db3") == 1
     assert value(found, "redis_errors_total", err="WRONGTYPE") == 1
     assert value(found, "redis_errors_total", err="ERR") == 1
+    assert value(found, "redis_errors_total", err="OOM") == 0
     assert value(found, "redis_memory_used_bytes") > 1_000_000
     assert value(found, "redis_config_maxclients") == value(found, "redis_max_clients") > 0
     assert value(found, "redis_instance_info", run_id=fields["run_id"], role="master", redis_mode="standalone") == 1

@@ -250,7 +250,8 @@ def _durations(engine: Engine) -> Iterator[Metric]:
 
 def _errors(engine: Engine) -> Iterator[Metric]:
     family = CounterMetricFamily("redis_errors_total", "Error replies by their code.", labels=("err",))
-    for code, count in sorted(engine.statistics.stats.errors.items()):
+    # An alert sees an increase only in a series that has existed before.
+    for code, count in sorted({"OOM": 0, **engine.statistics.stats.errors}.items()):
         family.add_metric((code,), count)
     yield family
 
@@ -265,7 +266,10 @@ def _cluster(engine: Engine) -> Iterator[Metric]:
         field, shown = line.split(":", 1)
         doc = f"The field {field} of CLUSTER INFO."
         name = COUNTERS.get(field)
-        yield _gauge(field, doc, number(shown)) if name is None else _counter(name, doc, number(shown))
+        if name is None:  # Fields such as cluster_stats_messages_auth-req_sent are no valid names of metrics.
+            yield _gauge(field.replace("-", "_"), doc, number(shown))
+        else:
+            yield _counter(name, doc, number(shown))
     for reading in readings(engine):
         labels, doc = STANDING[reading.name]
         family = GaugeMetricFamily(f"redis_{reading.name}", doc, labels=labels)
