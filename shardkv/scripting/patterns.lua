@@ -432,7 +432,7 @@ function own.gsub(s, p, facts, repl, most)
 end
 
 local NATIVE_COMPLAINTS = {
-  "^bad argument", "^malformed pattern", "^missing '%['", "^unbalanced pattern", "^too many captures",
+  "^malformed pattern", "^missing '%['", "^unbalanced pattern", "^too many captures",
   "^invalid ", "^unfinished capture", "^pattern too complex",
 }
 

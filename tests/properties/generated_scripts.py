@@ -12,7 +12,7 @@ PRELUDE: Final = """
 local function show_one(value, depth)
   local kind = type(value)
   if kind == 'number' then return value ~= value and 'nan' or string.format('%.17g', value) end
-  if kind == 'string' then return '"' .. value .. '"' end
+  if kind == 'string' then return '"' .. value:sub(1, 5000) .. '"' .. (#value > 5000 and #value or '') end
   if kind == 'boolean' then return tostring(value) end
   if kind ~= 'table' or depth == 3 then return kind end
   local parts = {}

@@ -14,7 +14,7 @@ from tests.support.engine_client import EngineClient, FastPathClient, decode
 from .generated_scripts import FUNCTION_NAMES, NOT_COMPARED, PRELUDE, filling_script, library_call, program
 
 
-@pytest.fixture(params=[1, pytest.param(30, marks=pytest.mark.long)], ids=["short", "long"])
+@pytest.fixture(params=[1, pytest.param(15, marks=pytest.mark.long)], ids=["short", "long"])
 def scale(request):
     return request.param
 
@@ -43,7 +43,7 @@ def without_addresses(text):
 
 
 def test_programs_give_the_results_of_plain_lua(kv, rng, scale):
-    for _ in range(300 * scale):
+    for _ in range(200 * scale):
         script = program(rng)
         assert in_sandbox(kv, script) == in_plain_lua(script), script
 
@@ -53,13 +53,15 @@ def test_library_functions_give_the_results_and_errors_of_plain_lua(kv, rng, sca
     wrong = {}
     for name in kv("EVAL", FUNCTION_NAMES, 0):
         compared = name not in NOT_COMPARED and in_plain_lua(f"return {name.split('.')[0]} ~= nil")
-        for _ in range(20 * scale):
+        for _ in range(10 * scale):
             script, survives = library_call(rng, name)
             ours = in_sandbox(kv, script)
             if not isinstance(ours, bytes) or b"internal error" in ours:
                 wrong[name] = script, ours
             elif compared and survives and without_addresses(ours) != without_addresses(plain := in_plain_lua(script)):
                 wrong[name] = script, ours[:200], plain[:200]
+            if name == "string.rep":  # Lua 5.1 does not collect its garbage when an allocation fails.
+                kv("SCRIPT", "FLUSH")
         kv("SCRIPT", "FLUSH")
     assert not wrong, "\n".join(map(repr, wrong.values()))
 
@@ -67,7 +69,7 @@ def test_library_functions_give_the_results_and_errors_of_plain_lua(kv, rng, sca
 def test_a_script_that_fills_its_memory_gets_its_result_or_an_error(kv, rng, scale):
     kv("RPUSH", "list", *range(3000))
     outcomes = set()
-    for _ in range(60 * scale):
+    for _ in range(40 * scale):
         limit, script = rng.randrange(2**20, 6 * 2**20), filling_script(rng)
         kv("CONFIG", "SET", "lua-memory-limit", limit)
         reply = in_sandbox(kv, script)

@@ -113,3 +113,8 @@ def test_an_instance_of_cjson_outlives_its_coroutine_but_not_its_script(kv):
         return json.encode({1 / 3})"""
     for _ in range(100):
         assert kv("EVAL", script, 0) == "[0.33]"
+
+
+def test_gsub_passes_on_the_error_of_its_function_unchanged(kv):
+    script = "return select(2, pcall(function() return ('a'):gsub('a', rawget) end))"
+    assert kv("EVAL", script, 0) == "bad argument #1 to '?' (table expected, got string)"
