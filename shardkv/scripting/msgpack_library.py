@@ -18,7 +18,8 @@ _ABOUT: Final = {
 
 
 class _MsgpackLibrary:
-    def __init__(self, runtime: Any) -> None:
+    def __init__(self, crossing: Crossing, runtime: Any) -> None:
+        self._crossing = crossing
         self._pack, self._unpack = compiled(runtime, "cmsgpack.lua")()
 
     def pack(self, *arguments: Any) -> Any:
@@ -60,12 +61,13 @@ class _MsgpackLibrary:
         if not ok:
             raise LuaFault(rest[0], here=False) if bare else failure(rest[0])
         left, count, first, values = rest
+        self._crossing.must_afford(64 * count)  # lupa allocates in Lua for each item that it reads
         return (first,) if count == 1 else tuple(values[place] for place in range(1, count + 1)), left
 
 
 def msgpack_table(crossing: Crossing, runtime: Any) -> Any:
     """The functions, for one runtime."""
-    library = _MsgpackLibrary(runtime)
+    library = _MsgpackLibrary(crossing, runtime)
     table = runtime.table_from(_ABOUT)
     crossing.define(table, b"pack", library.pack)
     crossing.define(table, b"unpack", library.unpack)

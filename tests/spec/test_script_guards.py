@@ -118,3 +118,17 @@ def test_an_instance_of_cjson_outlives_its_coroutine_but_not_its_script(kv):
 def test_gsub_passes_on_the_error_of_its_function_unchanged(kv):
     script = "return select(2, pcall(function() return ('a'):gsub('a', rawget) end))"
     assert kv("EVAL", script, 0) == "bad argument #1 to '?' (table expected, got string)"
+
+
+def test_the_values_of_cmsgpack_may_just_fill_the_memory(kv):
+    packed = (b"\x94" + b"\x90" * 4) * 3000
+    replies = set()
+    for kilobytes in range(1200, 2400, 60):
+        kv("CONFIG", "SET", "lua-memory-limit", kilobytes * 1024)
+        reply = kv.raw("EVAL", "collectgarbage() cmsgpack.unpack(ARGV[1]) return 1", 0, packed)
+        replies.add(b"not enough memory" in reply or reply)
+    assert replies == {True, b":1\r\n"}
+
+
+def test_functions_may_be_nested_as_deeply_as_in_lua(kv):
+    assert kv("EVAL", "local function f() " * 185 + "return 7" + " end return f()" * 185, 0) == 7
