@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from shardkv.cluster.effects import Answer
 from shardkv.cluster.events import Ordered, Tick
 from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.migration.tasks import Trimming
 from shardkv.cluster.nodes import ALL_SLOTS, MASTER, Node
 from shardkv.cluster.routing import served_bitmap
 from shardkv.cluster.settings import Settings
@@ -42,6 +43,8 @@ class _Unshared:
 class NoMigrations:
     """Implements ``shardkv.state.ports.MigrationPort`` where there are no other nodes."""
 
+    trimming = Trimming()
+
     def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
@@ -69,7 +72,7 @@ class NoMigrations:
     def prevent_migration_pause(self, on: bool) -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
-    def take_slots(self, session: Session) -> None:
+    def take_slots(self, session: Session, number: int, epoch: int) -> None:
         raise ReplyError("ERR an engine in this process has no other nodes")
 
 

@@ -13,14 +13,16 @@ from typing import TYPE_CHECKING, Any, Final
 from shardkv.errors import ReplyError
 from shardkv.resp.replies import OK, Reply, Simple
 
-from .effects import CountKeys, Persist
+from .effects import Persist
 from .failover.manual_failover import fail_over
 from .failover.resignation import resign
 from .gossip import ban, lift_bans
-from .migration.handover import begin_taking, doubt
-from .migration.losses import hand_over, keep
+from .migration.handover import doubt_slots, give_slots, keep_slot, offer_slots, withdraw_slots
+from .migration.losses import follow_if_emptied, keep
+from .migration.taking import accept_slots, take_offer, take_without_offer
 from .nodes import ALL_SLOTS, HANDSHAKE, Node, NodeId, bitmap_of_range, ranges_of
 from .orders import (
+    AcceptSlots,
     AddSlots,
     AdminCommand,
     BumpEpoch,
@@ -45,6 +47,7 @@ from .orders import (
     SetSlotStable,
     SetVoters,
     TakeSlots,
+    WithdrawSlots,
 )
 from .publishing import send_publish
 from .slot_claims import announce, announce_soon, bump_without_consensus
@@ -125,7 +128,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
     core.losses.forget()
     core.remove_nodes(list(core.peers))
     lift_bans(core)
-    core.set_view(core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offered={}))
+    core.set_view(core.view.unassign(ALL_SLOTS).but(migrating={}, importing={}, offers=(), disowned=0))
     core.set_view(core.view.but(voter_list=NO_LIST, holders={}), is_reset=True)
     abandon_change(core)
     if order.hard:
@@ -205,13 +208,12 @@ def _set_slot_migrating(core: Core, order: SetSlotMigrating) -> Reply:
 
 def _set_slot_stable(core: Core, order: SetSlotStable) -> Reply:
     _primaries_only(core)
+    keep_slot(core, order.slot)
     core.set_view(
         core.view.but(
             migrating=_less(core.view.migrating, order.slot), importing=_less(core.view.importing, order.slot)
         )
     )
-    for target in core.doubts.since:
-        core.set_view(core.view.withdraw_offer(target, core.view.doubted & 1 << order.slot))
     return OK
 
 
@@ -234,7 +236,8 @@ def _set_slot_node(core: Core, order: SetSlotNode) -> Reply:
         return OK
     core.set_view(view.assign(owner.id, 1 << slot))
     if was_mine:
-        _lost_last(core, owner.id)
+        core.set_view(core.view.but(disowned=core.view.disowned | 1 << slot))
+        follow_if_emptied(core, owner.id)
         announce_soon(core)
     elif order.keys:
         keep(core, 1 << slot)
@@ -248,50 +251,7 @@ def _take_slot(core: Core, view: ClusterView, slot: int) -> None:
         core.set_view(view.assign(view.myself, 1 << slot))
         return
     core.set_view(view)
-    begin_taking(core, 1 << slot, others)
-
-
-def _take_slots(core: Core, order: TakeSlots) -> Reply:
-    view = core.view
-    source = known(core, order.source, f"ERR Unknown node {order.source}")
-    if view.me.is_replica:
-        raise ReplyError("ERR Target node is not a master")
-    if order.slots & ~source.slots:
-        raise ReplyError("ERR the slots are not owned by the source node, according to this node")
-    core.log("notice", f"Atomic migration: taking over {order.slots.bit_count()} slot(s) from {order.source}")
-    begin_taking(core, order.slots, [source.id])
-    return OK
-
-
-def _offer_slots(core: Core, order: OfferSlots) -> Reply:
-    if order.withdrawn:
-        core.set_view(core.view.withdraw_offer(order.target, order.slots))
-    else:
-        known(core, order.target, f"ERR Unknown node {order.target}")
-        core.set_view(core.view.without_taken_mark(order.slots).offer(order.target, order.slots))
-    return OK
-
-
-def _doubt_slots(core: Core, order: DoubtSlots) -> Reply:
-    doubt(core, order.target, order.slots, order.patience)
-    return OK
-
-
-def _give_slots(core: Core, order: GiveSlots) -> Reply:
-    mine = core.view.me.slots & order.slots
-    if mine:
-        core.set_view(core.view.assign(order.target, mine))
-        hand_over(core, order.target, mine)
-        _lost_last(core, order.target)
-        announce(core)
-    return OK
-
-
-def _lost_last(core: Core, owner: NodeId) -> None:
-    """If this node lost its last slot, replicate the new owner once no keys are left."""
-    if not core.view.me.slots and core.settings.allow_replica_migration:
-        core.losses.lose_last_slot(owner)
-        core.out.append(CountKeys(0))
+    take_without_offer(core, 1 << slot, others)
 
 
 def _primaries_only(core: Core) -> None:
@@ -358,10 +318,12 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     SetSlotMigrating: _set_slot_migrating,
     SetSlotStable: _set_slot_stable,
     SetSlotNode: _set_slot_node,
-    TakeSlots: _take_slots,
-    OfferSlots: _offer_slots,
-    DoubtSlots: _doubt_slots,
-    GiveSlots: _give_slots,
+    AcceptSlots: accept_slots,
+    OfferSlots: offer_slots,
+    DoubtSlots: doubt_slots,
+    TakeSlots: take_offer,
+    GiveSlots: give_slots,
+    WithdrawSlots: withdraw_slots,
     SetConfigEpoch: _set_config_epoch,
     BumpEpoch: _bump_epoch,
     SaveConfig: _save_config,

@@ -11,17 +11,16 @@ replaces. All modules add to ``out``, the effects that the current event has had
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import reduce
 from heapq import heappush
-from operator import or_
 from typing import TYPE_CHECKING
 
-from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, Header, Message, Pong
+from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, VERSION, Header, Message, Pong
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
 from .failover.position import Position
 from .failover.replica_staleness import ReplicaStaleness
 from .failover.state import Comparison, Election, ManualFailover, Resignation, Tail, Watch
+from .migration.slot_state import SlotState
 from .migration.state import Doubts, Losses, Strays, Succession
 from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Failure, Peer, Pings
@@ -81,7 +80,9 @@ class Core:
         self.standbys = Standbys()
         # Slots that move
         self.succession = Succession()
-        self.doubts = Doubts(dict.fromkeys(view.offered, now), now if view.offered else float("inf"))
+        self.doubts = Doubts()
+        self.accepted: dict[int, int] = {}
+        """The offers that this process has numbered and not taken. Each has its slots, or 0 if it is void."""
         self.strays = Strays(view.strays)
         self.losses = Losses()
         # Peers and links
@@ -122,6 +123,12 @@ class Core:
         if not is_reset:
             view.check_follows(self.view)
         self.view = view
+
+    @property
+    def replicated_state(self) -> SlotState | None:
+        """The last slot state of this primary that its replicas are known to have."""
+        is_alone = self.replies.order.copies == () and not self.view.replicas_of(self.view.myself)
+        return self.succession.state if is_alone else self.data.replicated
 
     # The node table -------------------------------------------------------------------------------------------------
 
@@ -331,7 +338,7 @@ class Core:
             view.migrating,
             view.importing,
             view.strays,
-            view.offered,
+            view.offers,
             view.voter_list,
             self.data.offset,
             self.data.keys,
@@ -346,7 +353,7 @@ class Core:
             if self._packed[0] != speaks_for.slots:
                 self._packed = (speaks_for.slots, pack_bitmap(speaks_for.slots))
             self._header_of = key
-            strays = reduce(or_, view.offered.values(), view.strays) if me.is_primary else 0
+            strays = view.offered_slots | view.strays if me.is_primary else 0
             self._header = Header(
                 sender=me.id,
                 current_epoch=view.current_epoch,
@@ -378,6 +385,7 @@ class Core:
                 replica_port=me.replica_port,
                 process=self.process,
                 hint=self.settings.last_hint,
+                version=VERSION,
             )
         return self._header
 

@@ -6,7 +6,7 @@ gets TLS ports.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -60,7 +60,11 @@ def _line(view: ClusterView, node: Node, seen: Seen, tls: bool) -> str:
 
 
 def info_text(
-    view: ClusterView, sent: Mapping[str, int], received: Mapping[str, int], buffer_limit_exceeded: int = 0
+    view: ClusterView,
+    sent: Mapping[str, int],
+    received: Mapping[str, int],
+    buffer_limit_exceeded: int = 0,
+    migrations: Iterable[tuple[str, int]] = (),
 ) -> str:
     """CLUSTER INFO. ``sent`` and ``received`` count messages by their names; those that are 0 are not listed."""
     owners = [node for node in view.nodes.values() if node.slots]
@@ -80,11 +84,23 @@ def info_text(
     ]
     if view.voter_list.ids:
         rows += [("cluster_voters", len(view.voter_list.ids)), ("cluster_voters_ok", len(view.reachable_voters()))]
+    if view.overdue:
+        rows.append(("cluster_slots_in_doubt", _doubts_text(view)))
     for counts, way in ((sent, "sent"), (received, "received")):
         rows += [(f"cluster_stats_messages_{kind}_{way}", count) for kind, count in counts.items() if count]
         rows.append((f"cluster_stats_messages_{way}", sum(counts.values())))
     rows.append(("total_cluster_links_buffer_limit_exceeded", buffer_limit_exceeded))
-    return "".join(f"{name}:{value}\r\n" for name, value in rows)
+    return "".join(f"{name}:{value}\r\n" for name, value in (*rows, *migrations))
+
+
+def _doubts_text(view: ClusterView) -> str:
+    """Return the overdue slots with the nodes that may have taken them, as in ``0-5=ID,9-9=ID``."""
+    return ",".join(
+        f"{first}-{last}={taker.id}"
+        for offer in view.offers
+        if (taker := view.taker_of(offer)) is not None
+        for first, last in ranges_of(offer.slots & view.overdue)
+    )
 
 
 def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = False) -> list[Reply]:

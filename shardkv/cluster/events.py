@@ -97,7 +97,8 @@ class Progress:
     position: Position | None = None
     """How many of the shard's writes this node has. If it is None, ``offset`` is used instead."""
     replicated: SlotState | None = None
-    """On a primary, the last ``machine.slot_state`` that the awaited copies have acknowledged."""
+    """On a primary, the last ``machine.slot_state`` that the in-sync replicas have acknowledged. Without an in-sync
+    set, the connected replicas that have not failed count."""
     disk_fault: bool = False
     """Writes are refused, because the AOF or a snapshot cannot be written."""
     full_syncs: int = 0

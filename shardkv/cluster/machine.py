@@ -48,7 +48,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import reduce
-from operator import or_
+from operator import attrgetter, or_
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError
@@ -84,8 +84,9 @@ from .failover.position import Position
 from .failure_detection import is_lost_alone, reports
 from .links import deadline, link_lost, link_up, tend
 from .message_handling import handle_message
-from .migration.handover import tend_doubts
+from .migration.handover import inherit_offers, stage_of, tend_offers
 from .migration.losses import follow_successor, keep
+from .migration.offers import Offer, Stage
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, tend_succession
@@ -110,6 +111,8 @@ if TYPE_CHECKING:
 
 _RELAXED_TIMEOUT = 2.0
 """The shortest node timeout, in seconds, at which ``Progress`` may come late."""
+_UNSTORED = attrgetter("state", "doubted", "overdue", "strays")
+"""The parts of a view that can change its routes without changing nodes.conf."""
 
 
 class ClusterMachine:
@@ -120,8 +123,8 @@ class ClusterMachine:
         """``view`` comes from nodes.conf or ``ClusterView.alone``, with this node's own ports already set in it."""
         # PFAIL flags and the cluster state do not carry over from the previous process.
         nodes = {n.id: replace(n, flags=n.flags & ~PFAIL) if n.flags & PFAIL else n for n in view.nodes.values()}
-        doubted = reduce(or_, view.offered.values(), 0)
-        self._core = Core(view.but(nodes=nodes, state="fail", doubted=doubted), settings, rng, now)
+        self._core = Core(view.but(nodes=nodes, state="fail"), settings, rng, now)
+        inherit_offers(self._core, view.offers)
         self._started = False
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
@@ -168,12 +171,22 @@ class ClusterMachine:
     @property
     def failover_pending(self) -> bool:
         """Whether ``Progress`` is needed promptly: a manual failover is waiting for this replica to catch up or for
-        this primary's final offset, or this primary for its replicas before it takes slots, or this candidate for the
+        this primary's final offset, or this primary for its replicas in a handover of slots, or this candidate for the
         last writes."""
         core = self._core
-        return bool(core.succession.taking or core.tail.sibling) or (
+        return bool(self.awaits_replicated_state or core.tail.sibling) or (
             core.manual.until is not None and not core.manual.paused
         )
+
+    @property
+    def awaits_replicated_state(self) -> bool:
+        """Whether a handover of slots waits until the replicas have this primary's slot state."""
+        core = self._core
+        return bool(core.succession.taking) or Stage.RECORDING in map(self.stage_of, core.view.offers)
+
+    def stage_of(self, offer: Offer) -> Stage:
+        """Return how far an offer of this node has come."""
+        return stage_of(self._core, offer)
 
     @property
     def slot_state(self) -> SlotState | None:
@@ -304,8 +317,8 @@ class ClusterMachine:
         advance(core)
         if core.now >= core.news_due:
             announce(core)
-        if core.doubts.since:
-            tend_doubts(core)
+        if core.view.offers or core.doubts.by_offer:
+            tend_offers(core)
         tend_succession(core, before)
         tend_strays(core, before)
         return self._effects(before, starting)
@@ -356,7 +369,7 @@ class ClusterMachine:
         if starting or view.differs_durably(before):
             awaited, reported = starting or view.promises_beyond(before), view.in_sync != before.in_sync
             first = [Persist(view, awaited, view.opens_beyond(before), reported), Route(view)]
-        elif view.state != before.state or view.doubted != before.doubted:
+        elif _UNSTORED(view) != _UNSTORED(before):
             first = [Route(view)]
         if starting and view.me.primary is not None:
             first.append(Follow(view.me.primary))

@@ -24,6 +24,7 @@ from .bus.messages import (
     LeaseRequest,
     Meet,
     MfStart,
+    OfferOutcome,
     OffsetReply,
     OffsetRequest,
     Ping,
@@ -37,6 +38,7 @@ from .bus.messages import (
     Update,
     VotersAck,
     VotersRequest,
+    WithdrawOffer,
 )
 from .bus.validation import valid_address, valid_header
 from .busy import learn_chain
@@ -49,9 +51,10 @@ from .failover.primary_watch import primary_answered, receive_alert
 from .failover.resignation import receive_leave, receive_resignation
 from .failure_detection import receive_fail, trust
 from .gossip import absorb, apply_forgotten, compose, forgotten, ping
-from .migration.handover import hear_target
+from .migration.handover import read_outcome_from_pong, receive_outcome
 from .migration.strays import receive_strays
 from .migration.succession import learn_moves
+from .migration.taking import receive_withdrawal
 from .nodes import FAILING, HANDSHAKE, MASTER, NOADDR, NOFAILOVER, SLAVE, Node
 from .peers import Peer
 from .publishing import confirm_receipt, receive_publish, receive_publish_part
@@ -118,6 +121,12 @@ def handle_message(core: Core, event: Received) -> None:
         receive_offset_request(core, message, link)
     elif isinstance(message, OffsetReply):
         receive_offset_reply(core, peer, message)
+    elif isinstance(message, WithdrawOffer):
+        _learn(core, peer, header, link)
+        receive_withdrawal(core, peer, message, link)
+    elif isinstance(message, OfferOutcome):
+        _learn(core, peer, header, link)
+        receive_outcome(core, peer, message)
     elif isinstance(message, MfStart):
         receive_mfstart(core, peer)
     elif isinstance(message, Alert):
@@ -139,7 +148,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     learn_chain(peer, header.hint)
     peer.announced.offset = header.offset
     peer.announced.discovered = bool(header.mflags & DISCOVERED)
-    peer.announced.relay_key = header.relay_key
+    peer.announced.relay_key, peer.announced.is_since_0_8 = header.relay_key, bool(header.version)
     peer.announced.shares_config, peer.announced.takes_secret = header.shared is not None, header.takes_secret
     peer.announced.keys, peer.announced.position = header.keys, header.position
     if peer.id == core.view.me.primary:
@@ -193,8 +202,8 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
         _answered(core, peer, message)
     if header is not peer.arrivals.known_header or core.view.token is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
-    if core.doubts.since and isinstance(message, Pong) and link > 0:
-        hear_target(core, peer, header)
+    if core.doubts.by_offer and isinstance(message, Pong) and link > 0:
+        read_outcome_from_pong(core, peer, header)
     absorb(core, core.view.nodes[peer.id], message.gossip)
     if message.forgotten:
         apply_forgotten(core, message.forgotten)

@@ -1,7 +1,8 @@
 """Writes and parses nodes.conf, in Redis's format.
 
 One line per node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVoteEpoch N``, and shardkv's own vars if
-they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offeredSlots`` alike, ``inSync
+they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offers
+number/ID/SHARD/5,7-9;number...`` (before 0.8.0 ``offeredSlots``, like ``takenSlots``), ``inSync
 SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``, ``voters epoch,step/ID/ID``, ``leaseHolders
 SHARD:epoch,ID;SHARD...`` and ``newborn 1`` (Redis skips those that it doesn't know; a shardkv without support for
 ``inSync`` or ``voters`` refuses the file, rather than lose its commitments). The vars
@@ -16,6 +17,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from .bus.validation import valid_address, valid_id, valid_name, valid_voters
+from .migration.offers import Offer
 from .nodes import (
     FLAG_NAMES,
     HANDSHAKE,
@@ -41,6 +43,7 @@ _SILENCE = Liveness(connected=False)
 _STRAYS = "straySlots"
 _TAKEN = "takenSlots"
 _OFFERED = "offeredSlots"
+_OFFERS = "offers"
 _NEWBORN = "newborn"
 _IN_SYNC = "inSync"
 _VOTERS = "voters"
@@ -64,10 +67,13 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
         for node in view.nodes.values()
         if not node.flags & HANDSHAKE
     ]
-    extra_vars = f" {_STRAYS} {_ranges_text(view.strays)}" if view.strays else ""
-    for name, given in ((_TAKEN, view.taken), (_OFFERED, view.offered)):
-        if given:
-            extra_vars += f" {name} {';'.join(f'{node}:{_ranges_text(slots)}' for node, slots in given.items())}"
+    strays = view.strays | view.disowned
+    extra_vars = f" {_STRAYS} {_ranges_text(strays)}" if strays else ""
+    if view.taken:
+        extra_vars += f" {_TAKEN} {';'.join(f'{node}:{_ranges_text(slots)}' for node, slots in view.taken.items())}"
+    if view.offers:
+        offers = (f"{number}/{target}/{shard}/{_ranges_text(slots)}" for number, slots, target, shard in view.offers)
+        extra_vars += f" {_OFFERS} {';'.join(offers)}"
     if view.in_sync:
         extra_vars += (
             f" {_IN_SYNC} {';'.join(f'{shard}:{_noted_text(noted)}' for shard, noted in view.in_sync.items())}"
@@ -157,7 +163,7 @@ class _Reader:
         self.assigned = 0
         self.strays = 0
         self.taken: dict[NodeId, int] = {}
-        self.offered: dict[NodeId, int] = {}
+        self.offers: list[Offer] = []
         self.newborn = False
         self.in_sync: dict[str, InSync] = {}
         self.voter_list = NO_LIST
@@ -213,7 +219,8 @@ class _Reader:
         given = dict(zip(words[::2], words[1::2], strict=True))
         self.strays = _parse_slots(given.pop(_STRAYS, ""))
         self.taken = _slots_by_node(given.pop(_TAKEN, ""))
-        self.offered = _slots_by_node(given.pop(_OFFERED, ""))
+        self.offers = [Offer(0, slots, node) for node, slots in _slots_by_node(given.pop(_OFFERED, "")).items()]
+        self.offers += map(_offer, filter(None, given.pop(_OFFERS, "").split(";")))
         self.newborn = given.pop(_NEWBORN, "0") == "1"
         self.in_sync = dict(map(_noted, filter(None, given.pop(_IN_SYNC, "").split(";"))))
         voters = given.pop(_VOTERS, "")
@@ -245,8 +252,8 @@ class _Reader:
             nodes[primary] = replace(nodes[primary], flags=nodes[primary].flags | MIGRATE_TO)
         me = nodes[myself[0]]
         mine = nodes.get(me.primary or "", me).slots
-        offered = {node: slots for node, slots in self.offered.items() if node in nodes and node != me.id}
-        gone = sum(slots & nodes[node].slots for node, slots in offered.items())
+        takers = ((offer, ClusterView(me.id, nodes).taker_of(offer)) for offer in self.offers)
+        gone = sum(offer.slots & taker.slots for offer, taker in takers if taker is not None)
         top = max(self.epochs["currentEpoch"], *(node.config_epoch for node in nodes.values()), 0)
         return ClusterView(
             me.id,
@@ -261,7 +268,7 @@ class _Reader:
                 for node, slots in self.taken.items()
                 if slots & me.slots and node in nodes and node != me.id
             },
-            offered={node: slots & me.slots for node, slots in offered.items() if slots & me.slots},
+            offers=tuple(offer for offer in self.offers if offer.slots & me.slots),
             newborn=self.newborn,
             in_sync=self.in_sync,
             voter_list=self.voter_list,
@@ -290,6 +297,14 @@ def _slots_by_node(text: str) -> dict[NodeId, int]:
             raise ValueError(f"not a node with slots: {word}")
         given[node] = _parse_slots(slots)
     return given
+
+
+def _offer(text: str) -> Offer:
+    """The offer in ``number/ID/SHARD/5,7-9``."""
+    number, target, shard, slots = (text.split("/") + [""] * 4)[:4]
+    if not (valid_id(target) and valid_id(shard or target)) or _number(number) >> 63:
+        raise ValueError(f"invalid offer of slots: {text:.200}")
+    return Offer(_number(number), _parse_slots(slots), target, shard)
 
 
 def _noted(text: str) -> tuple[str, InSync]:

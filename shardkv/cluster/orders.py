@@ -11,6 +11,7 @@ from typing import TypeAlias
 from shardkv.errors import ReplyError
 
 from ..resp.numbers import integer_of
+from .migration.offers import Offer
 from .nodes import SLOTS, NodeId
 
 
@@ -77,9 +78,9 @@ class SetSlotNode:
 
 
 @dataclass(frozen=True, slots=True)
-class TakeSlots:
-    """Completes an atomic migration on the target: take these slots (a bitmap) from ``source``, with a new greatest
-    epoch."""
+class AcceptSlots:
+    """On the target of an atomic migration: answer the number under which ``source`` may offer these slots (a bitmap).
+    ``migration/handover.py`` explains this order and the next five."""
 
     slots: int
     source: NodeId
@@ -87,30 +88,41 @@ class TakeSlots:
 
 @dataclass(frozen=True, slots=True)
 class OfferSlots:
-    """The source records this before it asks ``target`` to take the slots. If the target ever claims them, the source
-    knows that it has their keys. ``withdrawn`` cancels the offer, because the target was not asked after all."""
+    """On the source: record an offer."""
 
-    slots: int
-    target: NodeId
-    withdrawn: bool = False
+    offer: Offer
 
 
 @dataclass(frozen=True, slots=True)
 class DoubtSlots:
-    """The source stops serving the offered slots, because ``target`` may have taken them. The caller waits ``patience``
-    seconds for the target's reply (``handover.py``)."""
+    """On the source: stop serving the offered slots, because the target is about to be asked to take them."""
+
+    offer: Offer
+
+
+@dataclass(frozen=True, slots=True)
+class TakeSlots:
+    """On the target: take the offer with this number. ``epoch`` is the source's current epoch. A source before 0.8.0
+    sends neither."""
 
     slots: int
-    target: NodeId
-    patience: float = 0.0
+    source: NodeId
+    number: int = 0
+    epoch: int = 0
 
 
 @dataclass(frozen=True, slots=True)
 class GiveSlots:
-    """Completes an atomic migration on the source: ``target`` has taken the slots."""
+    """On the source: the target has taken the offer."""
 
-    slots: int
-    target: NodeId
+    offer: Offer
+
+
+@dataclass(frozen=True, slots=True)
+class WithdrawSlots:
+    """On the source: withdraw an offer, unless it turns out to be taken."""
+
+    offer: Offer
 
 
 @dataclass(frozen=True, slots=True)
@@ -201,7 +213,9 @@ AdminCommand: TypeAlias = (
     | SetSlotMigrating
     | SetSlotStable
     | SetSlotNode
+    | AcceptSlots
     | TakeSlots
+    | WithdrawSlots
     | OfferSlots
     | DoubtSlots
     | GiveSlots

@@ -138,6 +138,8 @@ class Announced:
     relay_key: bytes | None = None
     knows_voters: bool = False
     """Whether the peer's release supports voter lists."""
+    is_since_0_8: bool = False
+    """Whether the peer runs version 0.8.0 or a later one."""
     discovered: bool = False
     """Whether a Sentinel client has asked the peer for an address."""
 

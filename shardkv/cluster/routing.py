@@ -17,6 +17,7 @@ from .settings import Endpoint, Settings
 from .view import ClusterView
 
 CLUSTER_DOWN = "CLUSTERDOWN The cluster is down"
+IN_DOUBT = "TRYAGAIN A slot is changing its owner, and the new owner does not answer"
 _TRYAGAIN = "TRYAGAIN Multiple keys request during rehashing of slot"
 _BITS_TO_FLAGS = bytes.maketrans(b"01", b"\x00\x01")
 _FEW = 32
@@ -71,6 +72,8 @@ def route(
         refusal = _while_down(settings, asker)
         if refusal is not None:
             return refusal
+    if view.overdue >> slot & 1:
+        return ReplyError(IN_DOUBT)
     if slot in view.migrating or slot in view.importing:
         decided, error = _while_moving(view, settings, slot, owner, keys, asker, missing)
         if decided:
@@ -128,6 +131,8 @@ def refuse_waiting(view: ClusterView, settings: Settings, slot: int, asker: Requ
     """
     if view.state != "ok":
         return ReplyError(CLUSTER_DOWN)
+    if view.overdue >> slot & 1:
+        return ReplyError(IN_DOUBT)
     owner = view.owner_of(slot)
     if slot in view.importing or (owner is not None and _serves(view, owner, asker)):
         return None

@@ -70,6 +70,11 @@ class Settings:
         return max(self.node_timeout, 1.0)
 
     @property
+    def handover_timeout(self) -> float:
+        """How long clients wait for a silent target while slots change their owner."""
+        return min(max(self.node_timeout, 2.0), 5.0)
+
+    @property
     def staleness_limit(self) -> float:
         """The maximum staleness of a candidate in seconds, never below the resolution of pings."""
         return max(self.node_timeout, 1.0) * self.validity_factor if self.validity_factor else float("inf")

@@ -49,8 +49,8 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
     claimed = unpack_bitmap(header.slots)
     if node.is_primary:
         core.peers[sender].unclaimed = node.slots & ~claimed
-        if core.view.taken and not header.mflags & UNSETTLED:
-            core.set_view(core.view.released_by(sender, claimed))
+        if core.view.taken:
+            _note_release(core, sender, header, claimed)
     if not claimed and _name_failed_owner(core, node, link):
         return False
     if claimed == speaks_for.slots:
@@ -63,6 +63,17 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
             trust_elected(core, core.peers[sender])
         settle_losses(core, core.view.nodes[sender])
     return not _correct(core, speaks_for.id, header.config_epoch, claimed, link)
+
+
+def _note_release(core: Core, sender: NodeId, header: Header, claimed: int) -> None:
+    """Leave the slots that their previous owner has released to the epochs alone. A header from before this node's
+    epoch releases nothing, because it may be from a time when the sender did not own them yet."""
+    me, released = core.view.me, core.view.taken_from(sender) & ~claimed
+    if released and not header.mflags & UNSETTLED and header.current_epoch >= me.config_epoch:
+        if header.config_epoch > me.config_epoch:  # Its former claims may still be on their way.
+            bump_without_consensus(core)
+            announce_soon(core)
+        core.set_view(core.view.without_taken_mark(released))
 
 
 def take_slots(core: Core, claimant: NodeId, epoch: int, claimed: int) -> None:

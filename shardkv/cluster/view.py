@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, reduce
 from itertools import compress, islice
-from operator import is_not
+from operator import is_not, or_
 from typing import Any, Literal, TypeAlias
 
+from .migration.offers import Offer
 from .nodes import (
     ALL_SLOTS,
     FAILING,
@@ -49,8 +50,10 @@ class ClusterView:
     - ``strays``: slots with keys that this node does not own, during an atomic import or deletion.
     - ``taken``: slots taken by command, by previous owner, until that node is seen to release them. Its claims to them
       are ignored (``slot_claims.py``).
-    - ``offered``: slots sent by atomic migration, by target. If the target claims them, it has their keys.
-    - ``doubted``: offered slots that the target may have taken. They are not served (``handover.py``).
+    - ``disowned``: slots of other shards whose keys this node has deleted. An older snapshot may still have them.
+    - ``offers``: the open offers of atomic migrations. If a target claims the slots, it has their keys.
+    - ``doubted``: offered slots that the target may have taken. They are not served (``migration/handover.py``).
+    - ``overdue``: slots that have been in doubt for so long that requests no longer wait.
     - ``newborn``: the cluster is known never to have served a client.
     - ``in_sync``: the record for each shard with quorum durability.
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
@@ -64,12 +67,14 @@ class ClusterView:
     state: State = "fail"
     strays: int = 0
     taken: Mapping[NodeId, int] = field(default_factory=dict)
-    offered: Mapping[NodeId, int] = field(default_factory=dict)
+    offers: tuple[Offer, ...] = ()
     newborn: bool = False
     in_sync: Mapping[str, InSync] = field(default_factory=dict)
     voter_list: VoterList = NO_LIST
     holders: Mapping[str, Holder] = field(default_factory=dict)
     doubted: int = 0
+    overdue: int = 0
+    disowned: int = 0
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -172,6 +177,24 @@ class ClusterView:
         related = (other for other in self.nodes.values() if other.slots and other.shard_id == node.shard_id)
         return next(related, node)
 
+    @property
+    def offered_slots(self) -> int:
+        """The slots of all open offers."""
+        return reduce(or_, (offer.slots for offer in self.offers), 0)
+
+    @property
+    def offered(self) -> Mapping[NodeId, int]:
+        """The slots of the open offers, by target."""
+        return {one.target: sum(each.slots for each in self.offers if each.target == one.target) for one in self.offers}
+
+    def taker_of(self, offer: Offer) -> Node | None:
+        """The node that knows whether an offer was taken, which is its target or the successor of that. None if the
+        target and its whole shard have been forgotten."""
+        shard = [node for node in self.nodes.values() if node.shard_id == offer.shard and offer.shard]
+        if offer.target in self.nodes and not any(node.slots for node in shard):
+            return self.successor_of(self.nodes[offer.target])
+        return max(shard, key=lambda node: (bool(node.slots), node.config_epoch), default=None)
+
     def taken_from(self, claimant: NodeId) -> int:
         """The slots that were taken from ``claimant`` by command, or from another node of its shard."""
         shard = self.nodes[claimant].shard_id
@@ -244,7 +267,6 @@ class ClusterView:
             migrating={slot: node for slot, node in self.migrating.items() if node not in leaving},
             importing={slot: node for slot, node in self.importing.items() if node not in leaving},
             taken={node: slots for node, slots in self.taken.items() if node not in leaving},
-            offered={node: slots for node, slots in self.offered.items() if node not in leaving},
             in_sync=self._of_shards({node.shard_id for node in nodes.values()}) if self.in_sync else self.in_sync,
             holders={shard: holder for shard, holder in self.holders.items() if holder.node not in leaving},
         )
@@ -292,24 +314,14 @@ class ClusterView:
         taken = {**self.taken, **{node: self.taken.get(node, 0) | slots for node in previous}}
         return self.assign(self.myself, slots).but(taken=taken)
 
-    def released_by(self, node: NodeId, claimed: int) -> ClusterView:
-        """With the taken mark cleared from slots that the previous owner's shard no longer claims."""
-        return self.without_taken_mark(self.taken_from(node) & ~claimed)
-
     def without_taken_mark(self, slots: int) -> ClusterView:
         """With the taken mark cleared from these slots, so that only epochs decide their owner."""
         taken = {node: had & ~slots for node, had in self.taken.items() if had & ~slots}
         return self if taken == self.taken else self.but(taken=taken)._with_cached(self.assigned, self.size)
 
-    def offer(self, node: NodeId, slots: int) -> ClusterView:
-        """With this set of slots about to be taken by ``node``, which has their keys."""
-        return self.but(offered={**self.offered, node: self.offered.get(node, 0) | slots})
-
-    def withdraw_offer(self, node: NodeId, slots: int) -> ClusterView:
-        """With the offer of these slots to ``node`` withdrawn."""
-        left = self.offered.get(node, 0) & ~slots
-        offered = {**self.offered, node: left} if left else {n: s for n, s in self.offered.items() if n != node}
-        return self.but(offered=offered)
+    def without_offer(self, offer: Offer) -> ClusterView:
+        """Without an offer that is over."""
+        return self.but(offers=tuple(other for other in self.offers if other != offer))
 
     def promote(self, node: NodeId) -> ClusterView:
         """With a replica turned into a primary without slots. It may have had siblings, so it is eligible for replica
@@ -329,7 +341,7 @@ class ClusterView:
         if primary is not None:
             view = view.flag(primary, on=MIGRATE_TO)
         if node == self.myself:
-            return view.but(migrating={}, importing={}, taken={}, offered={})
+            return view.but(migrating={}, importing={}, taken={}, offers=())
         if node in self.taken:
             # It no longer claims slots. Its new primary may have inherited the claims, unless that is this node.
             taken = {other: slots for other, slots in self.taken.items() if other != node}
@@ -351,7 +363,9 @@ class ClusterView:
             return True
         if self.migrating != other.migrating or self.importing != other.importing or self.myself != other.myself:
             return True
-        if (self.strays, self.taken, self.offered) != (other.strays, other.taken, other.offered):
+        if (self.taken, self.offers) != (other.taken, other.offers):
+            return True
+        if self.strays | self.disowned != other.strays | other.disowned:
             return True
         if (self.in_sync, self.voter_list, self.holders) != (other.in_sync, other.voter_list, other.holders):
             return True
@@ -389,7 +403,8 @@ class ClusterView:
             or (self.in_sync is not other.in_sync and self._leaders() != other._leaders())
             or (me.id, me.primary, me.config_epoch) != (before.id, before.primary, before.config_epoch)
             or bool(me.slots & ~before.slots or arriving)
-            or any(slots & ~other.offered.get(node, 0) for node, slots in self.offered.items())
+            or self.offered_slots & me.slots != other.offered_slots & before.slots
+            or (me.is_primary and bool(other.disowned & ~self.disowned))
         )
 
     def _leaders(self) -> dict[str, object]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any, Final
 
 from ..cluster.proxy.remote_requests import LOCKED
-from ..cluster.routing import CLUSTER_DOWN
+from ..cluster.routing import CLUSTER_DOWN, IN_DOUBT
 from ..commands.server.protection import refusal_of
 from ..declaration.flags import Flags
 from ..declaration.spec import NOT_QUEUED, Command
@@ -202,6 +202,8 @@ def not_migrating(ctx: Context, session: Session, command: Command, words: list[
         return None
     if not ctx.commands.routes.may_reach_migrating(session, command, words):
         return None
+    if ctx.sharding.migrating_keys.overdue:
+        return ReplyError(IN_DOUBT)
     ctx.sharding.migrating_keys.hold(session, words)
     return POSTPONED
 

@@ -50,7 +50,7 @@ class Database(SlotTables):
     )
 
     def __init__(
-        self, index: int, served: bytearray, hidden: dict[int, bool] | None = None, *, sparse: bool = False
+        self, index: int, served: bytearray, hidden: dict[int, None] | None = None, *, sparse: bool = False
     ) -> None:
         """``sparse``: see ``sparse_slots``."""
         super().__init__({} if hidden is None else hidden, sparse=sparse)

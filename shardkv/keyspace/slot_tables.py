@@ -9,7 +9,7 @@ from sys import getsizeof
 from typing import TYPE_CHECKING, Final
 
 from ..extensions import SharedField
-from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK
+from .slots import SLOT_BITS, SLOT_COUNT, SLOT_MASK, key_slot
 from .sparse_slots import sparse_tables
 from .table import KeyTable, Tally, Value
 
@@ -48,9 +48,9 @@ class SlotTables:
     values: SharedField[list[KeyTable]]  #: by slot
     access: SharedField[list[int]]  #: by slot: its last use, in Unix seconds
 
-    def __init__(self, hidden: dict[int, bool], *, sparse: bool) -> None:
-        #: Slots that walks skip: their keys are not this node's any more (True) or not yet. Shared by all databases.
-        self.hidden: SharedField[dict[int, bool]] = hidden
+    def __init__(self, hidden: dict[int, None], *, sparse: bool) -> None:
+        #: The slots whose keys clients do not see, because they have left or are arriving. Shared by all databases.
+        self.hidden: SharedField[dict[int, None]] = hidden
         self.tally: SharedField[Tally] = Tally()
         self.checked_out = self.tally.checked_out
         self.values, self.access = sparse_tables(self.tally) if sparse else (self._new_tables(), [0] * SLOT_COUNT)
@@ -173,6 +173,10 @@ class SlotTables:
     def keys_in_slot(self, slot: int, count: int) -> list[bytes]:
         """Up to ``count`` keys of a slot."""
         return list(islice(self.values[slot], count))
+
+    def hides(self, key: bytes) -> bool:
+        """Whether a key's slot is hidden."""
+        return bool(self.hidden) and key_slot(key) in self.hidden
 
     def count_in_slot(self, slot: int) -> int:
         """The number of keys in a slot."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Protocol
 
-from ..cluster.migration.tasks import MigrationTask
+from ..cluster.migration.tasks import MigrationTask, Trimming
 from ..cluster.nodes import Node, NodeId
 from ..cluster.proxy.remote_requests import Plan
 from ..cluster.shared_config import SharedConfig
@@ -77,6 +77,8 @@ class SlotJobPort(Protocol):
 class MigrationPort(Protocol):
     """The atomic slot migrations of a node, in both directions."""
 
+    trimming: Trimming
+
     def migrate_slots(self, groups: list[tuple[int, str]], name: str = "") -> None:
         """Begin atomic migrations: sets of slots with the nodes that get them. Raises ReplyError, and begins none."""
 
@@ -104,8 +106,8 @@ class MigrationPort(Protocol):
     def prevent_migration_pause(self, on: bool) -> None:
         """Hold this node's atomic migrations after their snapshot, or let them finish."""
 
-    def take_slots(self, session: Session) -> None:
-        """Finish a session's import by taking ownership of its slots. Raises ReplyError."""
+    def take_slots(self, session: Session, number: int, epoch: int) -> None:
+        """Finish a session's import with the order ``TakeSlots``. Raises ReplyError."""
 
 
 class ClusterPort(Protocol):

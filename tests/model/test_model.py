@@ -1,4 +1,4 @@
-"""Checks ``quorum.pml`` exhaustively with spin. ``make model`` runs these tests, and prints the numbers of states."""
+"""Checks the models exhaustively with spin. ``make model`` runs these tests, and prints the numbers of states."""
 
 from __future__ import annotations
 
@@ -12,7 +12,6 @@ import pytest
 
 from tests.support.debian_packages import Apt, has_apt, run
 
-MODEL = Path(__file__).with_name("quorum.pml")
 pytestmark = pytest.mark.long
 
 
@@ -32,8 +31,18 @@ def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0
     """Return the report of the verifier. ``changes`` counts those of the set after a leader's first, and ``new_copies``
     the restarts and full syncs."""
     bounds = {"TERMS": terms, "WRITES": writes, "CHANGES": changes, "NEW_COPIES": new_copies, "WITHOUT": without}
+    return verify(spin, folder, "quorum.pml", bounds)
+
+
+def check_handover(spin, folder, **changes):
+    """Each shard may have so many failovers and restarts."""
+    bounds = {"OFFERS": 2, "WRITES": 1, "FAILOVERS": 1, "RESTARTS": 1, "LATE_HEADERS": 1, "WITHOUT": 0}
+    return verify(spin, folder, "handover.pml", bounds | changes)
+
+
+def verify(spin, folder, model, bounds):
     for words in (
-        [spin, *(f"-D{name}={value}" for name, value in bounds.items()), "-a", MODEL],
+        [spin, *(f"-D{name}={value}" for name, value in bounds.items()), "-a", Path(__file__).with_name(model)],
         ["cc", "-O2", "-w", "-DSAFETY", "-DNOREDUCE", "-DMEMLIM=8000", "-o", "pan", "pan.c"],
         ["./pan", "-n", "-w25"],
     ):
@@ -43,7 +52,10 @@ def check(spin, folder, *, terms=2, writes=1, changes=0, new_copies=0, without=0
 
 @pytest.mark.parametrize("bounds", [{"changes": 2}, {"changes": 1, "new_copies": 1}, {"terms": 3}], ids=str)
 def test_the_rules_keep_their_guarantees(spin, tmp_path, bounds):
-    report = check(spin, tmp_path, **bounds)
+    assert_holds(check(spin, tmp_path, **bounds), bounds)
+
+
+def assert_holds(report, bounds):
     assert "errors: 0" in report, report
     assert not re.search("not completed|too small", report), report
     print(bounds, *re.findall(r"\S+ states, stored", report))
@@ -52,3 +64,13 @@ def test_the_rules_keep_their_guarantees(spin, tmp_path, bounds):
 @pytest.mark.parametrize("rule", [1, 2, 3, 4, 5])
 def test_each_rule_is_needed(spin, tmp_path, rule):
     assert "assertion violated" in check(spin, tmp_path, changes=1, new_copies=int(rule == 4), without=rule)
+
+
+@pytest.mark.parametrize("bounds", [{}, {"OFFERS": 3, "RESTARTS": 0, "LATE_HEADERS": 0}], ids=str)
+def test_a_slot_changes_its_owner_exactly_once(spin, tmp_path, bounds):
+    assert_holds(check_handover(spin, tmp_path, **bounds), bounds)
+
+
+@pytest.mark.parametrize("rule", [1, 3, 5])
+def test_each_rule_of_the_handover_is_needed(spin, tmp_path, rule):
+    assert "assertion violated" in check_handover(spin, tmp_path, WITHOUT=rule)

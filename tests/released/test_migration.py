@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.released.released import FifthReleasedNode, SeventhReleasedNode
+from tests.released.released import EighthReleasedNode, FifthReleasedNode, SeventhReleasedNode
 from tests.released.test_new_data import OPTIONS
 from tests.support.processes import Node, wait_for
 from tests.wire.test_slot_moves import job
@@ -15,7 +15,9 @@ WRITES = "INCR n; RPUSH l x; XADD x * f v; ZINCRBY z 1 ada; HINCRBY h f 1"
 COUNTS = "GET n; LLEN l; XLEN x; ZSCORE z ada; HGET h f"
 
 
-@pytest.mark.parametrize("release", [pytest.param(FifthReleasedNode, marks=pytest.mark.long), SeventhReleasedNode])
+@pytest.mark.parametrize(
+    "release", [pytest.param(FifthReleasedNode, marks=pytest.mark.long), SeventhReleasedNode, EighthReleasedNode]
+)
 def test_slots_move_there_and_back_under_writes(release: type[Node]) -> None:
     with release(**OPTIONS) as released, Node(**OPTIONS) as node, released.client() as old, node.client() as new:
         for epoch, (side, slots) in enumerate(((old, (0, 0)), (new, (1, 16383))), 1):

@@ -9,6 +9,7 @@ The list also has the primary's slot states. Replies are held by the node's own 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -19,6 +20,7 @@ from shardkv.cluster.effects import AwaitCopies, Effect, Fetch, Follow
 from shardkv.cluster.events import Event, Inherited, Progress, Tick
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.migration.slot_state import SlotState
+from shardkv.cluster.nodes import FAILING, SLOTS
 from shardkv.cluster.quorum.in_sync import Copy, InSync
 from shardkv.commands import TABLE
 from shardkv.resp.request_bytes import pack_request
@@ -50,7 +52,7 @@ class Data:
     """What a node holds, and what replication knows of it."""
 
     log: list[tuple[int, Any]] = field(default_factory=list)
-    """Pairs (key, value), oldest first."""
+    """Pairs (key, value), oldest first. A tuple as the value replaces all earlier values of its key."""
     disk: list[tuple[int, Any]] = field(default_factory=list)
     copy_id: str = ""
     whole: bool = False
@@ -316,7 +318,7 @@ class DurableWorld(Cluster):
 
     def _report_progress(self, host: Host) -> None:
         store = self.stores[host.name]
-        host.data = list(range(len(store.log)))
+        host.data = range(len(store.log))
         linked = [
             Copy(self.id(name), other.copy_id)
             for name, other in self.stores.items()
@@ -333,13 +335,26 @@ class DurableWorld(Cluster):
         position = Position()
         if state is not None and own:
             position = Position(state.epoch, store.loaded or size, live=store.whole, term=state.term)
-        replicated = state if store.quorum_acks.safe >= store.stated else None
+        replicated = state if self.is_replicated(host.name, store.stated) else None
         copies, transferring = (store.copy_id, states, serial), self._is_transferring(host)
         progress = (size, size, silence, bool(store.linked), False, *copies, transferring, position, replicated)
         syncs = sum(
             other.linked == host.name and not self.is_offered(other) for other in map(self.stores.get, self.up())
         )
         self._handle(host, Progress(*progress, disk_fault=host.disk_is_full, full_syncs=syncs))
+
+    def is_replicated(self, name: str, offset: int) -> bool:
+        """Whether a primary's replicas have acknowledged an offset, as ``SlotStateStream`` decides that."""
+        acks = self.stores[name].quorum_acks
+        if acks.waits:
+            return acks.secure(offset)
+        nodes = self.view(name).nodes
+        return all(
+            acks.acknowledged_by(Copy(self.id(other), store.copy_id)) >= offset
+            for other, store in self.stores.items()
+            if store.linked == name and self.is_offered(store) and self.hosts[other].machine is not None
+            if not nodes[self.id(other)].flags & FAILING
+        )
 
     def _is_transferring(self, host: Host) -> bool:
         return False
@@ -363,7 +378,8 @@ class DurableWorld(Cluster):
         store = self.stores[host.name]
         now = self.now + host.skew
         return (
-            now < host.machine.leased_until
+            not view.doubted >> key & 1
+            and now < host.machine.leased_until
             and not store.quorum_acks.order.refuses_all
             and self.now >= store.frozen_until
         )
@@ -401,7 +417,7 @@ class DurableWorld(Cluster):
         self.operations.append(operation)
         if operation.value is None:
             operation.reads = True
-            operation.value = next((value for key, value in reversed(store.log) if key == operation.key), None)
+            operation.value = next(self._latest_values(host.name, operation.key), None)
         else:
             self.append(host.name, operation.key, operation.value)
         view = host.machine.view
@@ -452,6 +468,18 @@ class DurableWorld(Cluster):
 
     def final(self, key: int) -> list[int]:
         """All writes to a key that its owner has in the end, oldest first."""
-        owners = self.serving(key)
+        owners = self.serving(key % SLOTS)
         assert len(owners) == 1, f"{owners} serve key {key} (seed {self.seed})"
-        return [value for there, value in self.stores[owners[0]].log if there == key]
+        return list(self.values(owners[0], key))
+
+    def values(self, name: str, key: int) -> tuple[int, ...]:
+        """The writes to a key that a node has, oldest first."""
+        return tuple(self._latest_values(name, key))[::-1]
+
+    def _latest_values(self, name: str, key: int) -> Iterator[int]:
+        for there, value in reversed(self.stores[name].log):
+            if there == key and isinstance(value, tuple):
+                yield from reversed(value)
+                return
+            if there == key:
+                yield value

@@ -1,13 +1,15 @@
 """``DurableWorld`` in which slots move, key by key or atomically, while clients follow the redirections.
 
-A key's slot is its number modulo 16384. Its value in a log is all that was appended to it, and empty once it is
-deleted. Requests are routed by the real ``route``. Clients, tools and migrations are generators that yield a condition
-to wait for; each reply that they get has waited for the copies, as on a real node.
+A key's slot is its number modulo 16384. Requests are routed by the real ``route``. Clients, tools and migrations are
+generators that yield a condition to wait for.
+Each reply that they get has waited for the copies, as on a real node.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, TypeAlias
 
 from shardkv_testing.simulation.hosts import Host
@@ -15,8 +17,11 @@ from shardkv_testing.simulation.hosts import Host
 from shardkv.cluster.bus.messages import Ping, Pong
 from shardkv.cluster.effects import DropSlots, Effect, Send
 from shardkv.cluster.events import Ordered, Strayed
+from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.migration.offers import Offer, Stage
 from shardkv.cluster.nodes import SLOTS
 from shardkv.cluster.orders import (
+    AcceptSlots,
     AdminCommand,
     DoubtSlots,
     GiveSlots,
@@ -25,10 +30,11 @@ from shardkv.cluster.orders import (
     SetSlotMigrating,
     SetSlotNode,
     TakeSlots,
+    WithdrawSlots,
 )
 from shardkv.cluster.routing import RequestTraits, route
 from shardkv.errors import ReplyError
-from tests.sim.durable_world import STATE, STEP, DurableWorld
+from tests.sim.durable_world import STATE, DurableWorld
 from tests.support.history import Operation
 
 Task: TypeAlias = Generator[Callable[[], bool], None, None]
@@ -41,6 +47,18 @@ class Broken(Exception):
     """A request has failed, or its connection."""
 
 
+@dataclass
+class Import:
+    """The connection of an atomic migration, between two processes."""
+
+    source: ClusterMachine
+    target: ClusterMachine
+    request: Callable[[], Any] | None = None
+    """What the source has sent and the target has not read. It arrives even after the source has given up."""
+    replies: list[Any] = field(default_factory=list)
+    is_closed: bool = False
+
+
 class MigratingWorld(DurableWorld):
     """``progress`` counts the steps that migrations have completed."""
 
@@ -49,7 +67,7 @@ class MigratingWorld(DurableWorld):
         self.deaf: set[tuple[str, str]] = set()  #: senders and receivers whose pings and pongs are lost
         self._tasks: list[tuple[Task, Callable[[], bool], float]] = []
         self._in_transit: set[tuple[str, int]] = set()  #: the nodes and slots whose writes wait
-        self._imports: dict[tuple[str, int], int] = {}  #: by target and slot, the target's life
+        self._imports: dict[tuple[str, int], Import] = {}  #: by target and slot
         super().__init__(count, seed, syncs=True, **settings)
         self.meddled = True  # epochs are bumped without consensus
 
@@ -65,6 +83,9 @@ class MigratingWorld(DurableWorld):
 
     def _flow(self) -> None:
         super()._flow()
+        self._run_tasks()
+
+    def _run_tasks(self) -> None:
         tasks, self._tasks = self._tasks, []
         for task, condition, since in tasks:
             try:
@@ -78,9 +99,12 @@ class MigratingWorld(DurableWorld):
         for name in self.up():
             self._clear_strays(self.hosts[name])
 
+    def _is_cut(self, sender: str, receiver: str) -> bool:
+        return (sender, receiver) in self.cuts
+
     def _arrive(self, name: str, sender: str = "") -> Task:
         """A request reaches a node."""
-        yield lambda: not self.is_frozen(name) and (sender, name) not in self.cuts
+        yield lambda: not self.is_frozen(name) and not self._is_cut(sender, name)
         if self.hosts[name].machine is None:
             raise Broken
 
@@ -94,7 +118,7 @@ class MigratingWorld(DurableWorld):
             return gone or bool(store.quorum_acks.order.refusal)
 
         def is_sent() -> bool:
-            is_free = not self.is_frozen(name) and (name, receiver) not in self.cuts
+            is_free = not self.is_frozen(name) and not self._is_cut(name, receiver)
             return is_free and done() and store.quorum_acks.release(offset, made)
 
         yield lambda: is_lost() or is_sent()
@@ -112,18 +136,10 @@ class MigratingWorld(DurableWorld):
 
     # Data -----------------------------------------------------------------------------------------------------------
 
-    def values(self, name: str, key: int) -> tuple[int, ...]:
-        """What a node has of a key."""
-        return next((value for there, value in reversed(self.stores[name].log) if there == key), ())
-
     def keys_in(self, name: str, slot: int) -> dict[int, tuple[int, ...]]:
         """What a node has of a slot."""
-        found = {key: value for key, value in self.stores[name].log if key != STATE and key % SLOTS == slot}
-        return {key: value for key, value in found.items() if value}
-
-    def final(self, key: int) -> list[int]:
-        (owner,) = self.serving(key % SLOTS)
-        return list(self.values(owner, key))
+        keys = dict.fromkeys(key for key, _ in self.stores[name].log if key != STATE and key % SLOTS == slot)
+        return {key: values for key in keys if (values := self.values(name, key))}
 
     def _send(self, host: Host, send: Send) -> None:
         link = host.links.get(send.link)
@@ -152,9 +168,7 @@ class MigratingWorld(DurableWorld):
         if not view.strays or self.is_frozen(host.name):
             return
         kept = machine.inherited_strays | machine.taking
-        kept |= sum(
-            1 << slot for (name, slot), life in self._imports.items() if (name, life) == (host.name, host.lives)
-        )
+        kept |= sum(1 << slot for (_, slot), each in self._imports.items() if each.target is machine)
         if ended := view.strays & ~kept:
             slot = ended.bit_length() - 1
             if view.me.is_primary and not view.me.slots >> slot & 1 and slot not in view.importing:
@@ -196,7 +210,7 @@ class MigratingWorld(DurableWorld):
         elif (name, key % SLOTS) in self._in_transit:
             return
         else:
-            self.append(name, key, (*held, value))
+            self.append(name, key, value)
         self.operations.append(operation)
         yield from self._answer(name)
         operation.ended = self.now
@@ -247,43 +261,73 @@ class MigratingWorld(DurableWorld):
             raise Broken
 
     def move_atomically(self, slot: int, source: str, target: str) -> Task:
-        """What the nodes do for CLUSTER MIGRATESLOTS."""
+        """The I/O of CLUSTER MIGRATESLOTS, as in the node's ``migration/source.py``. The machines decide the rest."""
         yield from self._arrive(source)
-        machine, slots, target_id = self.machine(source), 1 << slot, self.id(target)
-        self._route(source, slot, RequestTraits(write=True))
+        machine, slots, offer = self.machine(source), 1 << slot, None
         yield from self._arrive(target, source)
-        taker = self.machine(target)
-        if taker.view.strays & slots or taker.view.me.is_replica or taker.view.owners[slot] != self.id(source):
+        link = Import(machine, self.machine(target))
+        if (target, slot) in self._imports or slots & (link.target.view.me.slots | link.target.view.strays):
             raise Broken
-        self._imports[target, slot] = self.hosts[target].lives
-        self._handle(self.hosts[target], Strayed(taker.view.strays | slots))
-        self._in_transit.add((source, slot))
-        asked = False
+        self._imports[target, slot] = link
+        self._handle(self.hosts[target], Strayed(link.target.view.strays | slots))
+        self.start(self._serve_import(link, slot, source, target))
+
+        def call(request: Callable[[], Any]) -> Generator[Callable[[], bool], None, Any]:
+            link.request, until = request, self.now + machine.settings.handover_timeout
+            yield lambda: bool(link.replies) or self.now > until or (offer and machine.stage_of(offer) is Stage.OVER)
+            if self.is_frozen(source) or self.hosts[source].machine is not machine:
+                yield from self._resume(source, machine)
+            if not link.replies or isinstance(link.replies[0], ReplyError):
+                raise Broken
+            return link.replies.pop()
+
         try:
-            yield from self._answer(target, source)
-            yield from self._resume(source, machine)
-            yield from self._command(source, lambda: OfferSlots(slots, target_id))
-            yield from self._resume(target, taker)
-            for key, held in self.keys_in(source, slot).items():
-                self.append(target, key, held)
+            number = yield from call(lambda: self.order(target, AcceptSlots(slots, machine.view.myself)))
+            offer = Offer(number, slots, link.target.view.myself, link.target.view.me.shard_id)
+            while isinstance(reply := self.order(source, OfferSlots(offer)), ReplyError) and "TRYAGAIN" in reply.text:
+                yield from self._resume(source, machine)
             self.progress += 1
-            yield from self._answer(target, source)
-            yield from self._resume(source, machine)
-            self.order(source, DoubtSlots(slots, target_id, TIMEOUT + 4 * STEP))
-            asked = True
+            yield lambda: self.hosts[source].effects.persisted and machine.stage_of(offer) is not Stage.RECORDING
+            self._in_transit.add((source, slot))
+            yield from self._answer(source)
+            yield from call(partial(self._store, target, self.keys_in(source, slot)))
+            if isinstance(self.order(source, DoubtSlots(offer)), ReplyError):
+                raise Broken
             self.progress += 1
-            yield from self._arrive(target, source)
-            yield from self._resume(target, taker)
-            yield from self._command(target, lambda: TakeSlots(slots, self.id(source)), source)
-            yield from self._resume(source, machine)
-            self.order(source, GiveSlots(slots, target_id))
+            take = TakeSlots(slots, machine.view.myself, number, machine.view.current_epoch)
+            yield from call(partial(self._take, target, take))
+            self.order(source, GiveSlots(offer))
             self.progress += 1
         finally:
-            del self._imports[target, slot]
+            link.is_closed = True
             self._in_transit.discard((source, slot))
-            if self.hosts[source].machine is machine:
-                ending = DoubtSlots(slots, target_id) if asked else OfferSlots(slots, target_id, withdrawn=True)
-                self.tell(source, ending)
+            if offer and self.hosts[source].machine is machine:
+                self.tell(source, WithdrawSlots(offer))
+
+    def _store(self, name: str, keys: dict[int, tuple[int, ...]]) -> None:
+        for key, values in keys.items():
+            self.append(name, key, values)
+        self.progress += 1
+
+    def _take(self, name: str, order: TakeSlots) -> Any:
+        self.progress += 1
+        return self.order(name, order)
+
+    def _serve_import(self, link: Import, slot: int, source: str, target: str) -> Task:
+        """The target's end. Each reply waits as those to WAIT and TAKE do."""
+        host, machine, store, offset, replies = self.hosts[target], link.target, self.stores[target], 0, []
+        while host.machine is machine and machine.view.me.is_primary and (link.request or not link.is_closed):
+            if self.is_frozen(target) or self.now < host.paused_until:
+                pass
+            elif link.request and not self._is_cut(source, target):
+                replies, link.request, offset = [link.request()], None, len(store.log)
+            elif replies and host.effects.persisted and not machine.taking:
+                is_released = store.quorum_acks.order.refusal or self.is_replicated(target, offset)
+                if is_released and not self._is_cut(target, source):
+                    self.save(target)
+                    link.replies.append(replies.pop())
+            yield lambda: True
+        del self._imports[target, slot]
 
     def tell(self, name: str, order: AdminCommand) -> None:
         """Give an order that a frozen node carries out later."""

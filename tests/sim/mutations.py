@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from typing import TypeAlias
 
 import pytest
 
-from shardkv.cluster import administration, machine
-from shardkv.cluster import core as core_module
+from shardkv.cluster import administration, machine, message_handling
+from shardkv.cluster.bus.messages import OfferOutcome
 from shardkv.cluster.core import Core
 from shardkv.cluster.failover import comparison, election
 from shardkv.cluster.failover.position import Position
-from shardkv.cluster.migration import handover, succession
+from shardkv.cluster.migration import handover, succession, taking
+from shardkv.cluster.nodes import unpack_bitmap
+from shardkv.cluster.orders import DoubtSlots
 from shardkv.cluster.quorum import durability, leading
 from shardkv.cluster.quorum.in_sync import Copy, InSync
+from shardkv.resp.replies import OK
 from shardkv.state.replication.quorum_acks import QuorumAcks
 
 
@@ -82,30 +85,42 @@ def learn_moves_from_the_bus(patch: pytest.MonkeyPatch) -> None:
 
 def take_at_once(patch: pytest.MonkeyPatch) -> None:
     """A target takes slots before its replicas know of it."""
-
-    def begin_taking(core: Core, slots: int, previous: Iterable[str]) -> None:
-        core.succession.taking = dict.fromkeys(previous, slots)
-        handover.complete_taking(core)
-
-    patch.setattr(administration, "begin_taking", begin_taking)
+    patch.setattr(succession, "_may_claim", lambda core: True)
 
 
 def inherit_no_handover(patch: pytest.MonkeyPatch) -> None:
     """A promoted replica does not doubt the slots that its primary has offered."""
-    patch.setattr(succession, "doubt", lambda *_: None)
+    patch.setattr(succession, "inherit_offers", lambda *_: None)
 
 
 def never_doubt(patch: pytest.MonkeyPatch) -> None:
     """A source serves slots that it has asked the target to take."""
-    patch.setattr(administration, "doubt", lambda *_: None)
+    patch.setitem(administration._PERFORMERS, DoubtSlots, lambda *_: OK)
+
+
+def give_slots_to_any_target(patch: pytest.MonkeyPatch) -> None:
+    """A target accepts an offer although it takes no writes."""
+    patch.setattr(taking, "_reason_to_refuse_writes", lambda core: "")
+
+
+def end_doubts_by_time(patch: pytest.MonkeyPatch) -> None:
+    """A source serves again when the target has not answered in time."""
+    patch.setattr(handover, "_ask_for_outcome", lambda core, offer: handover._resume(core, offer, "which is silent"))
+
+
+def end_doubts_by_command(patch: pytest.MonkeyPatch) -> None:
+    """CLUSTER SETSLOT STABLE ends an offer without the target."""
+    patch.setattr(administration, "keep_slot", lambda core, slot: core.set_view(core.view.but(offers=())))
 
 
 def believe_the_unsettled(patch: pytest.MonkeyPatch) -> None:
-    """What a primary does not claim, its successor is taken not to claim either. A restarted node also forgets its
-    stray slots, which would make the source wait just as well."""
-    patch.setattr(core_module, "UNSETTLED", 0)
-    strays = core_module.Strays
-    patch.setattr(core_module, "Strays", lambda inherited: strays(0))
+    """A target tells the outcome of an offer although a replica may know better."""
+
+    def answer(core, source, request, link):
+        is_taken = bool(unpack_bitmap(request.slots) & core.view.me.slots)
+        core.send(link, OfferOutcome(core.header, request.number, is_taken))
+
+    patch.setattr(message_handling, "receive_withdrawal", answer)
 
 
 def never_step_aside(patch: pytest.MonkeyPatch) -> None:

@@ -11,20 +11,41 @@ from collections.abc import Iterable, Iterator
 from shardkv_testing.simulation.hosts import Host
 from shardkv_testing.simulation.network import Cluster
 
+from shardkv.cluster.migration.offers import Offer
 from shardkv.cluster.orders import (
+    AcceptSlots,
     AddSlots,
     AdminCommand,
     BumpEpoch,
     DelSlots,
+    DoubtSlots,
     FlushSlots,
+    OfferSlots,
     Replicate,
     ResetNode,
     SetSlotImporting,
     SetSlotMigrating,
     SetSlotNode,
     SetSlotStable,
+    TakeSlots,
 )
 from shardkv.errors import ReplyError
+from shardkv.resp.replies import OK
+
+
+def offer(world: Cluster, slots: int, source: str, target: str) -> Offer:
+    """Let the target accept an offer of slots, and the source record it."""
+    number = world.order(target, AcceptSlots(slots, world.id(source)))
+    assert isinstance(number, int), number
+    made = Offer(number, slots, world.id(target), world.view(target).me.shard_id)
+    assert world.order(source, OfferSlots(made)) == OK
+    return made
+
+
+def doubt(world: Cluster, made: Offer, source: str) -> TakeSlots:
+    """Let the source stop serving the offered slots, and return what it then asks of the target."""
+    world.until(lambda: world.order(source, DoubtSlots(made)) == OK, 1, "the offer is recorded")
+    return TakeSlots(made.slots, world.id(source), made.number, world.view(source).current_epoch)
 
 
 class Operator:

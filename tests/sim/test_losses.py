@@ -12,14 +12,13 @@ from shardkv.cluster.orders import (
     Failover,
     ForgetNode,
     MeetNode,
-    OfferSlots,
     SetSlotImporting,
     SetSlotMigrating,
     SetSlotNode,
-    TakeSlots,
+    WithdrawSlots,
 )
 from shardkv.resp.replies import OK
-from tests.sim.operating import Operator
+from tests.sim.operating import Operator, doubt, offer
 
 
 def claim(world: Cluster, name: str, first: int, last: int) -> None:
@@ -70,9 +69,9 @@ def test_a_source_that_is_killed_before_it_hears_of_the_end_deletes_what_it_sent
     operator = Operator(cluster)
     operator.put("n0", 0, ["sent"])
     operator.put("n1", 0, ["sent"])
-    assert cluster.order("n0", OfferSlots(0b11, cluster.id("n1"))) == OK
+    take = doubt(cluster, offer(cluster, 0b11, "n0", "n1"), "n0")
     cluster.crash("n0")
-    assert cluster.order("n1", TakeSlots(0b11, cluster.id("n0"))) == OK
+    assert cluster.order("n1", take) == OK
     operator.revive("n0")
     cluster.until(cluster.agreed, 20, "n0 knows the new owner")
     assert (operator.held("n0", 0), operator.held("n1", 0)) == (set(), {"sent"})
@@ -81,7 +80,7 @@ def test_a_source_that_is_killed_before_it_hears_of_the_end_deletes_what_it_sent
 
 def test_an_offer_of_a_former_life_means_nothing_once_writes_are_taken(cluster: Cluster) -> None:
     operator = Operator(cluster)
-    assert cluster.order("n0", OfferSlots(0b11, cluster.id("n1"))) == OK
+    offer(cluster, 0b11, "n0", "n1")
     cluster.crash("n0")
     operator.revive("n0")
     cluster.until(lambda: cluster.view("n0").state == "ok", 20, "n0 serves again")
@@ -94,8 +93,7 @@ def test_an_offer_of_a_former_life_means_nothing_once_writes_are_taken(cluster: 
 def test_an_offer_may_be_withdrawn(cluster: Cluster) -> None:
     operator = Operator(cluster)
     operator.put("n0", 0, ["key"])
-    assert cluster.order("n0", OfferSlots(0b1, cluster.id("n1"))) == OK
-    assert cluster.order("n0", OfferSlots(0b1, cluster.id("n1"), withdrawn=True)) == OK
+    assert cluster.order("n0", WithdrawSlots(offer(cluster, 0b1, "n0", "n1"))) == OK
     claim(cluster, "n1", 0, 0)
     cluster.until(lambda: cluster.view("n0").importing == {0: cluster.id("n1")}, 20, "n0 keeps what n1 lacks")
     assert operator.held("n0", 0) == {"key"}

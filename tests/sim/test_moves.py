@@ -14,8 +14,14 @@ import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.nodes import slots_of
-from shardkv.cluster.orders import BumpEpoch, OfferSlots, SetSlotImporting, SetSlotMigrating, SetSlotNode, TakeSlots
+from shardkv.cluster.orders import (
+    BumpEpoch,
+    SetSlotImporting,
+    SetSlotMigrating,
+    SetSlotNode,
+)
 from shardkv.resp.replies import OK
+from tests.sim.operating import doubt, offer
 
 SLOT = 1
 KEYS = frozenset({"a", "b", "c"})
@@ -60,9 +66,9 @@ def test_the_new_owner_outbids_an_epoch_of_which_it_had_not_heard(trio_of_primar
 
 def test_the_new_owner_outbids_an_unknown_epoch_in_an_atomic_migration(trio_of_primaries: Cluster) -> None:
     world = trio_of_primaries
-    assert world.order(SOURCE, OfferSlots(0xFF, world.id(TARGET))) == OK
+    take = doubt(world, offer(world, 0xFF, SOURCE, TARGET), SOURCE)
     raise_unheard(world)
-    assert world.order(TARGET, TakeSlots(0xFF, world.id(SOURCE))) == OK
+    assert world.order(TARGET, take) == OK
     world.until(world.agreed, 30, "everyone knows the new owner")
     assert world.hosts[SOURCE].dropped == [tuple(range(8))]
     assert world.hosts[TARGET].dropped == []

@@ -6,7 +6,14 @@ import pytest
 from shardkv_testing.simulation.network import Cluster
 
 from shardkv.cluster.events import Strayed
-from shardkv.cluster.orders import Failover, GiveSlots, OfferSlots, SetSlotImporting, SetSlotMigrating, TakeSlots
+from shardkv.cluster.orders import (
+    Failover,
+    GiveSlots,
+    SetSlotImporting,
+    SetSlotMigrating,
+    TakeSlots,
+)
+from tests.sim.operating import doubt, offer
 
 SLOT = 1
 SOURCE, TARGET, SOURCES_HEIR, TARGETS_HEIR = "n0", "n1", "n3", "n4"
@@ -84,8 +91,9 @@ def test_a_finished_import_is_kept(world):
 
 def test_an_import_is_kept_if_the_source_has_released_the_slot(world):
     begin_import(world)
+    doubt(world, made := offer(world, 1 << SLOT, SOURCE, TARGET), SOURCE)
     world.crash(TARGET)
-    world.order(SOURCE, GiveSlots(1 << SLOT, world.id(TARGET)))
+    world.order(SOURCE, GiveSlots(made))
     world.wait(0.05)
     world.order(TARGETS_HEIR, Failover(force=False, takeover=True))
     world.wait(5)
@@ -102,10 +110,10 @@ def test_keys_that_migrate_has_brought_meanwhile_are_kept(world):
 
 
 def test_the_keys_that_a_source_had_yet_to_delete_are_deleted(world):
-    world.order(SOURCE, OfferSlots(1 << SLOT, world.id(TARGET)))
+    take = doubt(world, offer(world, 1 << SLOT, SOURCE, TARGET), SOURCE)
     world.wait(0.05)
     world.crash(SOURCE)
-    world.order(TARGET, TakeSlots(1 << SLOT, world.id(SOURCE)))
+    world.order(TARGET, take)
     world.until(lambda: world.hosts[SOURCES_HEIR].dropped == [(SLOT,)], 30, "the source's replica deletes the keys")
 
 

@@ -8,6 +8,7 @@ from random import Random
 import pytest
 
 from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.migration.offers import Offer
 from shardkv.cluster.nodes import FAIL, HANDSHAKE, MASTER, MIGRATE_TO, SLAVE, Node, bitmap_of_range
 from shardkv.cluster.nodesconf import NodesConfFault, dump, load
 from shardkv.cluster.settings import Settings
@@ -61,16 +62,22 @@ def test_nodes_conf_keeps_the_taken_slots() -> None:
 
 def test_an_offer_is_remembered_and_is_over_once_the_slots_are_the_others() -> None:
     """Keys found in those slots later are leftovers."""
-    view = a_view().offer(B, bitmap_of_range(7, 9))
+    view = a_view().but(offers=(Offer(12, bitmap_of_range(7, 9), B, B),))
     text = dump(view)
-    assert text.endswith(f" lastVoteEpoch 4 offeredSlots {B}:7-9\n")
+    assert text.endswith(f" lastVoteEpoch 4 offers 12/{B}/{B}/7-9\n")
     again = load(text)
     assert again is not None
     assert not again.differs_durably(view)
     assert view.promises_beyond(a_view())
     again = load(dump(view.assign(B, 1 << 8)))
     assert again is not None
-    assert (again.offered, again.strays) == ({B: 1 << 7 | 1 << 9}, 1 << 8)
+    assert (again.offers, again.strays) == (view.offers, 1 << 8)
+
+
+def test_an_offer_of_a_version_before_0_8_0_is_read_without_a_number() -> None:
+    view = load(f"{dump(a_view()).rstrip()} offeredSlots {B}:7-9\n")
+    assert view.offers == (Offer(0, bitmap_of_range(7, 9), B),)
+    assert load(dump(view)).offered == {B: bitmap_of_range(7, 9)}
 
 
 def test_a_cluster_is_newborn_only_once() -> None:

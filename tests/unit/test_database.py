@@ -159,11 +159,11 @@ def test_walks_pass_by_hidden_slots() -> None:
     database = new_database()
     for name in (b"{f}1", b"{f}2", b"b"):
         database.put(name, b"v")
-    database.hidden[key_slot(b"f")] = False
+    database.hidden[key_slot(b"f")] = None
     assert (database.size, database.shown) == (3, 1)
     assert glob_keys(database, lambda name: True) == [b"b"]
     assert database.scan(0, 10) == (0, [b"b"])
     assert {database.choose(Random(seed)) for seed in range(20)} == {b"b"}
     assert database.get(b"{f}1") == b"v"
-    database.hidden[key_slot(b"b")] = True
+    database.hidden[key_slot(b"b")] = None
     assert database.choose(Random(1)) is None

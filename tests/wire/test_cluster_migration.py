@@ -12,6 +12,7 @@ from tests.support.differential import requests_of
 from tests.support.processes import Node, start_nodes, wait_for
 from tests.support.replication import digests_agree, link_is_up, replication
 from tests.support.wire import Client
+from tests.wire.test_migration_changes import hidden_keys
 from tests.wire.test_redis88_data import COMMON, REDIS_ONLY, contents
 from tests.wire.test_slot_moves import OPTIONS, counting, make
 
@@ -90,9 +91,9 @@ def test_a_bad_batch_of_keys_changes_nothing(nodes: list[Node]) -> None:
         load, good = ("CLUSTER", "SYNCSLOTS", "LOAD", 0), sealed(b"\0\1a\1x")
         for bad in (b"", good[:-1], sealed(b"\0\1a\x3f"), sealed(b"\x63\1a"), sealed(b"\0\1b\1x")):
             assert target(*load, good, bad).text.startswith(("ERR Bad data format", "ERR a key of a slot"))
-        assert target("CLUSTER", "COUNTKEYSINSLOT", 15495) == 0
+        assert hidden_keys(target) == 0
         assert target(*load, good) == "OK"
-        assert target("CLUSTER", "COUNTKEYSINSLOT", 15495) == 1
+        assert hidden_keys(target) == 1
 
 
 def test_resharding_as_redis_cli_8_10_does_moves_every_kind_of_value() -> None:
@@ -111,7 +112,7 @@ def test_resharding_as_redis_cli_8_10_does_moves_every_kind_of_value() -> None:
             assert tuple(map(int, replication(side, "server")["redis_version"].split("."))) >= (8, 4, 0)
         source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 1)
         task = target.must("CLUSTER", "MIGRATION", "IMPORT", 0, 99, 100, 16383)
-        wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 15495), 30)
+        wait_for(lambda: hidden_keys(target), 30)
         target.must("CLIENT", "PAUSE", 60_000, "WRITE")
         source.pipeline([("DEL", "{b}0"), ("APPEND", "{b}2", "x"), ("PERSIST", "one{a}"), ("SET", "new", 1)])
         wait_for(lambda: int(replication(source, "memory")["mem_cluster_slot_migration_output_buffer"]) > 0)

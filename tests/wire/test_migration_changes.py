@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 import shardkv
@@ -21,6 +23,15 @@ def ask(node, requests):
 def state(node):
     job = node.request("CLUSTER", "GETSLOTMIGRATIONS")[0]
     return job[job.index("state") + 1]
+
+
+def hidden_keys(request):
+    """How many keys a node has in slots that are arriving or have left. Only its memory statistics count them."""
+    stats = request("MEMORY", "STATS")
+    [count] = [
+        value for name, value in zip(stats[::2], stats[1::2], strict=True) if name in ("keys.count", b"keys.count")
+    ]
+    return count - sum(map(int, re.findall(r"keys=(\d+)", str(request("INFO", "keyspace")))))
 
 
 def begin(source, target, tag):
@@ -82,7 +93,7 @@ def test_the_targets_replicas_have_the_keys_before_it_takes_the_slot(cluster):
     assert state(source) == "streaming"
     ask(replica, "CLIENT UNPAUSE")
     finish(source)
-    assert ask(replica, f"CLUSTER COUNTKEYSINSLOT {slot}") == 1
+    wait_for(lambda: ask(replica, f"CLUSTER COUNTKEYSINSLOT {slot}") == 1)
     wait_for(lambda: ask(replica, "KEYS {w}*") == ["{w}key"])
 
 
@@ -125,9 +136,9 @@ def test_writes_that_may_reach_a_slot_wait_for_its_handover(cluster):
     begin(source, target, "held")
     with Client(source.host, source.port) as writer:
         [replica] = cluster.replicas_of(target)
-        wait_for(lambda: ask(replica, f"CLUSTER COUNTKEYSINSLOT {key_slot(b'held')}") == 1)
+        wait_for(lambda: hidden_keys(replica.request) == 1)
         ask(source, "CLIENT PAUSE 60000 WRITE; DEBUG SLOTMIGRATION PREVENT-PAUSE 0")  # the handover waits for its end
-        wait_for(lambda: "offered" in (source.folder / "nodes.conf").read_text())
+        wait_for(lambda: "offers" in (source.folder / "nodes.conf").read_text())
         ask(replica, "CLIENT PAUSE 60000 WRITE")  # it does not confirm the last change
         assert writer.pipeline([["CLIENT", "UNPAUSE"], ["SAMPLE.PUSH", "{held}pile", "y"]]) == ["OK", 2]
         wait_for(lambda: state(source) == "failover-paused")
@@ -145,8 +156,8 @@ def test_the_replica_of_a_lost_target_drops_the_import(loss):
         source, target = cluster.primary_of("b"), cluster.primary_of("a")
         [successor] = cluster.replicas_of(target)
         ask(source, "MSET {b}1 old {b}2 old")
-        slot = begin(source, target, "b")
-        wait_for(lambda: ask(successor, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2 and ask(successor, "DBSIZE") == 0)
+        begin(source, target, "b")
+        wait_for(lambda: hidden_keys(successor.request) == 2 and ask(successor, "DBSIZE") == 0)
         if loss == "crash":
             target.kill()
         else:
@@ -155,7 +166,7 @@ def test_the_replica_of_a_lost_target_drops_the_import(loss):
         finish(source, "failed")
         for node in [successor] if target.ended else [successor, target]:
             wait_for(lambda node=node: "db0" not in ask(node, "INFO keyspace"))
-            wait_for(lambda node=node: "straySlots" not in (node.folder / "nodes.conf").read_text())
+            wait_for(lambda node=node: not hidden_keys(node.request))
         cluster.wait_until_ok()
         ask(source, "DEL {b}1")
         cluster.reshard("b", successor)

@@ -22,7 +22,7 @@ from tests.support.forks import run_admin
 from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.writers import Writer
-from tests.wire.test_migration_changes import ask, begin, finish, sides, state
+from tests.wire.test_migration_changes import ask, begin, finish, hidden_keys, sides, state
 
 pytestmark = pytest.mark.wire
 
@@ -57,10 +57,10 @@ def test_the_source_decides_when_a_key_has_expired(cluster):
     source, target = sides(cluster, "timed")
     slot, other = begin(source, target, "timed"), next(key for key in "abcd" if cluster.primary_of(key) is target)
     ask(source, "DEBUG SET-ACTIVE-EXPIRE 0; SET timed 1 PX 1; HSETEX {timed}hash PX 1 FIELDS 1 f 1")
-    wait_for(lambda: ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2)
+    wait_for(lambda: hidden_keys(target.request) == 2)
     ask(target, f"SET {other} 1 PX 1")
     wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {key_slot(other.encode())}"))
-    assert ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 2
+    assert hidden_keys(target.request) == 2
     finish(source)
     ask(source, "DEBUG SET-ACTIVE-EXPIRE 1")
     wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
@@ -86,7 +86,7 @@ def test_a_migration_that_cannot_keep_up_fails_and_changes_nothing(cluster):
     source, target = sides(cluster, "fast")
     source.request("CONFIG", "SET", "client-output-buffer-limit", "replica 1mb 0 0")
     ask(source, "RPUSH fast first")
-    slot = begin(source, target, "fast")
+    begin(source, target, "fast")
     ask(target, "CLIENT PAUSE 60000 WRITE")
     wait_for(lambda: "blocked_clients:1" in ask(target, "INFO clients"))
     for _ in range(12):
@@ -94,7 +94,7 @@ def test_a_migration_that_cannot_keep_up_fails_and_changes_nothing(cluster):
     assert "faster than they can be sent" in message(source)
     ask(target, "CLIENT UNPAUSE")
     finish(source, "failed")
-    wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
+    wait_for(lambda: not hidden_keys(target.request))
     assert ask(source, "LLEN fast") == 13
     ask(source, "DEL fast")
 
@@ -126,7 +126,7 @@ def test_keys_that_do_not_fit_are_refused_by_the_tools_and_by_the_target(cluster
     wait_for(lambda: -1 not in ask(target, f"CLUSTER MIGRATION STATUS ID {task}")[0])  # it has an end time
     assert "failed" in ask(target, f"CLUSTER MIGRATION STATUS ID {task}")[0]
     wait_for(lambda: all("do not fit" in message(node) for node in (source, target)))
-    wait_for(lambda: not ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}"))
+    wait_for(lambda: not hidden_keys(target.request))
     ask(target, "CONFIG SET maxmemory 0")
     assert f"{taker} uses" in trio.run(_let_the_keeper_move, slot, source, target, 1)
     assert ask(target, f"CLUSTER COUNTKEYSINSLOT {slot}") == 200
@@ -145,7 +145,7 @@ def test_bad_writes_of_a_source_change_nothing(cluster):
         link.must("CLUSTER", "SYNCSLOTS", "BEGIN", "job", source.id, f"{slot}-{slot}")
         for packed in (b"", b"\xc1", b"\x05", *(msgpack.packb([good, words]) for words in wrong)):
             assert "internal" not in link(*apply, packed).text
-        assert link("CLUSTER", "COUNTKEYSINSLOT", slot) == 0
+        assert hidden_keys(link) == 0
         assert "WRONGTYPE" in link(*apply, msgpack.packb([good, [b"LPOP", b"bad"]])).text
 
 
@@ -203,4 +203,4 @@ def _count(client: Client, numbers: range) -> range:
 
 def _is_settled(node) -> bool:
     is_over = not ask(node, "CLUSTER GETSLOTMIGRATIONS") or state(node) in _STEPS[-2:]
-    return is_over and "straySlots" not in (node.folder / "nodes.conf").read_text()
+    return is_over and not hidden_keys(node.request)

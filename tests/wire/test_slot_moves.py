@@ -32,6 +32,7 @@ from tests.support.oracle import Redis, Valkey
 from tests.support.processes import Node, Server, wait_for
 from tests.support.wire_replies import Refusal
 from tests.wire.test_cluster import Start, addresses, admin, id_of, redis_cli, state_of
+from tests.wire.test_migration_changes import hidden_keys
 
 pytestmark = pytest.mark.wire
 
@@ -198,7 +199,7 @@ def test_an_atomic_migration_that_ends_half_way_leaves_the_slot_whole(cluster_no
                 assert source("CLUSTER", "CANCELSLOTMIGRATIONS") == "OK"
                 assert job(source)["state"] == "cancelled"
                 continue
-            wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 3300) != 0, 10)
+            wait_for(lambda: hidden_keys(target), 10)
             # Keys being imported are not visible on the target yet.
             assert (target("DBSIZE"), target("KEYS", "*"), target("RANDOMKEY")) == (0, [], None)
             assert target("SCAN", 0, "COUNT", 10) == [b"0", []]
@@ -231,7 +232,7 @@ def test_an_atomic_migration_may_follow_a_cancelled_one_at_once(cluster_nodes: S
         for some_arrive in (False, True, True):
             assert source(*move) == "OK"
             if some_arrive:
-                wait_for(lambda: target("CLUSTER", "COUNTKEYSINSLOT", 3300) != 0, 10)
+                wait_for(lambda: hidden_keys(target), 10)
             assert source("CLUSTER", "CANCELSLOTMIGRATIONS") == "OK"
         source("DEL", "{b}0.0")
         source.must("DEBUG", "SLOTMIGRATION", "PREVENT-PAUSE", 0)
@@ -406,10 +407,10 @@ def test_after_a_long_load_only_what_others_have_is_deleted(cluster_nodes: Start
     source.start()
     with source.client() as client:
         wait_for(lambda: client("DBSIZE") == client("CLUSTER", "COUNTKEYSINSLOT", 1) == 200, 20)
+        wait_for(lambda: not hidden_keys(client), 20)
         told = str(client.must("CLUSTER", "NODES"))
     assert f"[1-<-{id_of(target)}]" in told
     assert "[2-" not in told
-    wait_for(lambda: "straySlots" not in conf.read_text(), 20)
 
 
 def id_of_dead(node: Node) -> str:

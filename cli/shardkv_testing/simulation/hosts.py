@@ -97,4 +97,5 @@ class Host:
         """The state of its data, as a node reports it to its machine."""
         silence = now - self.byte_at if self.copy_of is not None else None
         keys = len(self.data) + sum(map(len, self.keys.values()))
-        return Progress(len(self.data), keys, silence, self.copy_of is not None)
+        state = None if self.machine is None else self.machine.slot_state
+        return Progress(len(self.data), keys, silence, self.copy_of is not None, replicated=state)

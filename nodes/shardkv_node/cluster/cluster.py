@@ -177,7 +177,10 @@ class ClusterNode:
         self._jobs = SlotJobs(self, self._engine, self._log)
         self._imports = SlotImports(self, self._jobs, self._engine.config)
         self.migrations = MigrationCommands(
-            self._jobs, self._imports, lambda: self._definitions.view_changed(self.view, importing=True)
+            self._jobs,
+            self._imports,
+            self.hidden.trimming,
+            lambda: self._definitions.view_changed(self.view, importing=True),
         )
         if view.newborn:
             self._file.write(self.machine.view, urgent=True)  # the newborn mark applies to the first start only
@@ -224,7 +227,7 @@ class ClusterNode:
         self._progress_needed.set()  # its phase must not say "loading" until the next report
         self.slot_state_changed()
         if strays := bitmap_of(filled) & self.machine.inherited_strays:
-            self._log("notice", f"{strays.bit_count()} slot(s) hold keys of an unfinished migration, which are hidden.")
+            self._log("notice", f"{strays.bit_count()} slot(s) hold keys that a migration has left, which are hidden.")
         self.hidden.update()
         orders, lines = claims_of(self.machine.view, filled)
         for line in lines:

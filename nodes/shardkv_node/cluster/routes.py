@@ -14,7 +14,7 @@ def apply_routes(engine: Engine, before: ClusterView, view: ClusterView) -> None
     sharding = engine.sharding
     sharding.migrating_keys.route(served_bitmap(view))
     sharding.serve_all(_serves_all(view))
-    sharding.migrating_keys.seal(view.doubted)
+    sharding.migrating_keys.seal(view.doubted, view.overdue)
     sharding.imported, sharding.exported = imported_slots(view), exported_slots(view)
     sharding.replica_reads.route(readable_bitmap(view))
     # A replica serves the shard channels of its primary's slots. Subscriptions made after ASKING are for slots that are

@@ -16,6 +16,9 @@ from ..failover.position import Position
 from ..quorum.in_sync import Copy, InSync
 from ..voters.records import VoterList
 
+VERSION: Final = 8
+"""The version of the bus, which rises when the messages change. ``handshake`` has the oldest supported one."""
+
 PAUSED: Final = 1
 """Header.mflags: the sender is a primary that has paused its writes for a manual failover."""
 FORCEACK: Final = 2
@@ -84,6 +87,8 @@ class Header:
     hint: bytes | None = None
     """The value against which the sender's next busy hint is checked (``busy.py``). It is None if the sender's release
     knows no such hints."""
+    version: int = 0
+    """The sender's version of the bus. Versions before 0.8.0 do not send it."""
 
 
 @dataclass(slots=True)
@@ -334,6 +339,25 @@ class Duplicate:
     address: str
 
 
+@dataclass(frozen=True, slots=True)
+class WithdrawOffer:
+    """Asks the primary of a migration's target shard to make an offer void, unless it has taken ``slots`` (a bitmap as
+    in ``Header``)."""
+
+    header: Header
+    number: int
+    slots: bytes
+
+
+@dataclass(frozen=True, slots=True)
+class OfferOutcome:
+    """The reply to ``WithdrawOffer``. If the offer is not ``taken``, it never will be."""
+
+    header: Header
+    number: int
+    taken: bool
+
+
 Message: TypeAlias = (
     Ping
     | Pong
@@ -358,6 +382,8 @@ Message: TypeAlias = (
     | VotersAck
     | Receipt
     | Duplicate
+    | WithdrawOffer
+    | OfferOutcome
 )
 
 MESSAGES: Final[dict[int, type[Message]]] = {
@@ -384,6 +410,8 @@ MESSAGES: Final[dict[int, type[Message]]] = {
     83: VotersAck,
     84: Receipt,
     85: Duplicate,
+    86: WithdrawOffer,
+    87: OfferOutcome,
 }
 """Types by code. Up to 10 the codes are Redis's (9, MODULE, is not used here); none ever changes its meaning."""
 
@@ -413,6 +441,8 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     VotersAck: "voters-ack",
     Receipt: "receipt",
     Duplicate: "duplicate",
+    WithdrawOffer: "withdraw-req",
+    OfferOutcome: "withdraw-ack",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""
 

@@ -25,10 +25,7 @@ from typing import Any
 import msgpack
 
 from .codec import ITEMS_MAX, Compiler, Malformed
-from .messages import MESSAGES
-
-#: This build's bus version, raised when the messages change. ``handshake`` has the oldest supported version.
-VERSION = 7
+from .messages import MESSAGES, VERSION
 
 #: Bytes of a payload. A ping of a 1,000-node cluster is 2 KB of slots and 100 gossip entries, some 20 KB in all; with
 #: every node suspected it is 200 KB. A mebibyte leaves room for growth and bounds what one misbehaving link can make a

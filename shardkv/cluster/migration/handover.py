@@ -1,106 +1,213 @@
-"""Changes the owner of a slot, in such a way that no failure of the source or the target leaves two nodes serving it.
+"""The handover at the end of an atomic migration, in which slots change their owner exactly once. This module is the
+source's part, and ``taking.py`` is the target's.
 
-With ``durability quorum``, the target takes slots only after every replica that could replace it knows that it is about
-to (``succession.py``). If such a replica is promoted, it takes the slots itself. Without quorum the target does not
-wait.
+1. Each offer has a number and one outcome: it is taken or withdrawn. The target draws the number and keeps it only in
+   memory, so no other process can take the offer. A message with the number of an offer that is over changes nothing.
+2. The target draws a number only if it takes writes. The source pauses nothing before it has the number, and before the
+   offer is on its disk and known to its replicas.
+3. Until the source asks the target to take the slots, it can withdraw the offer by itself. From then on the slots are
+   *in doubt*, and the source does not serve them. Only the primary of the target's shard ends the doubt, by claiming
+   the slots or by answering ``WithdrawOffer``. After a restart or a failover of the source, all its offers are in
+   doubt.
+4. A doubt never ends by time. Requests for the slots wait for ``Settings.handover_timeout``, and then get TRYAGAIN.
+5. A node offers slots only when their previous owner has released them for good. So a target that has taken an offer
+   still has its slots for as long as the source may ask about it.
 
-The source of an atomic migration still has the keys when it asks the target to take the slots. If it gets no answer, it
-cannot know whether the request or the reply was lost. So from that request on, the slots are *in doubt*, and the source
-does not serve them. After a restart or a failover of the source, all slots that it has offered are in doubt.
-
-The doubt ends when the target's shard claims the slots. It also ends when the target's primary answers a ping, no
-longer holds the slots' keys, and says that its replicas know its latest state. Without ``durability quorum`` the doubt
-also ends after a node timeout.
+If the target's shard is lost, the operator forgets its nodes. That ends their offers, and their claims no longer count.
+``tests/model/handover.pml`` states these rules for a model checker.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from math import inf
 from typing import TYPE_CHECKING
 
-from ..bus.messages import UNSETTLED, Header
+from shardkv.errors import ReplyError
+from shardkv.resp.replies import OK, Reply
+
+from ..bus.messages import UNSETTLED, Header, OfferOutcome, WithdrawOffer
 from ..gossip import ping_without_gossip
-from ..nodes import NodeId, unpack_bitmap
+from ..nodes import FAILING, NodeId, pack_bitmap, unpack_bitmap
+from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from ..peers import Peer
-from ..slot_claims import announce, announce_soon, bump_without_consensus
+from ..phases import Phase
+from ..retries import next_attempt
+from ..slot_claims import announce
+from .losses import follow_if_emptied, hand_over
+from .offers import Offer, Stage
+from .state import Doubt
 
 if TYPE_CHECKING:
     from ..core import Core
 
-_ASK_EVERY = 0.05
+
+def stage_of(core: Core, offer: Offer) -> Stage:
+    """Return how far an offer of this node has come."""
+    if offer not in core.view.offers or not offer.slots & core.view.me.slots:
+        return Stage.OVER
+    if offer in core.doubts.by_offer:
+        return Stage.IN_DOUBT
+    known = core.replicated_state
+    is_ready = known is not None and offer in known.offers and core.standing.phase is Phase.SERVING
+    return Stage.READY if is_ready else Stage.RECORDING
 
 
-# The target ---------------------------------------------------------------------------------------------------------
+# Orders of the migration's task ---------------------------------------------------------------------------------------
 
 
-def begin_taking(core: Core, slots: int, previous: Iterable[NodeId]) -> None:
-    """Take slots from their ``previous`` owners, as soon as the replicas know of it."""
-    core.succession.begin_taking(slots, previous)
-    if not core.settings.quorum or (core.replies.order.copies == () and not core.succession.unsettled):
-        complete_taking(core)
+def offer_slots(core: Core, order: OfferSlots) -> Reply:
+    """Record an offer. Raises ``ReplyError``, with TRYAGAIN if the slots cannot be offered yet."""
+    view, offer = core.view, order.offer
+    if offer.target not in core.peers:
+        raise ReplyError(f"ERR Unknown node {offer.target}")
+    if offer.slots & (~view.me.slots | view.offered_slots):
+        raise ReplyError("ERR The slots are no longer this node's")
+    for previous, slots in view.taken.items():
+        if slots & offer.slots:
+            _ping(core, view.successor_of(view.nodes[previous]).id)
+            raise ReplyError(f"TRYAGAIN The slots' previous owner {previous} has not confirmed that they have moved")
+    core.set_view(view.but(offers=(*view.offers, offer)))
+    return OK
 
 
-def complete_taking(core: Core) -> None:
-    """Take the slots. The new owner's claim must beat the old one's on every node, so the epoch is bumped."""
-    taking = core.succession.end_taking()
-    view, opened = core.view, core.view.importing
-    for node, slots in taking.items():
-        view = view.take(slots, [node] if node in view.nodes else [])
-    core.set_view(view.but(importing={slot: there for slot, there in opened.items() if not view.me.slots >> slot & 1}))
-    imported = sorted(opened.keys() - core.view.importing.keys())
-    if bump_without_consensus(core) and imported:
-        core.log("warning", f"configEpoch updated after importing slot {imported[0]}")
-    (announce_soon if imported else announce)(core)
+def doubt_slots(core: Core, order: DoubtSlots) -> Reply:
+    """Stop serving the slots, so that the target may be asked to take them. Raises ``ReplyError``."""
+    if stage_of(core, order.offer) is not Stage.READY:
+        raise ReplyError("ERR The offer was withdrawn, or this node no longer serves the slots")
+    timeout = core.now + core.settings.handover_timeout
+    core.doubts.by_offer[order.offer] = Doubt(overdue_at=timeout, withdraw_at=timeout)
+    return OK
 
 
-# The source ---------------------------------------------------------------------------------------------------------
+def give_slots(core: Core, order: GiveSlots) -> Reply:
+    """The target has replied that it has taken the slots."""
+    if stage_of(core, order.offer) is Stage.IN_DOUBT:
+        _give(core, order.offer)
+    return OK
 
 
-def doubt(core: Core, target: NodeId, slots: int, patience: float = 0.0) -> None:
-    """Stop serving slots that ``target`` may have taken. This node asks the target about them after ``patience``
-    seconds."""
-    core.set_view(core.view.but(doubted=core.view.doubted | slots))
-    core.doubts.since[target] = core.doubts.due = core.now + patience
+def withdraw_slots(core: Core, order: WithdrawSlots) -> Reply:
+    """The migration has failed or was cancelled."""
+    _withdraw(core, order.offer)
+    return OK
 
 
-def tend_doubts(core: Core) -> None:
-    """Ask the targets, and end the doubts that are over. Called after every event while there are any."""
-    doubted, is_due = 0, core.now >= core.doubts.due
-    for target, since in list(core.doubts.since.items()):
-        slots = core.view.offered.get(target, 0) & core.view.doubted & core.view.me.slots
-        if slots and not core.settings.quorum and core.now >= since + core.settings.node_timeout:
-            _resume(core, target, slots, "does not answer")
-        elif slots:
-            doubted |= slots
-            peer = core.peers.get(core.view.successor_of(core.view.nodes[target]).id)
-            if (
-                is_due
-                and core.now >= since
-                and peer is not None
-                and peer.links.is_up
-                and not peer.pings.unanswered_since
-            ):
-                ping_without_gossip(core, peer)
+def keep_slot(core: Core, slot: int) -> None:
+    """Withdraw the offer of a slot, for CLUSTER SETSLOT STABLE. Raises ``ReplyError`` if the slot is in doubt."""
+    for offer in core.view.offers:
+        if offer.slots >> slot & 1:
+            if stage_of(core, offer) is Stage.IN_DOUBT:
+                raise ReplyError(
+                    f"ERR Node {offer.target} may have taken slot {slot}, and its shard does not answer. Bring that "
+                    "shard back. If it is lost, CLUSTER FORGET its nodes, which can lose writes"
+                )
+            _withdraw(core, offer)
+
+
+# The outcome ----------------------------------------------------------------------------------------------------------
+
+
+def inherit_offers(core: Core, offers: tuple[Offer, ...]) -> None:
+    """Take over the offers of a former process, which may have asked for any of them to be taken."""
+    core.set_view(core.view.but(offers=offers))
+    core.doubts.by_offer = {offer: Doubt(core.now + core.settings.handover_timeout, core.now) for offer in offers}
+    tend_offers(core)
+
+
+def tend_offers(core: Core) -> None:
+    """Withdraw the offers whose targets have failed, and ask for unknown outcomes. Called after every event while there
+    are offers or doubts."""
+    for offer in core.view.offers:
+        _check_offer(core, offer)
+    view, doubts = core.view, core.doubts
+    doubts.by_offer = {offer: doubt for offer, doubt in doubts.by_offer.items() if offer in view.offers}
+    doubted, overdue, doubts.due = 0, 0, inf
+    for offer, doubt in doubts.by_offer.items():
+        if core.now >= max(doubt.withdraw_at, doubt.ask_again_at):
+            doubt.ask_again_at = next_attempt(core, doubt.withdraw_at)
+            _ask_for_outcome(core, offer)
+        doubted |= offer.slots & view.me.slots
+        doubts.due = min(doubts.due, max(doubt.withdraw_at, doubt.ask_again_at))
+        if core.now >= doubt.overdue_at:
+            overdue |= offer.slots & view.me.slots
         else:
-            del core.doubts.since[target]
-    if doubted != core.view.doubted:
-        core.set_view(core.view.but(doubted=doubted))
-    if is_due or not core.doubts.since:
-        core.doubts.due = core.now + _ASK_EVERY if core.doubts.since else float("inf")
+            doubts.due = min(doubts.due, doubt.overdue_at)
+    if (doubted, overdue) != (view.doubted, view.overdue):
+        core.set_view(view.but(doubted=doubted, overdue=overdue))
 
 
-def hear_target(core: Core, peer: Peer, header: Header) -> None:
-    """End the doubts about a target that has answered a ping. Its claims must have been applied already."""
-    view, claimed = core.view, unpack_bitmap(header.slots)
-    sender = view.nodes[peer.id]
+def _check_offer(core: Core, offer: Offer) -> None:
+    view, taker = core.view, core.view.taker_of(offer)
+    if taker is None or taker.id == view.myself:
+        _resume(core, offer, "whose shard has left the cluster")
+    elif not offer.slots & (view.me.slots | core.losses.unclaimed.get(taker.id, 0)):
+        core.set_view(view.without_offer(offer))
+    elif taker.id != offer.target or taker.flags & FAILING:
+        _withdraw(core, offer)
+    doubt = core.doubts.by_offer.get(offer)
+    if doubt is not None and taker is not None and doubt.asked != taker.id:
+        doubt.asked, doubt.withdraw_at, doubt.ask_again_at = taker.id, max(doubt.withdraw_at, core.now), 0.0
+
+
+def _withdraw(core: Core, offer: Offer) -> None:
+    if (doubt := core.doubts.by_offer.get(offer)) is not None:
+        doubt.withdraw_at = min(doubt.withdraw_at, core.now)
+    elif offer in core.view.offers:
+        core.set_view(core.view.without_offer(offer))
+
+
+def _ask_for_outcome(core: Core, offer: Offer) -> None:
+    taker, slots = core.doubts.by_offer[offer].asked, offer.slots & core.view.me.slots
+    if slots and _knows_number(core.peers[taker], offer):
+        core.send_to(taker, WithdrawOffer(core.header, offer.number, pack_bitmap(slots)))
+    else:
+        _ping(core, taker)
+
+
+def _ping(core: Core, node: NodeId) -> None:
+    peer = core.peers.get(node)
+    if peer is not None and peer.links.is_up and not peer.pings.unanswered_since:
+        ping_without_gossip(core, peer)
+
+
+def receive_outcome(core: Core, sender: Peer, outcome: OfferOutcome) -> None:
+    """End a doubt with the answer to ``WithdrawOffer``."""
+    for offer, doubt in core.doubts.by_offer.items():
+        if offer.number == outcome.number and doubt.asked == sender.id and stage_of(core, offer) is Stage.IN_DOUBT:
+            if outcome.taken:
+                _give(core, offer)
+            else:
+                _resume(core, offer, "which has not taken them")
+
+
+def _give(core: Core, offer: Offer) -> None:
+    taker, slots = core.view.taker_of(offer), offer.slots & core.view.me.slots
+    if taker is not None and taker.is_primary:
+        core.set_view(core.view.assign(taker.id, slots))
+        hand_over(core, slots)
+        follow_if_emptied(core, taker.id)
+        announce(core)
+
+
+def _resume(core: Core, offer: Offer, reason: str) -> None:
+    core.log("warning", f"Keeping {offer.slots.bit_count()} slot(s) that were offered to {offer.target}, {reason}.")
+    core.set_view(core.view.without_offer(offer))
+
+
+# Versions before 0.8.0 ------------------------------------------------------------------------------------------------
+
+
+def _knows_number(peer: Peer, offer: Offer) -> bool:
+    return bool(offer.number) and peer.announced.is_since_0_8
+
+
+def read_outcome_from_pong(core: Core, peer: Peer, header: Header) -> None:
+    """End the doubts about a target that cannot be asked by number. It will not take slots whose keys it has deleted.
+    The claims of its header must have been applied already."""
+    sender, claimed = core.view.nodes[peer.id], unpack_bitmap(header.slots)
     if header.mflags & UNSETTLED or not sender.is_primary or (sender.slots and not claimed):
         return
-    for target, since in core.doubts.since.items():
-        slots = view.offered.get(target, 0) & view.doubted & ~(claimed | unpack_bitmap(header.strays))
-        if slots and peer.pings.acked >= since and view.successor_of(view.nodes[target]).id == sender.id:
-            _resume(core, target, slots, "has not taken them")
-
-
-def _resume(core: Core, target: NodeId, slots: int, reason: str) -> None:
-    core.log("warning", f"Serving {slots.bit_count()} slot(s) again that were offered to {target}, which {reason}.")
-    core.set_view(core.view.withdraw_offer(target, slots))
+    for offer, doubt in core.doubts.by_offer.items():
+        is_answer = doubt.asked == peer.id and peer.pings.acked >= doubt.withdraw_at
+        if is_answer and not _knows_number(peer, offer) and not offer.slots & (claimed | unpack_bitmap(header.strays)):
+            _resume(core, offer, "which has not taken them")

@@ -40,9 +40,9 @@ def settle_losses(core: Core, owner: Node) -> None:
         core.follow(owner.id)
         return
     if me.is_primary:
-        received = lost if related else lost & sum(_offers(core, owner.id).values())
+        received = lost if related else lost & _offered_to(core, owner)
         if received:
-            hand_over(core, owner.id, received)
+            hand_over(core, received)
         # Two primaries of one shard that both serve hold different keys from now on.
         core.losses.split = core.losses.split or related
         core.out.append(CountKeys(lost & ~received))
@@ -50,18 +50,21 @@ def settle_losses(core: Core, owner: Node) -> None:
         core.losses.successor = owner.id
 
 
-def _offers(core: Core, owner: NodeId) -> dict[NodeId, int]:
-    """The slots that were offered to a node, or to one that it has replaced."""
-    nodes = core.view.nodes
-    return {node: slots for node, slots in core.view.offered.items() if nodes[node].shard_id == nodes[owner].shard_id}
+def _offered_to(core: Core, owner: Node) -> int:
+    """Return the slots that were offered to a node, or to one that it has replaced."""
+    return sum(offer.slots for offer in core.view.offers if core.view.taker_of(offer) is owner)
 
 
-def hand_over(core: Core, owner: NodeId, slots: int) -> None:
+def follow_if_emptied(core: Core, owner: NodeId) -> None:
+    """If this node has given its last slot away, replicate the new owner once no keys are left."""
+    if not core.view.me.slots and core.settings.allow_replica_migration:
+        core.losses.lose_last_slot(owner)
+        core.out.append(CountKeys(0))
+
+
+def hand_over(core: Core, slots: int) -> None:
     """Another node owns these slots and has received all of their keys: delete them here."""
-    view = core.view
-    for target in _offers(core, owner):
-        view = view.withdraw_offer(target, slots)
-    core.set_view(view.but(strays=view.strays | slots))
+    core.set_view(core.view.but(strays=core.view.strays | slots))
     if may_delete_keys(core):
         core.out.append(DropSlots(slots_of(slots)))
     else:

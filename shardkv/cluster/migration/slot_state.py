@@ -10,11 +10,14 @@ import msgpack
 
 from ...values.corruption import Malformed
 from ..nodes import SLOTS, NodeId, bitmap_of_range, ranges_of
+from .offers import Offer
 
 #: The AUX field of a snapshot, and the option of REPLCONF.
 FIELD: Final = b"shardkv-slots"
+#: Versions before 0.8.0 write and read the offers in this field, as slots by target.
+_OFFERED: Final = "offered"
 _BY_SLOT: Final = ("migrating", "importing")
-_BY_NODE: Final = ("left", "offered", "taking", "taken")
+_BY_NODE: Final = ("left", "taking", "taken")
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,10 +35,11 @@ class SlotState:
     migrating: Mapping[int, NodeId] = field(default_factory=dict)
     importing: Mapping[int, NodeId] = field(default_factory=dict)
     left: Mapping[NodeId, int] = field(default_factory=dict)
-    offered: Mapping[NodeId, int] = field(default_factory=dict)
+    offers: tuple[Offer, ...] = ()
     taking: Mapping[NodeId, int] = field(default_factory=dict)
     taken: Mapping[NodeId, int] = field(default_factory=dict)
     term: int = 0
+    strays: int = 0
 
     def packed(self) -> bytes:
         """A map of the fields that are not empty. Readers skip those that they do not know."""
@@ -45,6 +49,11 @@ class SlotState:
         for name in _BY_NODE:
             if by_node := getattr(self, name):
                 fields[name] = {node: list(ranges_of(slots)) for node, slots in by_node.items()}
+        if self.strays:
+            fields["strays"] = list(ranges_of(self.strays))
+        for number, slots, target, shard in self.offers:
+            fields.setdefault("offers", []).append((number, list(ranges_of(slots)), target, shard))
+            fields.setdefault(_OFFERED, {}).setdefault(target, []).extend(ranges_of(slots))
         packed: bytes = msgpack.packb(fields)
         return packed
 
@@ -62,10 +71,19 @@ class SlotState:
                 moves[name] = {_below(SLOTS, slot): str(node) for slot, node in fields.get(name, {}).items()}
             for name in _BY_NODE:
                 moves[name] = {str(node): _bitmap(ranges) for node, ranges in fields.get(name, {}).items()}
+            moves["offers"], moves["strays"] = _offers(fields), _bitmap(fields.get("strays", []))
             epoch, moves["term"] = _below(1 << 62, fields["epoch"]), _below(1 << 62, fields.get("term", 0))
             return cls(str(fields["primary"]), str(fields["shard"]), epoch, _bitmap(fields["slots"]), **moves)
         except (ValueError, TypeError, KeyError, AttributeError) as error:
             raise Malformed(f"invalid slot state: {error}") from None
+
+
+def _offers(fields: dict[str, Any]) -> tuple[Offer, ...]:
+    rows = fields.get("offers") or [(0, ranges, target, "") for target, ranges in fields.get(_OFFERED, {}).items()]
+    return tuple(
+        Offer(_below(1 << 63, number), _bitmap(ranges), str(target), str(shard))
+        for number, ranges, target, shard, *_ in rows
+    )
 
 
 def _below(limit: int, number: object) -> int:

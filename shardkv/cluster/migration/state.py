@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from ..nodes import NodeId
 from ..view import ClusterView
+from .offers import Offer
 from .slot_state import SlotState
 
 
@@ -32,15 +33,24 @@ class Succession:
 
 
 @dataclass(slots=True)
+class Doubt:
+    """An offer of which the source does not know whether the target has taken it."""
+
+    overdue_at: float
+    """When requests for the slots begin to get an error."""
+    withdraw_at: float
+    """When the source begins to ask for the outcome."""
+    asked: NodeId = ""
+    """The node whose answer counts."""
+    ask_again_at: float = 0.0
+
+
+@dataclass(slots=True)
 class Doubts:
-    """The offered slots of which this node does not know whether their targets have taken them.
+    """The offers of this node that are in doubt. Its rules are in ``handover.py``."""
 
-    Its rules are in ``handover.py``.
-    """
-
-    since: dict[NodeId, float]
-    """For each target, the time from which an answer to a ping can end the doubt."""
-    due: float
+    by_offer: dict[Offer, Doubt] = field(default_factory=dict)
+    due: float = float("inf")
 
 
 @dataclass(slots=True)

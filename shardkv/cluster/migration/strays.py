@@ -7,6 +7,9 @@ mark until the slot is empty or belongs to its shard. A restarted node takes the
 A node deletes the keys of such a slot only while it serves as a primary, and only when a primary of another shard
 claims the slot in a message. Until then these keys may be the only ones, because the node's own shard may have taken
 the slot without its knowledge.
+
+An older snapshot can bring deleted keys back. So nodes.conf lists a slot as stray until the node's shard owns or
+imports it again, even when the slot is empty (``ClusterView.disowned``).
 """
 
 from __future__ import annotations
@@ -39,14 +42,23 @@ def tend_strays(core: Core, before: ClusterView) -> None:
         core.strays.inherited = marked & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
         if core.strays.inherited & ~view.strays:
             core.set_view(view.but(strays=view.strays | core.strays.inherited))
+    if core.view is not before:
+        _remember_strays(core, before)
     if may_delete_keys(core) and not core.strays.owners_asked:
         _ask_owners(core)
     core.strays.owners_asked = may_delete_keys(core)
 
 
+def _remember_strays(core: Core, before: ClusterView) -> None:
+    view = core.view
+    disowned = (view.disowned | before.strays) & ~(view.my_shard_primary.slots | bitmap_of(view.importing))
+    if disowned != view.disowned:
+        core.set_view(view.but(disowned=disowned))
+
+
 def _moves_changed(view: ClusterView, before: ClusterView) -> bool:
     opened = view.migrating != before.migrating or view.importing != before.importing
-    return opened or bool(view.strays & ~before.strays) or view.offered != before.offered
+    return opened or bool(view.strays & ~before.strays) or view.offers != before.offers
 
 
 def _tell_replicas(core: Core) -> None:

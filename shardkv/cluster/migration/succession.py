@@ -23,8 +23,9 @@ from ..nodes import Node, NodeId
 from ..quorum.leading import leads
 from ..slot_claims import announce, take_slots
 from ..view import ClusterView
-from .handover import complete_taking, doubt
+from .handover import inherit_offers
 from .slot_state import SlotState
+from .taking import complete_taking, speaks_for_shard
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -48,12 +49,17 @@ def tend_succession(core: Core, before: ClusterView) -> None:
     elif core.view is not before:
         _note_left(core, before)
     _renew(core)
-    if core.succession.taking and not core.succession.unsettled:
+    if core.succession.taking and _may_claim(core):
         complete_taking(core)
         _renew(core)
 
 
 # The primary --------------------------------------------------------------------------------------------------------
+
+
+def _may_claim(core: Core) -> bool:
+    is_known = not core.succession.unsettled and core.replicated_state is core.succession.state
+    return is_known and (core.settings.quorum or speaks_for_shard(core))
 
 
 def _note_left(core: Core, before: ClusterView) -> None:
@@ -79,9 +85,9 @@ def _renew(core: Core) -> None:
         core.succession.left = {
             node: slots & ~me.slots for node, slots in core.succession.left.items() if slots & ~me.slots
         }
-        moves = (view.migrating, view.importing, core.succession.left, view.offered, core.succession.taking, view.taken)
-        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, core.leadership.term)
-        needed = me.slots or view.importing or core.succession.state is not None
+        moves = (view.migrating, view.importing, core.succession.left, view.offers, core.succession.taking, view.taken)
+        state = SlotState(me.id, me.shard_id, me.config_epoch, me.slots, *moves, core.leadership.term, view.strays)
+        needed = me.slots or view.importing or core.succession.taking or core.succession.state is not None
         if needed and state != core.succession.state and view.successor_of(me).id == me.id:
             core.succession.state = state
     core.succession.unsettled = (
@@ -103,6 +109,7 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
         if state.primary == me.primary:
             take_slots(core, state.primary, state.epoch, state.slots)
         _adopt(core, state, core.view.my_shard_primary.id)
+        core.strays.inherit(state.strays)
     elif me.slots and state.shard == me.shard_id and state.primary in core.peers:
         # The stream is applied until the promotion is on disk.
         gained = state.slots & ~me.slots & core.view.nodes[state.primary].slots
@@ -145,17 +152,9 @@ def _succeed(core: Core, state: SlotState) -> None:
             view = view.take(slots & view.me.slots, [node])
     mine = view.me.slots
     grown = mine != core.view.me.slots
-    core.set_view(
-        view.but(
-            importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1},
-            offered={
-                node: slots & mine for node, slots in state.offered.items() if node in core.peers and slots & mine
-            },
-        )
-    )
+    core.set_view(view.but(importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1}))
     core.succession.left = state.left
-    for node, slots in core.view.offered.items():
-        doubt(core, node, slots)
+    inherit_offers(core, state.offers)
     if grown:
         announce(core)
 

@@ -54,3 +54,29 @@ def source_of(view: ClusterView, slots: int) -> NodeId:
 def is_serving(machine: ClusterMachine) -> bool:
     """Whether a node answers for its slots. One that has just got its first slots may still wait for a lease."""
     return machine.standing.phase is Phase.SERVING and machine.view.state == "ok"
+
+
+@dataclass(slots=True)
+class Trimming:
+    """Counts the deletions of the keys of slots that have left. Each call for more slots is a job."""
+
+    running: int = 0
+    keys: int = 0  #: of the running or the last jobs
+    trimmed: int = 0  #: how many of these keys are deleted
+    started: int = 0
+    completed: int = 0
+    cancelled: int = 0
+
+
+def info_fields(tasks: list[MigrationTask], trimming: Trimming) -> list[tuple[str, int]]:
+    """Return the fields of CLUSTER INFO about atomic migrations."""
+    counts = {
+        "active_tasks": sum(task.end_time < 0 for task in tasks),
+        "active_trim_running": trimming.running,
+        "active_trim_current_job_keys": trimming.keys,
+        "active_trim_current_job_trimmed": trimming.trimmed,
+        "stats_active_trim_started": trimming.started,
+        "stats_active_trim_completed": trimming.completed,
+        "stats_active_trim_cancelled": trimming.cancelled,
+    }
+    return [(f"cluster_slot_migration_{name}", count) for name, count in counts.items()]

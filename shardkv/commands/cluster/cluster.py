@@ -6,6 +6,7 @@ Outside cluster mode all subcommands return the same error.
 from __future__ import annotations
 
 from ...cluster import describe
+from ...cluster.migration.tasks import info_fields
 from ...cluster.nodes import SLOTS
 from ...declaration.flags import Doc, Flags
 from ...declaration.grammar import integer, value
@@ -60,7 +61,9 @@ def cluster_info(ctx: Context) -> Reply:
     """Returns information about the state of a node."""
     port = cluster_port(ctx)
     machine = port.machine
-    text = describe.info_text(machine.view, machine.messages_sent(), machine.messages_received(), port.links_exceeded())
+    messages = machine.messages_sent(), machine.messages_received()
+    migrations = info_fields(port.migrations.migration_tasks(), port.migrations.trimming)
+    text = describe.info_text(machine.view, *messages, port.links_exceeded(), migrations)
     return Verbatim(text.encode())
 
 
@@ -221,7 +224,7 @@ def cluster_countkeysinslot(ctx: Context, slot: int) -> Reply:
     cluster_port(ctx)
     if not 0 <= slot < SLOTS:
         raise ReplyError("ERR Invalid slot")
-    return 0 if ctx.db.hidden.get(slot) else ctx.db.count_in_slot(slot)
+    return 0 if slot in ctx.db.hidden else ctx.db.count_in_slot(slot)
 
 
 @command(
@@ -239,7 +242,7 @@ def cluster_getkeysinslot(ctx: Context, slot: int, count: int) -> Reply:
     cluster_port(ctx)
     if not 0 <= slot < SLOTS or count < 0:
         raise ReplyError("ERR Invalid slot or number of keys")
-    return [] if ctx.db.hidden.get(slot) else ctx.db.keys_in_slot(slot, count)
+    return [] if slot in ctx.db.hidden else ctx.db.keys_in_slot(slot, count)
 
 
 def count_in_slot(ctx: Context, slot: int) -> int:

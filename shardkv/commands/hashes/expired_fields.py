@@ -89,7 +89,7 @@ def hashes_that_expire(db: Database) -> int:
     """How many hashes have fields that expire."""
     if len(db.hash_times) > _COUNTED:
         return len(db.hash_times)
-    held = (db.view(name) for name, _ in db.hash_times.items())
+    held = (db.view(name) for name, _ in db.hash_times.items() if not db.hides(name))
     return sum(type(value) is HashValue and value.next_expiry is not None for value in held)
 
 
@@ -104,4 +104,4 @@ def touch_fields(ctx: Context, name: bytes, event: str, fields: Sequence[bytes])
     """Touch a hash of which these fields have changed."""
     ctx.touch(name, event, len(fields))
     if ctx.observers.interests.observed:
-        ctx.observers.messages.notice_fields(ctx.db.index, name, event, fields)
+        ctx.observers.notice_fields(ctx.db, name, event, fields)

@@ -26,7 +26,7 @@ from .requests cimport Request, Word, clear_requests, is_word, new_request, pars
 cdef Py_ssize_t FOOTER = 10  #: The bytes of the version and the checksum in a DUMP payload.
 cdef long long LATEST_EXPIRY = LLONG_MAX // 4
 cdef BytearrayField OCCUPIED = bytearray_field(Database, b"occupied", b"bytearray")
-cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, bool]")
+cdef DictField HIDDEN = dict_field(Database, b"hidden", b"dict[int, None]")
 cdef dict TYPES = {
     packs.LIST: b"+list\r\n",
     packs.ZSET: b"+zset\r\n",

@@ -139,7 +139,7 @@ class Expiring:
         self._statistics.stats.expired_fields += len(gone)
         if self._observers.interests.observed:
             self._observers.signal_modified(db, name, "hexpired")
-            self._observers.messages.notice_fields(db.index, name, "hexpired", gone)
+            self._observers.notice_fields(db, name, "hexpired", gone)
             if emptied:
                 self._observers.signal_modified(db, name, "del")
         self._propagation.add(db, [b"HDEL", name, *gone])

@@ -9,6 +9,7 @@ from __future__ import annotations
 from math import inf
 from typing import Any, Final
 
+from ...cluster.routing import IN_DOUBT
 from ...errors import ReplyError
 from ...keyspace.slots import key_slot
 from ...resp.encoder import encode
@@ -169,7 +170,7 @@ class SteppedCommand:
         if not command.is_write:
             return None
         if self._commands.routes.may_reach_migrating(session, command, words):
-            return POSTPONED
+            return ReplyError(IN_DOUBT) if self._sharding.migrating_keys.overdue else POSTPONED
         locks = self._sharding.locks
         if (locks.holds or locks.keys) and locks.stops(self._commands.routes.claim(session, command, words)):
             return POSTPONED

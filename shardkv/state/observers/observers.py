@@ -57,9 +57,14 @@ class Observers:
             self.notice(database, key, event)
 
     def notice(self, database: Database, key: bytes, event: str) -> None:
-        """Publish a keyspace event."""
-        if self.messages.wanted is not None:
+        """Publish a keyspace event, unless the key belongs to another shard."""
+        if self.messages.wanted is not None and not database.hides(key):
             self.messages.notice(database.index, key, event)
+
+    def notice_fields(self, database: Database, key: bytes, event: str, fields: Sequence[bytes]) -> None:
+        """Publish the hash fields that an event concerns, under the same condition."""
+        if self.messages.wanted is not None and not database.hides(key):
+            self.messages.notice_fields(database.index, key, event, fields)
 
     def awaken(self, database: Database, key: bytes) -> None:
         """Retry the clients blocked on a key, without invalidating watches or caches."""

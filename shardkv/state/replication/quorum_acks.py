@@ -124,6 +124,10 @@ class QuorumAcks:
         self.released = max(self.released, offset)
         return True
 
+    def secure(self, offset: int) -> bool:
+        """Whether the in-sync replicas have this offset. If so, no replica joins the set without it."""
+        return self.release(offset, -inf)
+
     def allows_read(self, keys: list[bytes] | None, now: float) -> bool:
         """Whether a read of these keys, or of any if they are None, may run and be answered in spite of a refusal."""
         if not self.order.allows_reads or now >= self.order.until:

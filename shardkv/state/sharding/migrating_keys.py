@@ -3,7 +3,7 @@
 Redis blocks during MIGRATE, but shardkv serves other clients. Migrating keys can be read; writes to them would be lost,
 and are postponed until the transfer ends. Their slots are marked as not served, so other slots skip this check.
 The same holds for the slots of an atomic migration during their handover. While the target may have taken them, they
-are *sealed*: reads wait too.
+are *sealed*: reads wait too, until the handover is overdue.
 
 Some writes change keys that they do not name. While such a key may be leaving, the transfer is *guarded*, and a gate
 postpones those writes too (``Routes.may_reach_migrating``).
@@ -38,6 +38,7 @@ class MigratingKeys:
         "_shut",
         "_slots",
         "_world",
+        "overdue",
         "pauses",
         "sealed",
         "transfers",
@@ -51,7 +52,7 @@ class MigratingKeys:
         self._guards = 0  #: how many of them are guarded
         self._slots: dict[int, int] = {}
         # Bitmaps of slots, since writes wait while thousands of slots are added to them or removed.
-        self._paused = self.sealed = 0
+        self._paused = self.sealed = self.overdue = 0
         self._shut = 0  #: paused or sealed
         self._held: dict[Session, None] = {}
         self._routed = bytes(b"\x01" * SLOT_COUNT)
@@ -105,10 +106,14 @@ class MigratingKeys:
         """Resume writes to these slots."""
         self._restrict(self._paused & ~bitmap_of(slots), self.sealed)
 
-    def seal(self, slots: int) -> None:
-        """Postpone all requests for this bitmap of slots, instead of those that were sealed before."""
+    def seal(self, slots: int, overdue: int) -> None:
+        """Postpone all requests for this bitmap of slots, instead of those that were sealed before. The requests that
+        wait for the ``overdue`` ones among them run again, and are refused."""
         if slots != self.sealed:
             self._restrict(self._paused, slots)
+        if overdue != self.overdue:
+            self.overdue = overdue
+            self._release()
 
     def _restrict(self, paused: int, sealed: int) -> None:
         is_relaxed = self._paused & ~paused or self.sealed & ~sealed

@@ -62,7 +62,7 @@ class Sharding:
         self.served = bytearray(b"\x01" * SLOT_COUNT)  #: 1 for each slot that needs no routing check
         self.exported: frozenset[int] = frozenset()  #: slots in the MIGRATING state
         self.imported: frozenset[int] = frozenset()  #: slots in the IMPORTING state
-        self.hidden: dict[int, bool] = {}  #: slots whose keys are not this node's; see ``Database``
+        self.hidden: dict[int, None] = {}  #: slots whose keys are not this node's; see ``Database``
         self.migrating_keys = MigratingKeys(world, self.served, self.configure)
         self.replica_reads = ReplicaReads(readiness)
         self.revisions = Revisions(config)

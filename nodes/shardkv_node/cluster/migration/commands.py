@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from shardkv.cluster.migration.tasks import MigrationTask
+from shardkv.cluster.migration.tasks import MigrationTask, Trimming
 from shardkv.state.session import Session
 
 from .import_tasks import SlotImports
@@ -15,8 +15,9 @@ from .jobs import SlotJobs
 class MigrationCommands:
     """Implements ``shardkv.state.ports.MigrationPort``, which documents the methods."""
 
-    def __init__(self, jobs: SlotJobs, imports: SlotImports, on_import: Callable[[], None]) -> None:
+    def __init__(self, jobs: SlotJobs, imports: SlotImports, trimming: Trimming, on_import: Callable[[], None]) -> None:
         """``on_import`` is called when this node has begun to receive slots."""
+        self.trimming = trimming
         self._jobs = jobs
         self._imports = imports
         self._on_import = on_import
@@ -50,5 +51,5 @@ class MigrationCommands:
     def prevent_migration_pause(self, on: bool) -> None:
         self._jobs.prevent_pause(on)
 
-    def take_slots(self, session: Session) -> None:
-        self._jobs.take(self._jobs.import_of(session))
+    def take_slots(self, session: Session, number: int, epoch: int) -> None:
+        self._jobs.take(self._jobs.import_of(session), number, epoch)

@@ -34,6 +34,7 @@ class HiddenSlots:
         self._submit = submit
         self._arriving = arriving
         self._deleter = SlotDeleter(engine, self.update)
+        self.trimming = self._deleter.trimming
         self._inherited = 0  #: the machine's ``inherited_strays`` at the last update
 
     async def run(self) -> None:
@@ -45,8 +46,7 @@ class HiddenSlots:
         hidden = self._engine.sharding.hidden
         hidden.clear()
         self._inherited = self._machine.inherited_strays
-        hidden.update(dict.fromkeys((*self._arriving(), *slots_of(self._inherited)), False))
-        hidden.update(dict.fromkeys(self._deleter.slots, True))
+        hidden.update(dict.fromkeys((*self._arriving(), *slots_of(self._inherited), *self._deleter.slots)))
         strays = bitmap_of(hidden)
         if strays != self._machine.view.strays:
             self._submit(Strayed(strays))

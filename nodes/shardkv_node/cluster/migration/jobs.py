@@ -148,8 +148,8 @@ class SlotJobs:
     def import_of(self, session: Session) -> SlotJob:
         return self._imports.job_of(session)
 
-    def take(self, job: SlotJob) -> None:
-        self._imports.take(job)
+    def take(self, job: SlotJob, number: int, epoch: int) -> None:
+        self._imports.take(job, number, epoch)
 
     def fail_imports(self, message: str) -> None:
         """End the running imports."""

@@ -10,6 +10,7 @@ from itertools import chain
 
 import trio
 
+from shardkv.cluster.migration.tasks import Trimming
 from shardkv.engine.cluster.migration.slot_deletion import drop_slots
 from shardkv.engine.engine import Engine
 
@@ -31,31 +32,46 @@ class SlotDeleter:
         self._changed = changed
         self._wake = trio.Event()
         self.slots: dict[int, None] = {}
+        self.trimming = Trimming()
 
     def begin(self, slots: Iterable[int]) -> None:
         """Empty these slots soon."""
         live = chain.from_iterable(database.live for database in self._engine.keys.databases.opened)
         filled = sorted(set(slots).intersection(live))
         if filled:
+            self._count_job([slot for slot in filled if slot not in self.slots])
             self.slots.update(dict.fromkeys(filled))
             self._changed()
             self._wake.set()
+
+    def _count_job(self, slots: list[int]) -> None:
+        counts = self.trimming
+        if not counts.running:
+            counts.keys = counts.trimmed = 0
+        counts.keys += sum(sum(map(database.count_in_slot, slots)) for database in self._engine.keys.databases.opened)
+        counts.running += 1
+        counts.started += 1
 
     def finish(self, slots: Iterable[int]) -> None:
         """Finish emptying these slots now, because they are about to be reused."""
         left = sorted(self.slots.keys() & slots)
         if left:
-            drop_slots(self._engine.context, left)
+            self.trimming.trimmed += drop_slots(self._engine.context, left)
             self._forget(left)
 
     def cancel_all(self) -> None:
         """Cancel all pending deletions."""
         if self.slots:
+            self.trimming.cancelled += self.trimming.running
+            self.trimming.running = 0
             self._forget(list(self.slots))
 
     def _forget(self, slots: Iterable[int]) -> None:
         for slot in slots:
             self.slots.pop(slot, None)
+        if not self.slots:
+            self.trimming.completed += self.trimming.running
+            self.trimming.running = 0
         self._changed()
 
     async def run(self) -> None:
@@ -74,7 +90,9 @@ class SlotDeleter:
                 await trio.sleep(PAUSED_SECONDS)
                 continue
             some = [slot for slot in slots[done : done + SLOTS_TOGETHER] if slot in self.slots]
-            if drop_slots(self._engine.context, some, PORTION) < PORTION:
+            deleted = drop_slots(self._engine.context, some, PORTION)
+            self.trimming.trimmed += deleted
+            if deleted < PORTION:
                 done += SLOTS_TOGETHER
             await trio.lowlevel.checkpoint()
         if done:  # a slot may have been filled and lost again

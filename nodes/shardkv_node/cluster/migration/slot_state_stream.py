@@ -5,6 +5,7 @@ from __future__ import annotations
 from shardkv.cluster.failover.position import Position
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.migration.slot_state import SlotState
+from shardkv.cluster.nodes import FAILING
 from shardkv.engine.engine import Engine
 
 
@@ -15,6 +16,7 @@ class SlotStateStream:
         self._engine = engine
         self._machine = machine
         self._last: SlotState | None = None
+        self._replicated: SlotState | None = None
         self._offset = 0  #: of the end of that state in the stream
 
     def write(self) -> None:
@@ -31,11 +33,22 @@ class SlotStateStream:
         replication.history.written = replication.history.written or 1
         self._last, self._offset = state, replication.history.offset
         replication.flush()
+        if self._machine.awaits_replicated_state:
+            replication.downstream.ask()
 
     @property
     def replicated(self) -> SlotState | None:
-        """The last state, if the copies that replies wait for have it."""
-        return self._last if self._engine.replication.quorum_acks.safe >= self._offset else None
+        """See ``Progress.replicated``."""
+        if self._replicated is not self._last and self._is_acknowledged():
+            self._replicated = self._last
+        return self._replicated
+
+    def _is_acknowledged(self) -> bool:
+        replication, view = self._engine.replication, self._machine.view
+        if replication.quorum_acks.waits:
+            return replication.quorum_acks.secure(self._offset)
+        working = sum(not node.flags & FAILING for node in view.replicas_of(view.myself))
+        return replication.primary.reached(self._offset) >= min(working, replication.primary.reached(0))
 
     def position(self, *, loading: bool) -> Position:
         """Data that another shard has written has no position in this one."""

@@ -1,13 +1,13 @@
 """The source's side of an atomic slot migration.
 
 The source keeps serving its slots while it sends each of their keys once, and then the writes to it
-(``OutgoingSlots``). When the target has caught up, writes to the slots are paused, the last
-ones are sent, the target takes all slots under one new epoch, and the source releases them. The source is the sole
-owner until then, so an earlier failure loses only the work done. Before the target takes the slots, its replicas have
-all their keys: the source deletes its own, so a failover of the target must not lose them.
+(``OutgoingSlots``). When the target has caught up, the source offers it the slots, pauses the writes to them, sends the
+last ones, and asks it to take the slots. The cluster machine decides whether each of these steps may happen, and what
+the outcome is (``shardkv/cluster/migration/handover.py``). Before the target takes the slots, its replicas have all
+their keys: the source deletes its own, so a failover of the target must not lose them.
 
 The pause also holds writes that could reach the slots without naming a key: those without keys, and those of added
-modules. Reads wait only for its last step, and for up to a node timeout more if the target does not answer.
+modules. Reads wait only for its last step.
 """
 
 from __future__ import annotations
@@ -19,11 +19,15 @@ from typing import TYPE_CHECKING, Final
 
 import trio
 
+from shardkv.cluster.definitions import Definitions, Kind
+from shardkv.cluster.migration.offers import Offer, Stage
 from shardkv.cluster.nodes import slots_of
-from shardkv.cluster.orders import DoubtSlots, GiveSlots, OfferSlots
+from shardkv.cluster.orders import AdminCommand, DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from shardkv.engine.cluster.migration.outgoing_slots import SYNCSLOTS, OutgoingSlots
 from shardkv.engine.engine import Engine
+from shardkv.errors import ReplyError
 from shardkv.persist.rdb.faults import SaveError
+from shardkv.state.sharding.definitions import definitions_of
 from shardkv.state.sharding.locks import Claim
 
 from ...process import clock
@@ -40,9 +44,11 @@ _RESENDS: Final = 3
 _FEW_KEYS: Final = 200
 #: Rounds after which the migration fails: the slots change faster than they can be sent.
 _ROUNDS_MAX: Final = 100
-#: Timeouts in seconds for locks, the target's replicas and its readiness, and for its reply to TAKE.
+#: The timeout in seconds for locks, for the replicas of either side, and for the target to serve.
 _WAIT_SECONDS: Final = 30.0
-_TAKE_SECONDS: Final = 5.0
+#: For how many seconds a target that takes no writes is asked again, and how often.
+_ACCEPT_SECONDS: Final = 5.0
+_ACCEPT_PAUSE_SECONDS: Final = 0.05
 #: The target gets a second more to answer for so many bytes, since it loads a large key in one step.
 _SLOW_BYTES_A_SECOND: Final = 5_000_000
 #: Milliseconds of one WAIT for the target's replicas, after which those that have failed no longer count.
@@ -52,6 +58,7 @@ _ACK_POLL_SECONDS: Final = 0.001
 #: A request that does nothing, unless the import has failed.
 _PROBE: Final = [*SYNCSLOTS, b"DEL"]
 TOO_FAST: Final = "The slots change faster than they can be sent"
+_WITHDRAWN: Final = "The offer of the slots was withdrawn"
 
 
 class Export:
@@ -65,11 +72,14 @@ class Export:
         self._engine = engine
         self._is_held = is_held
         self._is_connected = False
+        self._is_taken = False
+        self._offer: Offer | None = None
+        self._awaiting_reply = trio.CancelScope()  #: around the wait for the reply to TAKE
         self.job = job
 
     async def run(self) -> None:
         """Return when the job is over."""
-        job, reason = self.job, ""
+        job, reason = self.job, _WITHDRAWN
         with job.scope:
             try:
                 async with connect(self._node, job.target, job.name, "target", job.log) as self._target:
@@ -77,7 +87,6 @@ class Export:
                     await self._transfer()
                     job.outgoing = None
                     await self._await_serving()
-                    self._succeed()
             except JobFault as fault:
                 reason = str(fault)
             except SaveError as error:
@@ -91,12 +100,17 @@ class Export:
             job.end_in_failure(reason)
 
     def check_link(self) -> None:
-        """Fail if the target's answers are overdue. Called periodically."""
-        job, progress = self.job, None
+        """Fail if the target's answers are overdue, or the machine has ended the offer. Called periodically."""
+        job, progress, machine = self.job, None, self._node.machine
+        if self._offer is not None and machine.stage_of(self._offer) is Stage.OVER:
+            job.fail(_WITHDRAWN)
+            self._awaiting_reply.cancel()
         if self._is_connected:
             job.sent_bytes, progress = sum(self._target.unanswered), self._target.progress
         job.is_watched = not self._is_connected or bool(job.sent_bytes)
-        job.check_silence(progress, silence_limit(self._engine.config) + job.sent_bytes / _SLOW_BYTES_A_SECOND)
+        is_paused = job.state == "failover-paused"
+        limit = machine.settings.handover_timeout if is_paused else silence_limit(self._engine.config)
+        job.check_silence(progress, limit + job.sent_bytes / _SLOW_BYTES_A_SECOND)
 
     async def _transfer(self) -> None:
         job, target = self.job, self._target
@@ -105,6 +119,7 @@ class Export:
         await target.ask([*SYNCSLOTS, b"BEGIN", job.name.encode(), job.source.encode(), ranges_word(job.slots)])
         applies = await target.accepts([*SYNCSLOTS, b"APPLY", b"0"])
         loads = applies or await target.accepts([*SYNCSLOTS, b"LOAD", b"0"])
+        await self._await_acceptance()  # No key is sent to a target that could not take it.
         job.advance("snapshotting")
         job.outgoing = self._outgoing = OutgoingSlots(self._engine.context, job.slots, loads=loads, applies=applies)
         while self._outgoing.copy_some():
@@ -114,13 +129,12 @@ class Export:
         while self._is_held():
             await self._idle()
         await self._catch_up()
-        await target.ask(_PROBE)  # writes are not paused for a target that has failed
+        offer = self._offer = await self._make_offer()
         try:
-            await self._offer()
-            await self._hand_over()
+            await self._await_record(offer)
+            await self._hand_over(offer)
         finally:
-            if not job.is_granted:
-                self._node.order(OfferSlots(job.slots, job.target, withdrawn=True))
+            self._node.order(WithdrawSlots(offer))
 
     # ---- sending
 
@@ -141,11 +155,11 @@ class Export:
         await self._target.settle()
         await self._await_replicas()
 
-    async def _idle(self) -> None:
+    async def _idle(self, seconds: float = _POLL_SECONDS) -> None:
         """Let a moment pass, in which the target gets the writes and sees that this node is alive."""
         await self._send_queued()
         await self._target.ask(_PROBE)
-        await trio.sleep(_POLL_SECONDS)
+        await trio.sleep(seconds)
 
     async def _catch_up(self) -> None:
         """Send changes until the rest is small, and another round would not make it much smaller."""
@@ -179,15 +193,48 @@ class Export:
 
     # ---- the handover
 
-    async def _offer(self) -> None:
-        """Persist that the target has the keys if it ever claims the slots. This node may crash before it sees the
-        claim."""
-        self._require_ownership()
-        self._node.order(OfferSlots(self.job.slots, self.job.target))
-        if not self._node.persisted:
-            persisted = trio.Event()
-            self._node.when_persisted(persisted.set)
-            await persisted.wait()
+    def _order(self, order: AdminCommand) -> None:
+        if isinstance(refusal := self._node.order(order), ReplyError):
+            raise JobFault(refusal.text.partition(" ")[2])
+
+    async def _await_acceptance(self) -> int:
+        """Return the target's number for an offer, or 0 from a version before 0.8.0. A target that takes no writes may
+        just have started, so it is asked again for a while."""
+        target, until = self._target, trio.current_time() + _ACCEPT_SECONDS
+        while not await target.accepts([*SYNCSLOTS, b"ACCEPT"]):
+            refusal = str(target.last_reply)
+            if refusal == "ERR syntax error":
+                return 0
+            if not refusal.startswith("TRYAGAIN") or trio.current_time() > until:
+                raise JobFault(f"The target answered: {refusal}")
+            await trio.sleep(_ACCEPT_PAUSE_SECONDS)
+        return int(target.last_reply)
+
+    async def _make_offer(self) -> Offer:
+        job, until = self.job, trio.current_time() + _WAIT_SECONDS
+        while True:
+            number, target = await self._await_acceptance(), self._node.machine.view.nodes.get(job.target)
+            offer = Offer(number, job.slots, job.target, "" if target is None else target.shard_id)
+            reply = self._node.order(OfferSlots(offer))
+            if not isinstance(reply, ReplyError):
+                return offer
+            code, _, reason = reply.text.partition(" ")
+            if code != "TRYAGAIN" or trio.current_time() > until:
+                raise JobFault(reason)
+            await self._idle()
+
+    async def _await_record(self, offer: Offer) -> None:
+        """Wait until the offer would survive a restart or a failover of this node, and keep the target up to date."""
+        with trio.move_on_after(_WAIT_SECONDS):
+            while not self._node.persisted or self._node.machine.stage_of(offer) is not Stage.READY:
+                await self._idle(_ACK_POLL_SECONDS)
+            return
+        raise JobFault("This node's disk or its replicas have not recorded the offer of the slots")
+
+    async def _send_libraries(self) -> None:
+        entries = definitions_of(self._engine.context).entries
+        if libraries := {name: entry for name, entry in entries.items() if name[0] is Kind.LIBRARY and entry.requests}:
+            await self._target.send([*SYNCSLOTS, b"FUNCTIONS", Definitions(libraries).packed()])
 
     async def _await_quiet(self) -> None:
         """Wait until the slots have no locks, while new ones wait, and until no replica may be taking them over."""
@@ -208,10 +255,10 @@ class Export:
         replication = self._engine.replication
         replication.flush()
         written = replication.quorum_acks.written
-        while replication.quorum_acks.safe < written:  # noqa: ASYNC110  # no event reports an acknowledgement
+        while not replication.quorum_acks.secure(written):  # noqa: ASYNC110  # no event reports that
             await trio.sleep(_ACK_POLL_SECONDS)
 
-    async def _hand_over(self) -> None:
+    async def _hand_over(self, offer: Offer) -> None:
         """Pause writes, send the last changes and transfer ownership."""
         engine, job, slots = self._engine, self.job, slots_of(self.job.slots)
         await self._await_quiet()
@@ -223,16 +270,18 @@ class Export:
         try:
             with trio.move_on_after(engine.config.cluster_slot_migration_write_pause_timeout / 1000) as pause:
                 await self._await_own_replicas()
+                if offer.number:
+                    await self._send_libraries()
                 # The target must confirm all data before it is asked to take the slots.
                 await self._send_changes()
                 while self._outgoing.memory:  # a read can still delete an expired key
                     await self._send_changes()
             if pause.cancel_called:
                 raise JobFault("The last changes were not confirmed within cluster-slot-migration-write-pause-timeout")
-            self._require_ownership()
+            await trio.lowlevel.checkpoint_if_cancelled()
+            self._order(DoubtSlots(offer))
             job.advance("failover-granted")
-            with trio.CancelScope(shield=True):
-                await self._grant()
+            await self._ask_to_take(offer)
         finally:
             engine.keys.databases.in_transit.difference_update(slots)
             engine.sharding.migrating_keys.open(slots)
@@ -241,16 +290,17 @@ class Export:
             job.paused_ms = round(waited)
             job.log("notice", f"Slot migration {job.name}: writes to its slots waited for {waited:.1f} ms")
 
-    async def _grant(self) -> None:
-        """From here on the target decides the outcome. Without its reply the slots stay in doubt."""
-        job = self.job
-        self._node.order(DoubtSlots(job.slots, job.target, _TAKE_SECONDS))
-        try:
-            with trio.fail_after(_TAKE_SECONDS):
-                await self._target.ask([*SYNCSLOTS, b"TAKE"])
-        finally:
-            self._node.order(DoubtSlots(job.slots, job.target))
-        self._node.order(GiveSlots(job.slots, job.target))
+    async def _ask_to_take(self, offer: Offer) -> None:
+        """Wait for the reply until the bus has told the outcome. A target before 0.8.0 gives up only when the
+        connection is closed, so the wait also ends by time."""
+        machine = self._node.machine
+        arguments = [b"%d" % offer.number, b"%d" % machine.view.current_epoch] if offer.number else []
+        with trio.fail_after(machine.settings.handover_timeout), self._awaiting_reply:
+            await self._target.ask([*SYNCSLOTS, b"TAKE", *arguments])
+            self._node.order(GiveSlots(offer))
+        if machine.view.my_shard_primary.slots & offer.slots:
+            raise JobFault(_WITHDRAWN)
+        self._is_taken = True
 
     async def _await_serving(self) -> None:
         """A target that has got its first slots may still need a lease. The slots are its own whatever it answers."""
@@ -263,11 +313,9 @@ class Export:
     async def _learn_outcome(self) -> None:
         """Wait until the bus has told whether the target's shard has taken the slots (``migration/handover.py``)."""
         machine = self._node.machine
-        while machine.view.doubted & self.job.slots:  # noqa: ASYNC110  # no event reports a new view
+        assert self._offer is not None
+        while machine.stage_of(self._offer) is not Stage.OVER:  # noqa: ASYNC110  # no event reports a new view
             await trio.sleep(_POLL_SECONDS)
-        if not machine.view.my_shard_primary.slots & self.job.slots:
-            self._succeed()
-
-    def _succeed(self) -> None:
-        self.job.enter("success")
-        self.job.log("notice", f"Slot migration {self.job.name} to {self.job.target} succeeded")
+        if self._is_taken or not machine.view.my_shard_primary.slots & self.job.slots:
+            self.job.enter("success")
+            self.job.log("notice", f"Slot migration {self.job.name} to {self.job.target} succeeded")

@@ -72,9 +72,9 @@ class Imports:
                 return job
         raise ReplyError("ERR no slots are being imported by this connection")
 
-    def take(self, job: SlotJob) -> None:
+    def take(self, job: SlotJob, number: int, epoch: int) -> None:
         """Take ownership of the imported slots. Raises ReplyError."""
-        reply = self._node.order(TakeSlots(job.slots, job.source))
+        reply = self._node.order(TakeSlots(job.slots, job.source, number, epoch))
         if isinstance(reply, ReplyError):
             raise reply
         job.enter("failover-granted")

@@ -6,7 +6,9 @@ This module parses the commands; ``shardkv_node.cluster.migration.jobs`` does th
 - ``LOAD db batch ...`` transfers the existing keys, many in each payload. Earlier releases lack it.
 - ``RESTORE db key ttl payload ...`` and ``DEL db key ...`` transfer single keys.
 - ``APPLY db writes`` passes on writes to transferred keys, packed with msgpack. Versions before 0.7.0 lack it.
-- ``TAKE`` makes this node the owner, with a new epoch.
+- ``FUNCTIONS definitions`` brings the source's function libraries. Versions before 0.8.0 lack it.
+- ``ACCEPT`` returns the number for an offer of the slots, if this node takes writes. Versions before 0.8.0 lack it.
+- ``TAKE number epoch`` makes this node the owner. Versions before 0.8.0 have it without arguments.
 - ``SERVING`` returns 1 if this node answers its clients. Versions before 0.7.0 lack it.
 - ``EXPORT name target slots`` is sent to the source to start a migration (CLUSTER MIGRATION IMPORT).
 """
@@ -16,6 +18,7 @@ from __future__ import annotations
 from typing import Final
 
 from ....cluster import orders
+from ....cluster.definitions import Definitions
 from ....cluster.migration.tasks import NO_ROOM, is_serving
 from ....cluster.nodes import ranges_of
 from ....declaration.flags import Flags
@@ -27,7 +30,10 @@ from ....resp.numbers import integer_of, parse_int
 from ....resp.replies import OK, Reply
 from ....state.context import Context
 from ....state.ports import SlotJobPort
+from ....state.readiness import NO_REPLICAS
+from ....state.sharding.definitions import adopt, definitions_of
 from ....state.upgrades import require_current_replicas
+from ....values.corruption import Malformed
 from ..cluster import after_persisting, cluster_port
 from .imported_keys import store_batches
 from .imported_writes import apply_writes
@@ -167,8 +173,18 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     if word == b"SERVING" and not rest:
         return int(is_serving(port.machine))
     job = port.migrations.import_of(ctx.session)
-    if word == b"TAKE" and not rest:
-        port.migrations.take_slots(ctx.session)
+    if word == b"FUNCTIONS" and len(rest) == 1:
+        _adopt_libraries(ctx, rest[0])
+        return OK
+    if word == b"ACCEPT" and not rest:
+        _require_writable(ctx, job)
+        return port.order(orders.AcceptSlots(job.slots, job.source))
+    if word == b"TAKE" and len(rest) in (0, 2):
+        number, epoch = map(parse_int, rest or (b"0", b"0"))
+        if epoch >> 61:
+            raise ReplyError("ERR invalid epoch")
+        _require_writable(ctx, job)
+        port.migrations.take_slots(ctx.session, number, epoch)
         return after_persisting(ctx, OK, taken=job.slots)
     size, adds_data = sum(map(len, rest)), word != b"DEL" and len(rest) > 1
     job.largest_request = max(job.largest_request, size)
@@ -179,6 +195,23 @@ def cluster_syncslots(ctx: Context, words: list[bytes]) -> Reply:
     if adds_data:
         _require_room(ctx, job, 0)
     return OK
+
+
+def _adopt_libraries(ctx: Context, packed: bytes) -> None:
+    """Take over the libraries of which the source has a later revision, and those that this node has never had."""
+    try:
+        entries = Definitions.unpack(packed).entries
+    except Malformed as malformed:
+        raise ReplyError(f"ERR {malformed}") from None
+    own = definitions_of(ctx).entries
+    adopt(ctx, {name: each for name, each in entries.items() if name not in own or each.revision > own[name].revision})
+
+
+def _require_writable(ctx: Context, job: SlotJobPort) -> None:
+    """Raise ReplyError if the engine refuses writes. The cluster machine checks the reasons that it knows."""
+    _require_room(ctx, job, 0)
+    if refusal := ctx.readiness.disk_fault or (ctx.readiness.lacks_replicas and NO_REPLICAS):
+        raise ReplyError(f"TRYAGAIN this node takes no writes: {refusal}")
 
 
 def _require_room(ctx: Context, job: SlotJobPort, size: int) -> None:

@@ -240,10 +240,10 @@ def _keyspace(ctx: Context, facts: Facts) -> Fields:
     for index, database in enumerate(ctx.keys.databases):
         if database is not None and database.shown:
             average = round(ctx.keys.expiring.cycles[index].average_ttl)
+            expiring = database.expiring - sum(database.values[slot].expiring for slot in database.hidden)
             yield (
                 f"db{index}",
-                f"keys={database.shown},expires={database.expiring},avg_ttl={average},"
-                f"subexpiry={hashes_that_expire(database)}",
+                f"keys={database.shown},expires={expiring},avg_ttl={average},subexpiry={hashes_that_expire(database)}",
             )
 
 

@@ -38,4 +38,4 @@ def _delete(ctx: Context, keys: list[bytes]) -> None:
     ctx.dirty += len(deleted)
     if ctx.db.observed:
         for key in deleted:
-            ctx.observers.signal_modified(ctx.db, key, "del")
+            ctx.observers.signal_modified(ctx.db, key, None)

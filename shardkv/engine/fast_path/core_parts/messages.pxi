@@ -104,6 +104,8 @@ cdef int publish_event(FastPath fast_path, bytes key, str event) except -1:
         return 0
     if wanted is None or event not in <frozenset>wanted.events:
         return 0
+    if field_dict_size(fast_path.db, HIDDEN_SLOTS) and (<object>fast_path.db).hides(key):
+        return 0
     cdef bytes name = event.encode()
     if wanted.by_key:
         publish(fast_path, event_channel(fast_path, b"__keyspace@", word_of(key)), word_of(name))
