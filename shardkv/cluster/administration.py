@@ -135,6 +135,7 @@ def _reset(core: Core, order: ResetNode) -> Reply:
         fresh = replace(core.view.me, id=core.new_id(), shard_id=core.new_id(), config_epoch=0)
         alone = core.view.but(myself=fresh.id, nodes={fresh.id: fresh}, current_epoch=0, last_vote_epoch=0)
         core.set_view(alone, is_reset=True)
+        core.election.forget_votes()
         core.log("notice", f"Node hard reset, now I'm {fresh.id}")
     return OK
 

@@ -60,7 +60,8 @@ def receive_hint(core: Core, event: Hinted) -> None:
         return
     if peer.hints.last in make_chain(event.hint, _MOST_MISSED):
         peer.hints.last, peer.hints.received = event.hint, core.now
-        core.replies.record_delay(core.now)
+        if not core.view.voter_list.ids or peer.id in core.view.voter_list.ids:
+            core.replies.record_delay(core.now)
 
 
 def is_busy(core: Core, node: str) -> bool:

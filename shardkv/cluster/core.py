@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from heapq import heappush
+from math import ceil
 from typing import TYPE_CHECKING
 
 from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, VERSION, Header, Message, Pong
@@ -63,13 +64,13 @@ class Core:
         self.watch = Watch(now)
         self.replica_staleness = ReplicaStaleness()
         self.replica_lag = ReplicaLag()
-        self.election = Election()
+        self.election = Election(closed_epoch=view.last_vote_epoch)
         self.tail = Tail()
         self.manual = ManualFailover()
         self.resignation = Resignation()
         must_compare = bool(view.me.slots and view.shard_mates) and not view.newborn
         self.comparison = Comparison(now, pending=must_compare, electable_since=now)
-        self.promises = Promises(view, now + settings.node_timeout)
+        self.promises = Promises(view, now, view.longest_lease_ms / 1000 or settings.node_timeout)
         self.leases = Leases(owned_slots=view.me.owns_slots)
         self.partners = Partners()
         self.change: Change | None = None
@@ -100,6 +101,8 @@ class Core:
         """When this replica next looks for a primary without replicas."""
         self.news_due = float("inf")
         """When this node next broadcasts its configuration."""
+        self.stalled_until = float("-inf")
+        """When this node last found that it had stood still."""
         self.refused_at = float("-inf")
         """When this node last logged that another node cannot join."""
         self.clone_logged_at = float("-inf")
@@ -288,6 +291,8 @@ class Core:
     def back(self, shard: str, primary: NodeId, epoch: int, seconds: float) -> None:
         """Promise a primary a lease. This node will not help to replace it, so it no longer counts it as failed."""
         self.promises.give(shard, primary, epoch, self.now, seconds)
+        if ceil(1000 * seconds) != self.view.longest_lease_ms != (longest := self.promises.longest_ms(self.now)):
+            self.set_view(self.view.but(longest_lease_ms=longest))
         if seconds and (node := self.view.nodes[primary]).failing:
             self.log("notice", f"Clear FAIL state for node {primary} ({node.human_nodename}): it has a lease again.")
             self.set_view(self.view.flag(primary, off=FAIL))

@@ -13,8 +13,8 @@ With a node timeout T, the rules are these:
 - It suspects a peer that is silent on both links for T since an unanswered ping.
 - It abandons a handshake after T or one second, whichever is longer, and retries every second until then.
 
-Silence counts only from a peer's last busy hint (``busy.py``). A node that has stood still itself first gives its peers
-time to be heard.
+Silence counts only from a peer's last busy hint (``busy.py``). The time for which this node has stood still
+does not count (``stalls.py``).
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ if TYPE_CHECKING:
 _PING_EVERY = 1.0
 _GREET_EVERY = 1.0
 _NEVER = float("inf")
-_STALL = 0.1
-"""A check that comes later than this fraction of the node timeout shows that this node has stood still."""
+_LATE = 0.1
+"""An answer is late after this fraction of the node timeout."""
 _AGAIN = 0.01
 """Minimum seconds between two checks of a peer, so that rounding cannot cause a busy loop."""
 
@@ -99,7 +99,6 @@ def link_lost(core: Core, link: int) -> None:
 def _look(core: Core, peer: Peer) -> None:
     node = core.view.nodes[peer.id]
     timeout = core.settings.node_timeout
-    _excuse_after_stall(core, peer, timeout)
     if node.flags & HANDSHAKE:
         if core.now >= peer.born + core.settings.handshake_timeout:
             core.remove_nodes([peer.id])
@@ -120,17 +119,6 @@ def _look(core: Core, peer: Peer) -> None:
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
     if moment < _NEVER:
         core.schedule_check(peer, max(moment, core.now + _AGAIN))
-
-
-def _excuse_after_stall(core: Core, peer: Peer, timeout: float) -> None:
-    """Wait for an answer that may be in the socket already. That happens once for each silence, so that a node that is
-    always late still notices failures."""
-    if (
-        peer.pings.unanswered_since
-        and core.now > peer.links.check_at + timeout * _STALL
-        and peer.excused_until < _unanswered_since(peer)
-    ):
-        peer.excused_until = core.now + timeout * RENEWAL
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
@@ -155,22 +143,22 @@ def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     """When the next ping is due. A lease partner must answer directly; gossip about it does not count."""
     due = peer.pings.pong_received + timeout / 2
     if peer.id in core.view.voter_list.ids and core.view.me.slots:
-        return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + _STALL))
+        return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + _LATE))
     return min(due, peer.pings.acked + timeout * RENEWAL) if peer.id in partners(core) else due
 
 
 def _unanswered_since(peer: Peer) -> float:
-    return max(peer.pings.unanswered_since, peer.arrivals.last_on_outbound, peer.hints.received)
+    return max(peer.pings.unanswered_since, peer.arrivals.last_on_outbound, peer.hints.received, peer.excused_until)
 
 
 def _suspect_at(peer: Peer, timeout: float) -> float:
-    return max(_unanswered_since(peer) + timeout, peer.arrivals.last + timeout, peer.excused_until)
+    return max(_unanswered_since(peer), peer.arrivals.last) + timeout
 
 
 def _link_stale_at(peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
         return peer.links.dialled_at + timeout  # the connect hangs
-    return max(peer.links.dialled_at + timeout, _unanswered_since(peer) + timeout / 2, peer.excused_until)
+    return max(peer.links.dialled_at + timeout, _unanswered_since(peer) + timeout / 2)
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:

@@ -27,7 +27,7 @@ These modules share one ``Core`` and do not import this one:
 - ``links``, ``gossip``: when to connect and ping, and what the pings tell
 - ``admission``: who may join a cluster that has a password
 - ``clones``: which of two processes with one node ID counts
-- ``busy``, ``retries``: peers that are slow to answer
+- ``busy``, ``retries``, ``stalls``: peers that are slow to answer, and the times when this node is
 - ``addresses``, ``discovery``: address changes, and rediscovery after all addresses have changed
 - ``failure_detection``: PFAIL, FAIL and the cluster state
 - ``serving``: who may serve. It calls the steps of these three in order:
@@ -100,6 +100,7 @@ from .replica_reads import ask_offset, lag_deadline, readable_until
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
+from .stalls import discount_stall
 from .view import ClusterView
 from .voters.changes import change_voters
 from .voters.leases import renew_lease_now
@@ -126,6 +127,7 @@ class ClusterMachine:
         self._core = Core(view.but(nodes=nodes, state="fail"), settings, rng, now)
         inherit_offers(self._core, view.offers)
         self._started = False
+        self._deadline = now
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
 
@@ -142,9 +144,10 @@ class ClusterMachine:
     @property
     def deadline(self) -> float:
         """When the next ``Tick`` is due. A time in the past means at once."""
+        return self._deadline
+
+    def _next_deadline(self) -> float:
         core = self._core
-        if not self._started:
-            return core.started
         due = min(deadline(core), core.health.due, core.news_due, core.search.due, core.leadership.due, core.leases.due)
         if core.change is not None:
             due = min(due, core.change.due)
@@ -270,7 +273,8 @@ class ClusterMachine:
     def handle(self, event: Event, now: float) -> list[Effect]:
         """Process an event that happened at ``now`` and return its effects, in order."""
         core = self._core
-        core.now = max(now, core.now)
+        expected, core.now = max(self._deadline, core.now), max(now, core.now)
+        discount_stall(core, expected)
         before = core.view
         starting = not self._started
         self._started = True
@@ -321,6 +325,7 @@ class ClusterMachine:
             tend_offers(core)
         tend_succession(core, before)
         tend_strays(core, before)
+        self._deadline = self._next_deadline()
         return self._effects(before, starting)
 
     def _reconfigure(self, settings: Settings) -> None:

@@ -64,6 +64,7 @@ from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
+from .write_lease import distrusts
 
 if TYPE_CHECKING:
     from .core import Core
@@ -183,7 +184,7 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             _greet(core, event, header)
             absorb(core, None, message.gossip)
         news = () if isinstance(message, Ping) and message.briefly else compose(core, header.sender)
-        core.send(link, Pong(core.header, news, forgotten(core), recognised=known, clock=core.now))
+        core.send(link, Pong(core.header, news, forgotten(core), known, core.now, distrusts(core, header.sender)))
     if link > 0 and not _identify(core, event, header):
         return
     peer = core.peers.get(header.sender)

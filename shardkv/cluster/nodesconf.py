@@ -4,7 +4,8 @@ One line per node, as CLUSTER NODES prints it, then ``vars currentEpoch N lastVo
 they are not empty: ``straySlots 0-99,200``, ``takenSlots ID:5,7-9;ID:20``, ``offers
 number/ID/SHARD/5,7-9;number...`` (before 0.8.0 ``offeredSlots``, like ``takenSlots``), ``inSync
 SHARD:term,LEADER,term,LEADER,number/NODE=copy_id/NODE=copy_id;SHARD...``, ``voters epoch,step/ID/ID``, ``leaseHolders
-SHARD:epoch,ID;SHARD...`` and ``newborn 1`` (Redis skips those that it doesn't know; a shardkv without support for
+SHARD:epoch,ID;SHARD...``, ``longestLeaseMs N`` and ``newborn 1``
+(Redis skips those that it doesn't know; a shardkv without support for
 ``inSync`` or ``voters`` refuses the file, rather than lose its commitments). The vars
 line comes last and every line ends with a newline, so any truncation is detected. The formats of Redis 7.0 and 7.2+ are
 accepted: the address may have a bus port, a hostname and named extras
@@ -44,6 +45,7 @@ _STRAYS = "straySlots"
 _TAKEN = "takenSlots"
 _OFFERED = "offeredSlots"
 _OFFERS = "offers"
+_LONGEST_LEASE = "longestLeaseMs"
 _NEWBORN = "newborn"
 _IN_SYNC = "inSync"
 _VOTERS = "voters"
@@ -83,6 +85,7 @@ def dump(view: ClusterView, liveness: Mapping[NodeId, Liveness] | None = None) -
     if view.holders:
         holders = (f"{shard}:{holder.epoch},{holder.node}" for shard, holder in view.holders.items())
         extra_vars += f" {_HOLDERS} {';'.join(holders)}"
+    extra_vars += f" {_LONGEST_LEASE} {view.longest_lease_ms}" if view.longest_lease_ms else ""
     extra_vars += f" {_NEWBORN} 1" if view.newborn else ""
     lines.append(f"vars currentEpoch {view.current_epoch} lastVoteEpoch {view.last_vote_epoch}{extra_vars}")
     return "\n".join(lines) + "\n"
@@ -273,6 +276,7 @@ class _Reader:
             in_sync=self.in_sync,
             voter_list=self.voter_list,
             holders=self.holders,
+            longest_lease_ms=self.epochs.get(_LONGEST_LEASE, 0),
         )
 
 

@@ -75,6 +75,8 @@ class Pings:
     """When the peer last answered this node, or a node whose gossip is trusted."""
     acked: float = 0.0
     """When the last answered ping was sent. This node could reach the peer at that time."""
+    backed: float = 0.0
+    """The same for the answers in which the peer counted this node as a working primary."""
     seen_alive: float = 0.0
     """When the peer last answered any node according to gossip, including nodes that now consider it failed."""
     clock_offset: float | None = None
@@ -99,13 +101,15 @@ class Pings:
         if self.unanswered_since and pong.clock:
             self.clock_offset = self.unanswered_since - pong.clock
         self.acked = self.unanswered_since or self.acked
+        if not pong.distrusts:
+            self.backed = self.unanswered_since or self.backed
         self.unanswered_since = 0.0
         if pong.recognised:
             self.is_meeting = False
 
     def record_answer(self, sent: float) -> None:
         """Record that the peer has answered another kind of request, which was sent at this time."""
-        self.acked = max(self.acked, sent)
+        self.acked, self.backed = max(self.acked, sent), max(self.backed, sent)
 
 
 @dataclass(slots=True)
@@ -166,7 +170,7 @@ class Vote:
     """This node's last vote for replacing a peer that is a primary. Its rules are in ``failover/election.py``."""
 
     candidate: NodeId = ""
-    cast_at: float = 0.0
+    counts_until: float = 0.0
     opposed_until: float = 0.0
     """Until this time the candidate may win with that vote, against the primary's will."""
 
@@ -214,7 +218,7 @@ class Peer:
     processes: Processes = field(default_factory=Processes)
     published: Published = field(default_factory=Published)
     excused_until: float = 0.0
-    """Until this time the peer is not blamed for its silence, because this node has stood still (``links.py``)."""
+    """The peer's silence counts from this time at the earliest, because this node has stood still (``stalls.py``)."""
     proven_until: float = 0.0
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     orphaned_at: float = 0.0

@@ -8,6 +8,7 @@ leadership, or a vote in an automatic failover.
 
 from __future__ import annotations
 
+from math import ceil
 from typing import NamedTuple
 
 from .nodes import NodeId
@@ -23,20 +24,23 @@ class Promise(NamedTuple):
     node: NodeId
     epoch: int
     until: float
+    seconds: float
+    """The length of the lease that ends at ``until``."""
 
 
 class Promises:
     """This node's promises, by shard. Times are on the machine's clock."""
 
-    def __init__(self, view: ClusterView, until: float) -> None:
-        """nodes.conf says to whom this node has made promises, but not when they end. So after a restart, each is
-        assumed to run until ``until``."""
-        self._by_shard = {shard: Promise(*holder, until) for shard, holder in view.holders.items()}
+    def __init__(self, view: ClusterView, now: float, seconds: float) -> None:
+        """nodes.conf says to whom this node has made promises, and how long the longest is. After a restart, each
+        is assumed to run for that many ``seconds`` more."""
+        until = now + seconds
+        self._by_shard = {shard: Promise(*holder, until, seconds) for shard, holder in view.holders.items()}
         for shard, noted in view.in_sync.items():
             known = self._by_shard.get(shard)
             if noted.copies and (known is None or known.node != noted.leader):
                 # If they are two nodes, it is not known which of them has the promise.
-                self._by_shard[shard] = Promise("" if known else noted.leader, noted.term, until)
+                self._by_shard[shard] = Promise("" if known else noted.leader, noted.term, until, seconds)
 
     def reason_to_refuse(self, shard: str, node: NodeId, now: float) -> str:
         """Why this node cannot back ``node`` now; empty if it can."""
@@ -49,7 +53,14 @@ class Promises:
         """Promise to back a node. The caller must have checked that no other promise stands in the way."""
         assert not self.reason_to_refuse(shard, node, now)
         earlier = self._by_shard.get(shard)
-        self._by_shard[shard] = Promise(node, epoch, max(now + seconds, earlier.until if earlier else now))
+        end = (
+            (earlier.until, earlier.seconds) if earlier and earlier.until > now + seconds else (now + seconds, seconds)
+        )
+        self._by_shard[shard] = Promise(node, epoch, *end)
+
+    def longest_ms(self, now: float) -> int:
+        """Return the length of the longest lease that has not ended."""
+        return ceil(1000 * max((each.seconds for each in self._by_shard.values() if now < each.until), default=0))
 
     def take_back(self, shard: str, node: NodeId, epoch: int) -> None:
         """Forget the promise to a node that has become the replica of a primary with this config epoch."""

@@ -56,6 +56,7 @@ class ClusterView:
     - ``overdue``: slots that have been in doubt for so long that requests no longer wait.
     - ``newborn``: the cluster is known never to have served a client.
     - ``in_sync``: the record for each shard with quorum durability.
+    - ``longest_lease_ms``: the length of the longest lease that this node has promised (``promises.py``).
     - ``voter_list``, ``holders``: who counts for a majority, and whom this node last backed in each shard."""
 
     myself: NodeId
@@ -75,6 +76,7 @@ class ClusterView:
     doubted: int = 0
     overdue: int = 0
     disowned: int = 0
+    longest_lease_ms: int = 0
 
     @classmethod
     def alone(cls, node: Node) -> ClusterView:
@@ -363,7 +365,7 @@ class ClusterView:
             return True
         if self.migrating != other.migrating or self.importing != other.importing or self.myself != other.myself:
             return True
-        if (self.taken, self.offers) != (other.taken, other.offers):
+        if (self.taken, self.offers, self.longest_lease_ms) != (other.taken, other.offers, other.longest_lease_ms):
             return True
         if self.strays | self.disowned != other.strays | other.disowned:
             return True
@@ -399,6 +401,7 @@ class ClusterView:
         arriving = self.strays & ~(other.strays | before.slots)
         return (
             self.last_vote_epoch != other.last_vote_epoch
+            or self.longest_lease_ms > other.longest_lease_ms
             or (self.voter_list, self.holders) != (other.voter_list, other.holders)
             or (self.in_sync is not other.in_sync and self._leaders() != other._leaders())
             or (me.id, me.primary, me.config_epoch) != (before.id, before.primary, before.config_epoch)

@@ -3,7 +3,8 @@
 In Redis, an isolated primary accepts writes until it notices the silence, for up to 1.5 node timeouts, and writes
 acknowledged after a failover are lost. Here each answered ping extends a lease to one node timeout after the ping was
 *sent*. No node that answered suspects this one before then, and any majority for FAIL includes such a node. So there is
-no other primary during the lease.
+no other primary during the lease. An answer does not count if its sender suspects this primary already, or knows of
+a successor.
 
 Pings to *partners* renew the lease: enough other primaries with slots for a majority, plus spares. They are pinged
 every quarter of a node timeout regardless of gossip, so the lease survives a stall of half a timeout.
@@ -54,6 +55,15 @@ def _stands(node: Node | None) -> tuple[str, bool] | None:
     )
 
 
+def distrusts(core: Core, node: NodeId) -> bool:
+    """Whether this node must not extend a primary's lease, because a replica has replaced it or may be about to."""
+    view = core.view
+    primary = view.nodes.get(node)
+    if primary is None or primary.is_replica or view.voter_list.ids:
+        return False
+    return view.successor_of(primary) is not primary or bool(primary.flags & FAILING and view.replicas_of(node))
+
+
 def leased_until(core: Core) -> float:
     """When the lease expires unless more pings are answered. Infinite if this primary alone is a majority. Promotion
     also grants a lease."""
@@ -64,7 +74,7 @@ def leased_until(core: Core) -> float:
     if needed <= 0:
         return float("inf")
     acked = sorted(
-        (peers[node.id].pings.acked for node in view.nodes.values() if node.owns_slots and node.id in peers),
+        (peers[node.id].pings.backed for node in view.nodes.values() if node.owns_slots and node.id in peers),
         reverse=True,
     )
     answered = acked[needed - 1] + core.settings.node_timeout if len(acked) >= needed else 0.0
@@ -72,6 +82,6 @@ def leased_until(core: Core) -> float:
 
 
 def accepts_requests_until(core: Core) -> float:
-    """Until when this primary runs requests. With quorum durability that may be after the end of its lease, because it
-    then holds the replies until the lease is renewed (``quorum/replies.py``)."""
+    """Until when this primary accepts requests. That may be after the end of its lease, because it then lets
+    them wait until the lease is renewed (``quorum/replies.py``)."""
     return max(leased_until(core), core.replies.asking_until)

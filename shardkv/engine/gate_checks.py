@@ -15,7 +15,7 @@ from ..state.client_pause import POSTPONED
 from ..state.clients.reserve import INTRODUCTIONS, TOO_MANY_CLIENTS, is_privileged
 from ..state.context import Context
 from ..state.mode import Mode
-from ..state.readiness import NO_REPLICAS, READ_ONLY
+from ..state.readiness import NO_LEASE, NO_REPLICAS, READ_ONLY
 from ..state.replication.key_scopes import keys_in, revealed_by
 from ..state.replication.redirection import belongs_to_primary, redirection
 from ..state.session import Session
@@ -107,6 +107,18 @@ def enough_replicas(ctx: Context, session: Session, command: Command, words: lis
     if ctx.replication.quorum_acks.order.gathering and not_paused(ctx, session, command, words):
         return POSTPONED
     return ReplyError(NO_REPLICAS)
+
+
+def has_lease(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:
+    """Postpone reads and writes while a primary renews a lease that has run out. They keep their order, so a series of
+    slow requests starves no other. Without a lease, writes get CLUSTERDOWN even if they have no keys."""
+    order = ctx.replication.quorum_acks.order
+    if session.is_primary or session.is_replica:
+        return None
+    if order.renewing:
+        ctx.readiness.pausing.hold(session, words)
+        return POSTPONED
+    return ReplyError(NO_LEASE) if order.lacks_lease and ctx.scripts.store.writes(session, command, words) else None
 
 
 def has_quorum(ctx: Context, session: Session, command: Command, words: list[bytes]) -> Any:

@@ -42,6 +42,7 @@ GATES: Final[tuple[Gate, ...]] = (
     checks.not_busy,  # BUSY
     checks.not_from_replicas,  # key access from a replica's connection
     checks.not_monitoring,  # key access from a MONITOR client
+    checks.has_lease,  # a primary that may have been replaced
     checks.not_paused,  # CLIENT PAUSE
     checks.not_migrating,  # writes to unnamed keys while keys leave
     checks.not_locked,  # keys of a transaction across shards
@@ -87,7 +88,7 @@ def gates_of(command: Command) -> tuple[Gate, ...]:
     if not may_write:
         without |= {checks.enough_replicas, checks.writable_here, checks.not_migrating}
     if not may_write and not command.flags & Flags.READONLY:
-        without.add(checks.has_quorum)
+        without |= {checks.has_quorum, checks.has_lease}
     if not (may_write or command.keys or command.name in NAMES_A_SLOT):
         without.add(checks.not_locked)
     if command.flags & Flags.STALE and command.name != "exec":

@@ -21,6 +21,7 @@ from .session import Session
 from .world import World
 
 READ_ONLY: Final = "READONLY You can't write against a read only replica."
+NO_LEASE: Final = "CLUSTERDOWN The cluster is down: most voters have not confirmed that this node is the primary"
 NO_REPLICAS: Final = "NOREPLICAS Not enough good replicas to write."
 
 
@@ -39,6 +40,8 @@ class CheckReason(IntEnum):
     STALE = auto()  #: the link to the primary is down and ``replica-serve-stale-data`` is off
     MIN_REPLICAS = auto()
     NO_QUORUM = auto()
+    NO_LEASE = auto()  #: a primary without quorum durability may have been replaced
+    RENEWING_LEASE = auto()
     KEYS_IN_TRANSIT = auto()  #: keys are leaving that a write could change without naming them
     LOCKED_KEYS = auto()  #: transactions across shards have locks here: ``Locks.keys``, or only on a slot
     LOCKED_SHARD = auto()  #: one of them has locked all keys
@@ -147,6 +150,8 @@ class Readiness:
             return ReplyError(READ_ONLY)
         if self.disk_fault is not None:
             return ReplyError(self.disk_fault)
+        if CheckReason.NO_LEASE in self.check_reasons:
+            return ReplyError(NO_LEASE)
         return ReplyError(NO_REPLICAS) if self.lacks_replicas else None
 
     @property

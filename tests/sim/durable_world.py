@@ -380,7 +380,7 @@ class DurableWorld(Cluster):
         return (
             not view.doubted >> key & 1
             and now < host.machine.leased_until
-            and not store.quorum_acks.order.refuses_all
+            and not (store.quorum_acks.order.refuses_all or store.quorum_acks.order.renewing)
             and self.now >= store.frozen_until
         )
 
@@ -437,7 +437,7 @@ class DurableWorld(Cluster):
             replies = list(store.unanswered)
             self._end_round(host)
             for reply in replies:
-                if store.held.take_early(reply, reply.moment + host.skew):
+                if host.settings.quorum and store.held.take_early(reply, reply.moment + host.skew):
                     self._reply(host, reply)
 
     def _end_round(self, host: Host) -> None:

@@ -14,7 +14,7 @@ class Invariants:
 
     def __init__(self, seed: int) -> None:
         self._seed = seed
-        self.votes: dict[tuple[str, int], str] = {}  #: the candidate, by voter and epoch
+        self.votes: dict[tuple[str, str, int], str] = {}  #: the candidate, by voter, shard and epoch
         self.owners: dict[tuple[int, int], str] = {}  #: the owner, by epoch and slot (every 64th)
         self._claims: dict[str, tuple[int, int]] = {}  #: each node's last checked epoch and slots
 
@@ -31,9 +31,9 @@ class Invariants:
                 before = self.owners.setdefault((epoch, start), name)
                 assert before == name, f"{before} and {name} own slot {start} in epoch {epoch} (seed {self._seed})"
 
-    def note_vote(self, voter: Host, candidate: str, epoch: int) -> None:
-        """No node votes twice in an epoch, whatever happens to it in between."""
-        before = self.votes.setdefault((voter.name, epoch), candidate)
+    def note_vote(self, voter: Host, candidate: str, epoch: int, shard: str) -> None:
+        """No node votes twice for a shard in an epoch, whatever happens to it in between."""
+        before = self.votes.setdefault((voter.name, shard, epoch), candidate)
         assert before == candidate, (
             f"{voter.name} votes for {before} and {candidate} in epoch {epoch} (seed {self._seed})"
         )

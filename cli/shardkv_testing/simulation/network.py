@@ -458,7 +458,7 @@ class Cluster:
             self.bytes += self.bytes_of(send.message)
         if type(send.message) is AuthAck and send.link in host.links:
             there, _ = host.links[send.link].other(host.name)
-            self.invariants.note_vote(host, there, send.message.header.current_epoch)
+            self.invariants.note_vote(host, there, send.message.epoch, self.hosts[there].disk.me.shard_id)
         link = host.links.get(send.link)
         if link is None:
             return

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import replace
+from math import inf
 from typing import TYPE_CHECKING, Final
 
 from shardkv.state.replication.held_replies import AT_ONCE, HeldReplies, revealed_in
@@ -179,6 +181,8 @@ class Sender:
         """Change what replies wait for, and cut off the clients whose replies will never be safe."""
         connections, downstream = self._connections, self._engine.replication.downstream
         downstream.flush()
+        if order.renewing and not self.held.acks.waits and not any(unanswered()):
+            order = replace(order, until=inf)  # No reply depends on the lease, and none will until it is renewed.
         if order.abandon:
             self._release_slow()
         for connection in self.held.abandoned_by(order, stopwatch(), lambda: self._at_risk(unanswered())):

@@ -33,8 +33,8 @@ class EngineLease:
     def handle_expiry(self) -> None:
         """Renew a lease that has run out in the engine. If the machine's has too, let the machine stop the node from
         serving: a primary is then in a minority, and a replica's data are too stale."""
-        if self.engine.scripts.running is not None and self.engine.replication.quorum_acks.holds:
-            return  # replies wait for the lease anyway, and the bus is not read until the script has ended
+        if self.engine.scripts.running is not None:
+            return  # A script runs to its end. The lease is checked again before its reply is sent.
         if not self._pass_on():
             self.engine.time.lease = 1 << 62  # the machine now decides when to resume
             self.submit(Tick())

@@ -132,6 +132,8 @@ class Pong:
     forgotten: tuple[tuple[str, float], ...] = ()
     recognised: bool = True
     clock: float = 0.0
+    distrusts: bool = False
+    """The reply must not extend the receiver's lease (``write_lease.py``)."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -194,18 +196,24 @@ class Update:
 
 @dataclass(frozen=True, slots=True)
 class AuthRequest:
-    """A replica's request for a failover vote in ``header.current_epoch``. ``sent`` is its time, echoed in the vote."""
+    """A replica's request for a failover vote in ``epoch``, which is to count for ``seconds``. ``sent`` is its time.
+    Versions before 0.8.0 send neither number, and ask for one second in ``header.current_epoch``."""
 
     header: Header
     sent: float = 0.0
+    epoch: int = 0
+    seconds: float = 1.0
 
 
 @dataclass(frozen=True, slots=True)
 class AuthAck:
-    """A vote for the receiver in ``header.current_epoch``. Earlier releases echo no time."""
+    """Grants the ``AuthRequest`` with the same fields. Versions before 0.8.0 vote in ``header.current_epoch``, and
+    those before 0.6.0 may echo no time."""
 
     header: Header
     sent: float = 0.0
+    epoch: int = 0
+    seconds: float = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -229,6 +237,8 @@ class StepAside:
 
     header: Header
     unfollowed: bool = False
+    between: tuple[str, str] | None = None
+    """The primary and the replica, if they may be other nodes than the sender and the receiver."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,19 +13,22 @@ winner's config epoch. These rules differ from Redis's:
   waits only ``RANK_STEP`` for each sibling that has more data, or equal data and a smaller ID.
 - A replica estimates how stale its data are (``replica_staleness``), and does not stand for election beyond a limit,
   which is small by default. If the shard has an in-sync set, membership in that set decides instead.
-- A vote counts for ``_VOTE_LIFE`` from the time when it was requested, and the candidate keeps asking. A voter repeats
-  its vote without writing to its disk again. So a slow disk delays an election, but does not make it fail.
+- A vote counts for a second from the time when it was requested, and the candidate keeps asking. A voter repeats
+  its vote without writing to its disk again. So a slow disk delays an election, but does not make it fail. If
+  answers come late, the candidate asks for votes that count longer.
 - A candidate moves to a new epoch only after it has been refused. There is no message for a refusal. A link keeps
   messages in order, so the candidate concludes it from an answer to a later ping.
 - A voter may vote for the same candidate in a later epoch, and for another candidate as soon as its earlier vote no
   longer counts. If it were bound for longer, two siblings that have split the votes could each keep their voters and
   retry forever.
-- If several primaries fail at once, their elections run in the order of the primaries' IDs, so that they do not split
-  the votes of one epoch.
+- A voter has one vote for each shard (``voters/ballots.py``), so the replicas of several failed primaries are elected
+  side by side. They choose different epochs. While a voter runs a version before 0.8.0, which has one vote for all
+  shards, they stand in the order of their primaries' IDs instead.
 """
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
@@ -50,6 +53,7 @@ QUEUE_STEP = 0.02
 milliseconds."""
 _SHORTEST_ROUND = 0.5
 _VOTE_LIFE = 1.0
+_LONGEST_VOTE_LIFE = 16.0
 _ASK_AGAIN = 0.2
 _COMPLAIN_EVERY = 10.0
 
@@ -123,11 +127,23 @@ def _is_fresh(core: Core, primary: Node) -> bool:
 
 def _enter(core: Core, primary: Node) -> Candidacy:
     rank = 0 if core.manual.ordered else rank_of(core, primary.id)
-    queue = 0 if core.manual.ordered else _queue_before(core, primary.id)
+    queue = 0 if core.manual.ordered or _votes_by_shard(core) else _queue_before(core, primary.id)
     candidacy = Candidacy(primary.id, core.now + rank * RANK_STEP + queue * QUEUE_STEP, rank)
     if rank:
         core.log("notice", f"Start of election delayed for {rank * RANK_STEP:.1f} seconds (rank #{rank}).")
     return candidacy
+
+
+def _votes_by_shard(core: Core) -> bool:
+    """Whether all reachable voters run version 0.8.0 or a later one."""
+    return all(core.peers[node].announced.is_since_0_8 for node in core.view.reachable_voters() if node in core.peers)
+
+
+def _choose_epoch(core: Core, primary: Node) -> int:
+    """Return the next epoch of this shard. The shards take turns in the order of their slots."""
+    view, first = core.view, core.view.current_epoch + 1
+    turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
+    return first + (turn - first) % view.size if _votes_by_shard(core) else first
 
 
 def _queue_before(core: Core, primary: NodeId) -> int:
@@ -159,11 +175,11 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
         candidacy.election_at += (rank - candidacy.rank) * RANK_STEP
         candidacy.rank = rank
     if _voted_for_another(core, candidacy.primary, core.view.myself):
-        candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].vote.cast_at + _VOTE_LIFE)
+        candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].vote.counts_until)
 
 
 def _become_candidate(core: Core, candidacy: Candidacy) -> None:
-    candidacy.epoch = core.view.current_epoch + 1
+    candidacy.epoch = _choose_epoch(core, core.view.nodes[candidacy.primary])
     candidacy.asked_at = core.now
     core.set_view(core.view.but(current_epoch=candidacy.epoch))
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
@@ -178,16 +194,15 @@ def _become_candidate(core: Core, candidacy: Candidacy) -> None:
 def _request(core: Core, candidacy: Candidacy) -> None:
     """Request the votes that are missing, or will not count much longer."""
     candidacy.ask_again_at = max(
-        core.now + _ASK_AGAIN, min(next_attempt(core, candidacy.asked_at), core.now + _VOTE_LIFE / 2)
+        core.now + _ASK_AGAIN, min(next_attempt(core, candidacy.asked_at), core.now + candidacy.vote_seconds / 2)
     )
-    view, votes, forced = core.view, candidacy.votes, core.manual.ordered
-    may_renew = view.myself not in votes or view.current_epoch == candidacy.epoch
-    if may_renew and not _refusal(core, view.myself, core.header, forced):
-        _vote(core, view.myself, forced)
-        votes[view.myself] = core.now
-    message, proof = AuthRequest(core.header, core.now), evidence(core)
+    view, votes, seconds = core.view, candidacy.votes, candidacy.vote_seconds
+    message, proof = AuthRequest(core.header, core.now, candidacy.epoch, seconds), evidence(core)
+    if not _refusal(core, message):
+        _vote(core, message)
+        votes[view.myself] = core.now + seconds
     for peer in core.peers.values():
-        if view.votes(view.nodes[peer.id]) and core.now >= votes.get(peer.id, 0.0) + _VOTE_LIFE / 2:
+        if view.votes(view.nodes[peer.id]) and core.now >= votes.get(peer.id, 0.0) - seconds / 2:
             if proof is not None:
                 core.send_to(peer.id, proof)
             core.send_to(peer.id, message)
@@ -197,36 +212,37 @@ def _request(core: Core, candidacy: Candidacy) -> None:
 
 
 def _is_lost(core: Core, candidacy: Candidacy) -> bool:
-    """Whether this epoch cannot be won any more. Rounds are short: the replicas of several failed primaries can split
-    an epoch's votes."""
+    """Whether this epoch cannot be won any more. Rounds are short, because siblings can split the votes."""
     view, shortest = core.view, min(max(_SHORTEST_ROUND, core.settings.node_timeout / 2), _VOTE_LIFE)
     if core.now < candidacy.asked_at + shortest:
         return False
     refused = possible = 0
     for node in filter(view.votes, view.nodes.values()):
-        granted = candidacy.votes.get(node.id)
         heard = core.now if node.id == view.myself else core.peers[node.id].pings.acked
-        if heard >= (candidacy.asked_at + shortest / 2 if granted is None else granted + _VOTE_LIFE):
+        if heard >= candidacy.votes.get(node.id, candidacy.asked_at + shortest / 2):
             refused += 1
         else:
             possible += not node.flags & FAILING
-    return view.current_epoch > candidacy.epoch or (refused > 0 and possible < view.quorum)
+    is_overtaken = view.current_epoch > candidacy.epoch and not _votes_by_shard(core)
+    return is_overtaken or (refused > 0 and possible < view.quorum)
 
 
 def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
     """Count a vote if it is valid."""
     candidacy = core.election.candidacy
-    if candidacy is None or not candidacy.epoch or vote.header.current_epoch < candidacy.epoch:
+    if candidacy is None or not candidacy.epoch or (vote.epoch or vote.header.current_epoch) != candidacy.epoch:
         return
     sent = vote.sent or candidacy.asked_at
     if core.view.votes(core.view.nodes[voter.id]) and candidacy.asked_at <= sent <= core.now:
-        candidacy.votes[voter.id] = max(sent, candidacy.votes.get(voter.id, 0.0))
+        candidacy.votes[voter.id] = max(sent + vote.seconds, candidacy.votes.get(voter.id, 0.0))
+        if core.now > sent + vote.seconds / 2:
+            candidacy.vote_seconds = max(candidacy.vote_seconds, min(2 * vote.seconds, _LONGEST_VOTE_LIFE))
         voter.pings.record_answer(sent)
         _count(core, candidacy)
 
 
 def _count(core: Core, candidacy: Candidacy) -> None:
-    if sum(core.now < sent + _VOTE_LIFE for sent in candidacy.votes.values()) >= core.view.quorum:
+    if sum(core.now < until for until in candidacy.votes.values()) >= core.view.quorum:
         core.log("notice", f"Failover election won: I'm the new master, epoch {candidacy.epoch}.")
         if core.view.voter_list.ids:  # the promotion grants no lease, except while the primary is known to be paused
             core.leases.grant(core.manual.paused_until)
@@ -258,29 +274,29 @@ def become_primary(core: Core, primary: NodeId, epoch: int) -> None:
 
 def receive_vote_request(core: Core, candidate: Peer, request: AuthRequest, link: int) -> None:
     """Grant a replica's vote request, or log why it is denied."""
-    header, forced = request.header, bool(request.header.mflags & FORCEACK)
-    refusal = _refusal(core, candidate.id, header, forced)
+    request = replace(request, epoch=request.epoch or request.header.current_epoch)
     named = f"{candidate.id} ({core.view.nodes[candidate.id].human_nodename})"
-    if refusal:
-        core.log("warning", f"Failover auth denied to {named} for epoch {header.current_epoch}: {refusal}")
-        _break_tie(core, candidate.id, header)
+    if refusal := _refusal(core, request):
+        core.log("warning", f"Failover auth denied to {named} for epoch {request.epoch}: {refusal}")
+        _break_tie(core, candidate.id, request.header, request.epoch)
         return
-    if core.election.last_vote != (header.current_epoch, candidate.id):
-        core.log("notice", f"Failover auth granted to {named} for epoch {header.current_epoch}")
-    _vote(core, candidate.id, forced)
-    core.send(link, AuthAck(core.header, request.sent))
+    if (request.epoch, candidate.id) not in core.election.last_votes.values():
+        core.log("notice", f"Failover auth granted to {named} for epoch {request.epoch}")
+    _vote(core, request)
+    core.send(link, AuthAck(core.header, request.sent, request.epoch, request.seconds))
 
 
-def _break_tie(core: Core, rival: NodeId, header: Header) -> None:
+def _break_tie(core: Core, rival: NodeId, header: Header, epoch: int) -> None:
     """If two siblings have each voted for themselves in one epoch, the better one asks again at once."""
     candidacy = core.election.candidacy
-    if candidacy is None or candidacy.epoch != header.current_epoch or core.view.myself not in candidacy.votes:
+    if candidacy is None or candidacy.epoch != epoch or core.view.myself not in candidacy.votes:
         return
     if candidacy.primary == header.primary and (-core.data.offset, core.view.myself) < (-header.offset, rival):
         core.election.candidacy = Candidacy(candidacy.primary, core.now, rank_of(core, candidacy.primary))
 
 
-def _vote(core: Core, candidate: NodeId, forced: bool) -> None:
+def _vote(core: Core, request: AuthRequest) -> None:
+    candidate, until = request.header.sender, core.now + request.seconds
     primary = core.peers.get(core.view.nodes[candidate].primary or "")
     if (
         core.election.candidacy is not None
@@ -289,23 +305,31 @@ def _vote(core: Core, candidate: NodeId, forced: bool) -> None:
     ):
         core.election.candidacy = None  # it gives up its own election
     if primary is not None:
-        primary.vote.cast_at, primary.vote.candidate = core.now, candidate
-        if not forced:
-            primary.vote.opposed_until = core.now + _VOTE_LIFE
-    cast_vote(core, candidate)
+        primary.vote.counts_until, primary.vote.candidate = max(until, primary.vote.counts_until), candidate
+        if not request.header.mflags & FORCEACK:
+            primary.vote.opposed_until = primary.vote.counts_until
+    cast_vote(core, candidate, request.epoch, _shard_of(core, candidate))
+
+
+def _shard_of(core: Core, candidate: NodeId) -> str:
+    primary = core.view.nodes[core.view.nodes[candidate].primary or candidate]
+    return primary.shard_id or primary.id
 
 
 def _is_sibling(core: Core, node: NodeId) -> bool:
     return node != core.view.myself and core.view.nodes[node].primary == core.view.me.primary
 
 
-def _refusal(core: Core, candidate: NodeId, header: Header, forced: bool) -> str:
+def _refusal(core: Core, request: AuthRequest) -> str:
     """Why a candidate does not get the vote; empty if it does."""
-    view = core.view
+    view, header = core.view, request.header
+    candidate, forced = header.sender, header.mflags & FORCEACK
     node = view.nodes[candidate]
     primary = view.nodes.get(node.primary or "")
-    if reason := ballot_refusal(core, candidate, header.current_epoch, header.voters):
+    if reason := ballot_refusal(core, candidate, request.epoch, header.voters, _shard_of(core, candidate)):
         return reason
+    if not 0 < request.seconds <= _LONGEST_VOTE_LIFE or request.epoch <= header.config_epoch:
+        return "its request is invalid or out of date"
     if node.is_primary or primary is None:
         return "it is a primary, or its primary is not known"
     if not primary.flags & FAIL and not forced:
@@ -336,4 +360,4 @@ def _voted_for_another(core: Core, primary: NodeId, candidate: NodeId) -> bool:
         return False
     chosen = core.view.nodes.get(peer.vote.candidate)
     gone = chosen is None or bool(chosen.flags & FAIL)
-    return not gone and core.now < peer.vote.cast_at + _VOTE_LIFE
+    return not gone and core.now < peer.vote.counts_until

@@ -7,6 +7,7 @@ although its primary is up (``FORCEACK``). FORCE skips the primary; TAKEOVER als
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from shardkv.errors import ReplyError
@@ -194,8 +195,13 @@ def receive_paused(core: Core, header: Header) -> None:
 # At the primary's request -------------------------------------------------------------------------------------------
 
 
-def receive_step_aside(core: Core, primary: NodeId, request: StepAside) -> None:
+def receive_step_aside(core: Core, sender: NodeId, request: StepAside) -> None:
     """Take over from a primary that has less data than this replica or no replicas, for as long as it keeps asking."""
+    primary, successor = request.between or (sender, core.view.myself)
+    if successor != core.view.myself:
+        if sender == primary:
+            core.send_to(successor, replace(request, header=core.header))
+        return
     if core.view.me.primary != primary or (request.unfollowed and (core.data.disk_fault or not is_member(core))):
         return
     core.election.call(core.now + core.settings.manual_failover_timeout)

@@ -7,8 +7,10 @@ that cannot take over ignores it too, so each gets a short turn.
 A replica that is about to stop sends the same flag to its primary, if it is in the in-sync set and its shard has a
 standby (``quorum/selection.py``). It keeps acknowledging until the standby has taken its place.
 
-With quorum durability, a primary also steps down if its replicas answer on the bus but none can follow it, for example
-because its data port is blocked. A member of the in-sync set has every acknowledged write, so it takes over at once.
+With quorum durability, a primary also steps down if none of its replicas can follow it, for example because its data
+port is blocked. A member of the in-sync set has every acknowledged write, so it takes over at once. If the primary
+cannot reach a member, the other replicas pass its request on. It keeps its lease until a member is elected, because it
+can still serve reads if none is left.
 """
 
 from __future__ import annotations
@@ -86,14 +88,19 @@ def resign_if_unfollowed(core: Core) -> None:
     patience = _UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
     if core.now < core.replies.lacking_since + patience:
         return
-    for peer in _candidates(core):
-        if Copy(peer.id, peer.copy_id) in noted.copies and core.now < peer.arrivals.last_on_outbound + timeout / 2:
-            if core.leadership.term not in resignation.unfollowed_terms:
-                core.log("warning", f"No replica can follow this primary. Failing over to {peer.id}.")
-            resignation.unfollowed_terms.add(core.leadership.term)
-            resignation.asked_at = core.now
-            core.send_to(peer.id, StepAside(core.header, unfollowed=True))
-            return
+    replicas = [core.peers[node.id] for node in core.view.replicas_of(core.view.myself) if not node.failing]
+    heard = [peer for peer in replicas if core.now < peer.arrivals.last_on_outbound + timeout / 2]
+    members = [peer for peer in replicas if Copy(peer.id, peer.copy_id) in noted.copies]
+    electable = [peer for peer in members if not core.view.nodes[peer.id].flags & NOFAILOVER]
+    if not (heard and electable):
+        return
+    successor = min(electable, key=lambda peer: (peer not in heard, -peer.announced.offset, peer.id))
+    if core.leadership.term not in resignation.unfollowed_terms:
+        core.log("warning", f"No replica can follow this primary. Failing over to {successor.id}.")
+    resignation.unfollowed_terms.add(core.leadership.term)
+    resignation.asked_at = core.now
+    for peer in [successor] if successor in heard else heard:
+        core.send_to(peer.id, StepAside(core.header, unfollowed=True, between=(core.view.myself, successor.id)))
 
 
 def _candidates(core: Core) -> list[Peer]:

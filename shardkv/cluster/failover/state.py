@@ -29,7 +29,9 @@ class Candidacy:
     asked_at: float = 0.0
     ask_again_at: float = 0.0
     votes: dict[NodeId, float] = field(default_factory=dict)
-    """For each voter, the time at which this replica sent the last request that the voter has granted."""
+    """For each voter, the time until which its vote counts."""
+    vote_seconds: float = 1.0
+    """For how long this replica asks votes to count."""
 
 
 @dataclass(slots=True)
@@ -38,7 +40,11 @@ class Election:
 
     candidacy: Candidacy | None = None
     due: float = inf
-    last_vote: tuple[int, NodeId] = (0, "")
+    closed_epoch: int = 0
+    """This node gives no further vote in this epoch or an earlier one. It has voted in it for a change of voters, or
+    before its restart."""
+    last_votes: dict[str, tuple[int, NodeId]] = field(default_factory=dict)
+    """The epoch and the candidate of this node's last vote, by shard. A change of voters has the empty name."""
     complained_at: float = -inf
     called_until: float = 0.0
     """Until this time the replica may stand for election although it has restarted. That is allowed when all members of
@@ -52,9 +58,15 @@ class Election:
         """Let this replica stand until that time, although its copy is not in the in-sync set."""
         self.called_until = until
 
-    def record_vote(self, epoch: int, candidate: NodeId) -> None:
+    def record_vote(self, shard: str, epoch: int, candidate: NodeId) -> None:
         """This node has voted."""
-        self.last_vote = (epoch, candidate)
+        self.last_votes[shard] = (epoch, candidate)
+        if not shard:
+            self.closed_epoch = epoch
+
+    def forget_votes(self) -> None:
+        """This node has got a new ID, and its epochs begin again."""
+        self.closed_epoch, self.last_votes = 0, {}
 
 
 @dataclass(slots=True)

@@ -20,7 +20,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ..effects import CountKeys, DropSlots
-from ..nodes import Node, NodeId, bitmap_of, slots_of
+from ..nodes import FAILING, Node, NodeId, bitmap_of, slots_of
 from ..phases import Phase
 
 if TYPE_CHECKING:
@@ -109,13 +109,13 @@ def follow_successor(core: Core) -> None:
 
 
 def follow_failed_heir(core: Core) -> None:
-    """Follow a node of this shard that has taken its slots and failed before it could say so itself. This copy may be
-    the last one, and only a replica can stand for election."""
+    """Follow a node of this shard that has taken its slots but cannot say so itself, because it has failed or is out
+    of reach. Only a replica can stand for election, and only as a replica does this node give its lease back."""
     me = core.view.me
     if core.view.my_shard_primary.slots:
         return
     for heir in core.view.nodes.values():
-        if heir.slots and heir.failing and heir.shard_id == me.shard_id:
+        if heir.slots and heir.flags & FAILING and heir.shard_id == me.shard_id:
             core.log("notice", f"Configuration change detected. Reconfiguring myself as a replica of {heir.id}")
             core.follow(heir.id)
             return

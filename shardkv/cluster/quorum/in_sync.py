@@ -71,6 +71,9 @@ class AwaitCopies:
     - If ``abandon`` is set, the replies that wait can never be sent, because another node may lead the shard or too few
       copies are left.
     - If ``gathering`` is set, the primary is waiting for its replicas or its lease, and the engine postpones writes.
+    - If ``renewing`` is set too, it is waiting for its lease, and the engine also postpones reads.
+    - If ``lacks_lease`` is set, a primary without quorum durability may have been replaced. The engine refuses all
+      writes, including those without keys.
     - ``missing`` is the number of ``copies`` that do not answer. They do not count for ``min-replicas-to-write``.
     - If ``allows_reads`` is set, the refusal spares the reads whose replies would not have to wait.
     """
@@ -83,6 +86,8 @@ class AwaitCopies:
     gathering: bool = False
     missing: int = 0
     allows_reads: bool = False
+    renewing: bool = False
+    lacks_lease: bool = False
 
     @property
     def refuses_all(self) -> bool:

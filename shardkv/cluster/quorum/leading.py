@@ -286,7 +286,7 @@ def leads_until(core: Core) -> float:
 
 def renew_with_new_timeout(core: Core) -> None:
     """Ask for a lease of the new length. The present lease never becomes longer than it was granted. It may become
-    shorter, because a node that restarts keeps its promises for only one node timeout."""
+    shorter, because a restarted node before 0.8.0 keeps its promises for only one node timeout."""
     lead = core.leadership
     latest = end_of_lease(core, core.now)
     lead.acks = {node: (number, min(end, latest)) for node, (number, end) in lead.acks.items()}

@@ -5,8 +5,10 @@ waiting and an error, in four cases:
 
 - A new primary holds replies until a majority has recorded its first set. If too many nodes are failing for that, as
   they may be after a TAKEOVER, it refuses at once.
-- A leader whose lease has run out refuses at once, because it has been asking in vain. But if it has stood still, or a
-  peer is busy, it first takes the time to ask. Meanwhile it postpones writes and holds the replies to reads.
+- A primary whose lease has run out refuses at once, because it has been asking in vain. But if it has stood still, or a
+  voter is busy, it first takes the time to ask. Meanwhile it holds the replies that it has made, and postpones all
+  reads and writes, so that no further slow request comes before the renewal. Only this case also applies without
+  quorum durability.
 - A leader that knows no other node has a lease without an end. When it meets other nodes, it waits for their lease
   for one node timeout.
 - A leader that lacks replicas postpones writes while they reconnect. After that it refuses writes, and the reads that
@@ -22,6 +24,7 @@ from typing import TYPE_CHECKING
 from ..nodes import FAILING, HANDSHAKE
 from ..phases import Phase
 from ..retries import RENEWAL
+from ..write_lease import leased_until
 from .in_sync import AwaitCopies, Copy
 from .leading import GATHERING, awaits_replicas, leads_until
 from .selection import usable
@@ -34,24 +37,29 @@ _GRACE = 1.0
 refuses later commands."""
 _PATIENCE = 2
 """Those replies wait for this many more node timeouts. By then the former leader's lease has ended."""
-STALL_SECONDS = 0.2
-"""A node with quorum durability reports ``Progress`` ten times a second, so after a gap of this length it has stood
-still."""
+
 TOO_FEW_REPLICAS = "it has fewer in-sync replicas than min-replicas-to-write"
 
 
 def allow_time_to_ask(core: Core) -> None:
-    """After a delay, give a serving leader as much time to renew its lease as it has otherwise. Called after every
+    """After a delay, give a serving primary as much time to renew its lease as it has otherwise. Called after every
     event, before the cluster's state is assessed."""
     replies = core.replies
-    if core.now > replies.last_event + STALL_SECONDS:
-        replies.delayed_at = core.now
-    replies.last_event = core.now
-    if core.settings.quorum and core.leadership.recorded and core.view.state == "ok" and not replies.order.refuses_all:
-        replies.asking_until = replies.delayed_at + core.settings.node_timeout * (1 - RENEWAL)
+    until = replies.delayed_at + core.settings.node_timeout * (1 - RENEWAL)
+    if core.now < until and core.view.state == "ok" and not replies.order.refuses_all and _may_renew_late(core):
+        replies.asking_until = until
     elif replies.asking_until:
         replies.asking_until = 0.0
         core.health.assess_at(core.now)
+
+
+def _may_renew_late(core: Core) -> bool:
+    """Whether a new lease would show that no other node has served since the last. The pongs of versions before 0.8.0
+    do not show that."""
+    if core.settings.quorum:
+        return bool(core.leadership.recorded)
+    is_shown = core.view.voter_list.ids or all(peer.announced.is_since_0_8 for peer in core.peers.values())
+    return core.view.me.owns_slots and bool(is_shown)
 
 
 def await_copies(core: Core) -> None:
@@ -66,6 +74,19 @@ def await_copies(core: Core) -> None:
         replies.term, replies.lacking_since, replies.due = None, inf, inf
         waited = last.copies != () or last.until < inf
         _send(core, AwaitCopies((), last.serial, inf, abandon=waited and not core.view.me.owns_slots))
+    elif replies.asking_until or replies.due < inf or last.renewing or last.lacks_lease or core.view.state != "ok":
+        _send(core, _decide_without_quorum(core, last))
+
+
+def _decide_without_quorum(core: Core, last: AwaitCopies) -> AwaitCopies:
+    """A primary without replicas cannot be replaced, so an operator can still flush it while it has no lease."""
+    view, replies, until = core.view, core.replies, leased_until(core)
+    replies.due = until if core.now < until < replies.asking_until else inf
+    if view.me.owns_slots and view.state == "ok" and until <= core.now < replies.asking_until:
+        return AwaitCopies((), last.serial, until, gathering=True, renewing=True)
+    is_backed = view.me.owns_slots and core.health.backed and core.now < until
+    lacks_lease = view.me.owns_slots and not is_backed and bool(view.shard_mates)
+    return AwaitCopies((), last.serial, inf, abandon=last.renewing and not is_backed, lacks_lease=lacks_lease)
 
 
 def _begin_term(core: Core) -> None:
@@ -122,8 +143,9 @@ def _decide(core: Core, serial: int) -> AwaitCopies:
     # A new leader that has kept its failed predecessor in the set has nobody to wait for.
     if lacks and missing and (core.now >= gathered_at or _have_all_failed(core)):
         return AwaitCopies(copies, serial, until, TOO_FEW_REPLICAS, abandon=True, missing=missing, allows_reads=True)
-    gathering = lacks if copies is None else core.now >= until or core.now < gathered_at < inf
-    return AwaitCopies(copies, serial, until, abandon=too_few, gathering=gathering, missing=missing)
+    renewing = copies is not None and core.now >= until
+    gathering = lacks if copies is None else renewing or core.now < gathered_at < inf
+    return AwaitCopies(copies, serial, until, abandon=too_few, gathering=gathering, missing=missing, renewing=renewing)
 
 
 def _have_all_failed(core: Core) -> bool:

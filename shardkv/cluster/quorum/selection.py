@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from ..busy import is_busy
 from ..nodes import NOFAILOVER
+from ..stalls import STALL_SECONDS
 from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:
@@ -34,11 +35,21 @@ _STANDBY_AFTER: Final = 1.0
 
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
-    """Return the replicas that could be in the set. These are the members that answer or are busy, and others that
-    have caught up."""
+    """Return the replicas that could be in the set. These are the members that answer, and others that have
+    caught up. A busy replica counts as answering if it applies a slow write, or if the set cannot do without it."""
     patience = core.settings.node_timeout / 2
-    alive = (state for state in core.data.copies if state.late < patience or is_busy(core, state.copy.node))
-    return [state for state in alive if state.copy in members or state.caught_up]
+    fit = [state for state in core.data.copies if state.copy in members or state.caught_up]
+    is_needed = sum(state.late < patience for state in fit) < core.settings.min_replicas
+    return [
+        state
+        for state in fit
+        if state.late < patience or (is_busy(core, state.copy.node) and (is_needed or _follows_slow_write(core, state)))
+    ]
+
+
+def _follows_slow_write(core: Core, state: CopyState) -> bool:
+    """A write that is slow on a replica has been slow here, just before the replica fell silent."""
+    return core.now - state.late <= core.stalled_until + 2 * STALL_SECONDS
 
 
 def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> list[CopyState]:

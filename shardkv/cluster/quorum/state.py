@@ -62,11 +62,10 @@ class Replies:
     """Until when held replies may wait for the first agreement of a majority. It is 0 after that agreement."""
     lacking_since: float = float("inf")
     """Since when this leader has been waiting for the replicas that ``min-replicas-to-write`` needs."""
-    last_event: float = 0.0
     delayed_at: float = 0.0
     """When this node last found that it had stood still, or that a peer is busy."""
     asking_until: float = 0.0
-    """Until when this leader keeps its clients without a lease, because it has not had time to renew it."""
+    """Until when this primary keeps its clients without a lease, because it has not had time to renew it."""
     due: float = float("inf")
 
     def record_delay(self, now: float) -> None:

@@ -7,7 +7,7 @@ majority of all nodes.
 
 Any two majorities of one list have at least one voter in common. The guarantees follow from that:
 
-- A voter votes once in an epoch, so an epoch has at most one winner (``failover/election.py``).
+- A voter votes once for a shard in an epoch, so the shard has at most one winner in it (``ballots.py``).
 - A voter backs one primary of a shard at a time, so two nodes never accept writes for the same slot (``leases.py``).
 - The list changes by one voter at a time, so majorities of two successive lists also have a voter in common
   (``changes.py``).

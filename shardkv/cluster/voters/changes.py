@@ -37,9 +37,10 @@ if TYPE_CHECKING:
     from ..peers import Peer
 
 _ROUND = 0.5
-"""An election is tried again in a new epoch after a random time between this many seconds and twice as many."""
+"""An election is tried again in a new epoch after a random time between this many seconds and twice as many. The
+time doubles with each attempt."""
 _PATIENCE = 5.0
-"""A step may take this many seconds more than a node timeout."""
+"""A change is given up when no node has agreed to anything for this many seconds more than a node timeout."""
 
 
 def adopt_list(core: Core, voters: VoterList) -> None:
@@ -136,21 +137,22 @@ def change_voters(core: Core) -> None:
                 core.send_to(node.id, request)
 
 
-def _has_majority(core: Core, change: Change) -> bool:
+def _has_majority(core: Core, acks: dict[NodeId, None]) -> bool:
     view = core.view
-    return sum(view.votes(view.nodes[node]) for node in change.acks if node in view.nodes) >= view.quorum
+    return sum(view.votes(view.nodes[node]) for node in acks if node in view.nodes) >= view.quorum
 
 
 def _hold_election(core: Core, change: Change) -> None:
     if not change.epoch or core.now >= change.election_ends_at:
         change.epoch, change.acks, change.due = core.view.next_epoch, {}, core.now
         change.asked_since = core.now
-        change.election_ends_at = core.now + _ROUND * (1 + core.rng.random())
+        change.election_ends_at = core.now + _ROUND * 2 ** len(change.rounds) * (1 + core.rng.random())
+        change.rounds[change.epoch] = change.acks
         core.set_view(core.view.in_epoch(change.epoch))
         if _vote(core, core.view.myself, change.epoch, change.known):
             change.acks[core.view.myself] = None
-    if _has_majority(core, change):
-        view = core.view
+    if won := [epoch for epoch, votes in change.rounds.items() if _has_majority(core, votes)]:
+        view, change.epoch, change.rounds = core.view, won[-1], {}
         ids = view.voter_list.ids or tuple(sorted(node.id for node in view.nodes.values() if node.owns_slots))
         _publish(core, change, VoterList(change.epoch, 0, ids))
 
@@ -158,7 +160,7 @@ def _hold_election(core: Core, change: Change) -> None:
 def _await_records(core: Core, change: Change) -> None:
     if _has_switched(core):
         change.acks[core.view.myself] = None
-    if not _has_majority(core, change):
+    if not _has_majority(core, change.acks):
         return
     change.recorded_at = min(change.recorded_at, core.now)
     ids = change.known.ids
@@ -195,8 +197,11 @@ def _next_list(core: Core, ids: tuple[NodeId, ...], goal: tuple[NodeId, ...]) ->
 def receive_voters_ack(core: Core, sender: Peer, ack: VotersAck) -> None:
     """Count a vote, or after the election, a node that has recorded the list."""
     change = core.change
-    if change is not None and ack.epoch == change.epoch and ack.recorded == change.elected:
-        change.acks[sender.id] = None
+    if change is None or ack.recorded != change.elected:
+        return
+    acks = change.acks if ack.epoch == change.epoch else change.rounds.get(ack.epoch)
+    if acks is not None and sender.id not in acks:
+        acks[sender.id], change.gives_up_at = None, _step_deadline(core)
 
 
 # The other nodes ----------------------------------------------------------------------------------------------------
@@ -217,9 +222,9 @@ def receive_voters_request(core: Core, proposer: Peer, request: VotersRequest, l
 
 
 def _vote(core: Core, proposer: NodeId, epoch: int, theirs: VoterList) -> bool:
-    if epoch != core.view.current_epoch or ballot_refusal(core, proposer, epoch, theirs):
+    if ballot_refusal(core, proposer, epoch, theirs):
         return False
-    cast_vote(core, proposer)
+    cast_vote(core, proposer, epoch)
     return True
 
 

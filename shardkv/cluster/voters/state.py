@@ -54,7 +54,9 @@ class Change:
     epoch: int = 0
     """The epoch of the present step, or 0 if the step has not begun."""
     acks: dict[NodeId, None] = field(default_factory=dict)
-    """The nodes that have voted. After the election, it has those that have stored the list instead."""
+    """The nodes that have voted in that epoch. After the election, it has those that have stored the list instead."""
+    rounds: dict[int, dict[NodeId, None]] = field(default_factory=dict)
+    """The votes in each epoch that the present step has tried. A majority in any of them wins the election."""
     asked_since: float = 0.0
     """When the present step began."""
     election_ends_at: float = 0.0

@@ -158,7 +158,7 @@ class Downstream:
 
     def good_replicas(self) -> int:
         """With quorum durability, how many replicas have every acknowledged write; otherwise, how many lag little."""
-        if self.quorum_acks.waits:
+        if self.quorum_acks.waits and self._config.durability == "quorum":
             return len(self.quorum_acks.order.copies or ()) - self.quorum_acks.order.missing
         return self.primary.near(self._time.now, self._config.min_replicas_max_lag)
 
@@ -170,11 +170,14 @@ class Downstream:
         if order.copies and order.copies != before.copies:
             self.ask()
         self._readiness.require_checks(CheckReason.NO_QUORUM, bool(order.refusal))
+        self._readiness.require_checks(CheckReason.NO_LEASE, order.lacks_lease)
+        self._readiness.require_checks(CheckReason.RENEWING_LEASE, order.renewing)
         self.check_min_replicas()
-        if order.gathering and not before.gathering:
-            self._readiness.pause(FOREVER, True, Reason.REPLICAS)
-        elif before.gathering and not order.gathering:
-            self._readiness.unpause(Reason.REPLICAS)
+        if (order.gathering, order.renewing) != (before.gathering, before.renewing):
+            if before.gathering:
+                self._readiness.unpause(Reason.REPLICAS)
+            if order.gathering:
+                self._readiness.pause(FOREVER, True, Reason.REPLICAS)
 
     def confirmed(self, session: Session, copy: Copy, offset: int) -> None:
         """Record a replica's acknowledgement, which may release replies."""

@@ -7,11 +7,15 @@ import multiprocessing
 import re
 import sys
 from functools import partial
+from itertools import product
 from random import Random
 
 import click
 
 from tests.sim.outages import search
+
+#: With more than three shards, the search runs only this many single faults.
+LARGE_SAMPLE = 40
 
 
 class Forks:
@@ -58,23 +62,26 @@ def print_logs(case):
 @click.command(help=__doc__)
 @click.option("--seed", default=1)
 @click.option("--durability", type=click.Choice(["quorum", "local"]), multiple=True, default=["quorum", "local"])
+@click.option("--shards", "shard_counts", type=int, multiple=True, default=[1, 3, 10])
 @click.option("--pairs/--no-pairs", "with_pairs", default=True)
 @click.option("--only", default="", help="Run the cases that match this regular expression.")
-@click.option("--sample", type=int, help="Run this many random cases for each durability.")
+@click.option("--sample", type=int, help="Run this many random cases for each size and durability.")
 @click.option("--processes", type=int)
 @click.option("--replay", help="Print the logs of one case.")
-def main(seed, durability, with_pairs, only, sample, processes, replay):
+def main(seed, durability, shard_counts, with_pairs, only, sample, processes, replay):
     if replay:
-        print_logs(search.Case(*(int(word) if word.isdigit() else word for word in replay.split())))
+        print_logs(search.Case.parse(replay))
         return
     violations = 0
-    for each in durability:
-        stories = search.stories(seed, each)
+    for shards, each in product(shard_counts, durability):
+        stories = search.stories(seed, each, shards)
         forks = Forks(search.healthy_world(stories[0]), processes)
-        cases = [case for case in list_cases(forks, stories, with_pairs) if re.search(only, str(case))]
-        print(f"durability {each}: {len(cases)} cases, {sum(bool(case.second) for case in cases)} of them pairs")
+        cases = [case for case in list_cases(forks, stories, with_pairs and shards <= 3) if re.search(only, str(case))]
         Random(seed).shuffle(cases)
-        for case, violation in forks.map(search.find_violation, cases[:sample]):
+        cases = cases[: sample or (LARGE_SAMPLE if shards > 3 else None)]
+        pairs = sum(bool(case.second) for case in cases)
+        print(f"{shards} shard(s), durability {each}: {len(cases)} cases, {pairs} of them pairs", flush=True)
+        for case, violation in forks.map(search.find_violation, cases):
             if violation:
                 violations += 1
                 print(f"{case}: {violation}", flush=True)

@@ -1,13 +1,15 @@
 """Lists the cases of the search, and checks one.
 
-The promise is that writes succeed two node timeouts after the last fault of one host, and three after a fault of all
-hosts. A full sync takes ten node timeouts here, so the shard cannot wait for one. With quorum durability, the client's
-history must also be linearizable. Without it, a primary cannot end the pause of a manual failover before its timeout,
+The promise is that writes to every shard succeed two node timeouts after the last fault of one host, and three after a
+fault of all hosts, and that they go on from there. A full sync takes ten node timeouts here, so a shard cannot wait for
+one. With quorum durability, the client's history must also be linearizable. Without it, only a failover or a lost disk
+may lose writes, and only the last ones. A primary can then not end the pause of a manual failover before its timeout,
 which is therefore added.
 
-A single fault strikes at every event of a story, which is each message that arrives at the faulty host and each change
-of any view. In a pair, the first fault strikes at one event, and the second at every change of a view that follows from
-it.
+With one shard, a single fault strikes at every event of a story, which is each message that arrives at the faulty host
+and each change of any view. In a pair, the first fault strikes at one event, and the second at every change of a view
+that follows from it. With more shards the seed chooses a few of these events and changes. In a story with a migration,
+the events are the steps of the handover, and a single fault strikes at each.
 """
 
 from __future__ import annotations
@@ -20,11 +22,13 @@ from typing import NamedTuple
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults
 from tests.sim.outages.stories import STORIES
-from tests.sim.outages.world import OutageWorld
+from tests.sim.outages.world import HOSTS, OutageWorld
 from tests.support.anomalies import contradiction
 
-#: At the deadline, one of the writes of this many last seconds must have been acknowledged.
-LAST_SECONDS = 0.25
+#: From just before the deadline on, and for a node timeout after it, writes may not pause for longer than this.
+LONGEST_PAUSE = 0.25
+#: With several shards, a fault strikes at this many events of a story.
+CHOSEN_EVENTS = 2
 
 
 class Case(NamedTuple):
@@ -38,18 +42,25 @@ class Case(NamedTuple):
     event: int = 0
     second: str = ""
     change: int = 0
+    shards: int = 1
 
     def __str__(self):
-        return " ".join(map(str, self if self.second else self[:-2]))
+        return " ".join(map(str, (self.shards, *self[: -1 if self.second else -3])))
+
+    @classmethod
+    def parse(cls, text):
+        shards, *fields = (int(word) if word.isdigit() else word for word in text.split())
+        return cls(*fields, shards=shards)
 
 
 def healthy_world(case):
-    return OutageWorld(case.seed, quorum=case.durability == "quorum")
+    return OutageWorld(case.seed, quorum=case.durability == "quorum", shards=case.shards)
 
 
 def _inject(world, case, name):
     """Start a fault, and return the time by which writes must succeed."""
     fault = getattr(faults, name)
+    world.healthy = [] if fault in faults.OF_ALL_HOSTS else world.nodes_on(*set(HOSTS) - {case.victim})
     return world.now + fault(world, case.victim) + (3 if fault in faults.OF_ALL_HOSTS else 2) * NODE_TIMEOUT
 
 
@@ -69,16 +80,37 @@ def find_violation(case, world):
         deadline = max(deadline, _inject(world, case, case.second))
     if case.durability != "quorum" and case.story == "failover":
         deadline += world.hosts["n0"].settings.manual_failover_timeout
-    world.wait(deadline - world.now)
-    if not world.has_written_since(deadline - LAST_SECONDS):
-        return f"no write succeeds: { {name: world.machine(name).standing.reason for name in world.up()} }"
-    if case.durability != "quorum":
-        return ""
-    is_harmless = not case.second and getattr(faults, case.first) in faults.HARMLESS
-    if is_harmless and STORIES[case.story].keeps_primary and (world.refusals or world.cut_off):
+    world.wait(deadline + NODE_TIMEOUT - world.now)
+    for key in world.keys:
+        if (pause := world.longest_pause(key, deadline - LONGEST_PAUSE)) > LONGEST_PAUSE:
+            reasons = {name: reason for name in world.up() if (reason := world.machine(name).standing.reason)}
+            return f"writes to slot {key} pause for {pause:.2f} s: {reasons}"
+    is_harmless = _is_harmless(case)
+    if is_harmless and (world.refusals or world.cut_off):
         return f"a harmless fault has caused {world.refusals} refusals and {world.cut_off} lost replies"
-    world.run_until(lambda: len(world.serving(0)) == 1, deadline + NODE_TIMEOUT)
-    return next(iter(world.overlaps), "") or contradiction(world.operations, 0, world.final(0)) or ""
+    for key in world.keys:
+        world.run_until(lambda key=key: len(world.serving(key)) == 1, world.now + NODE_TIMEOUT)
+        if is_harmless or case.durability == "quorum":
+            wrong = contradiction(world.operations, key, world.final(key))
+        else:
+            wrong = _find_early_loss(world, key)
+        if wrong:
+            return wrong
+    return next(iter(world.overlaps), "")
+
+
+def _is_harmless(case):
+    """A node sends nothing while it writes an offer or new slots to its disk, so a very slow disk costs its lease."""
+    story, fault = STORIES[case.story], getattr(faults, case.first)
+    is_silenced = story.moves_slot and fault is faults.slow_down_disk
+    return fault in faults.HARMLESS and story.keeps_primary and not (case.second or is_silenced)
+
+
+def _find_early_loss(world, key):
+    """Without quorum durability, a write must survive if its host has never had a fault."""
+    kept = set(world.final(key))
+    lost = [each for each in world.safe_writes if each.key == key and each.value not in kept]
+    return f"{len(lost)} writes to slot {key} are lost, although healthy hosts have acknowledged them" if lost else ""
 
 
 # ---- the cases
@@ -99,20 +131,26 @@ def count_changes(case, world):
     return world.changes_seen
 
 
-def stories(seed, durability):
+def stories(seed, durability, shards=1):
     """Without quorum durability there is no in-sync set, so its stories are left out."""
-    names = STORIES if durability == "quorum" else ("steady", "failover", "restart")
-    return [Case(seed, durability, name) for name in names]
+    return [
+        Case(seed, durability, name, shards=shards)
+        for name, story in STORIES.items()
+        if (durability == "quorum" or name not in ("change", "standby")) and (shards > 1 or not story.moves_slot)
+    ]
+
+
+def _choose(case, last, count):
+    every = range(last + 1)
+    return every if case.shards == 1 else Random(str(case)).sample(every, min(count, len(every)))
 
 
 def single_faults(story, events):
     victims = STORIES[story.story].victims
     kinds = [*product(victims, faults.OF_ONE_HOST), *product(victims[:1], faults.OF_ALL_HOSTS)]
-    return [
-        story._replace(victim=victim, first=fault.__name__, event=event)
-        for victim, fault in kinds
-        for event in range(events[victim] + 1)
-    ]
+    cases = (story._replace(victim=victim, first=fault.__name__) for victim, fault in kinds)
+    count = inf if STORIES[story.story].moves_slot else CHOSEN_EVENTS
+    return [case._replace(event=event) for case in cases for event in _choose(case, events[case.victim], count)]
 
 
 def first_of_pairs(story, events):
@@ -130,6 +168,6 @@ def pairs(first, changes):
     dice = Random(str(first))
     return [
         first._replace(second=fault.__name__, change=change)
-        for change in range(changes + 1)
+        for change in _choose(first, changes, 1)
         for fault in (faults.crash, dice.choice(faults.OF_ONE_HOST[1:]))
     ]

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from shardkv.cluster.orders import Failover
-from tests.sim.outages.world import HOSTS
+from shardkv.cluster.orders import Failover, SetSlotStable
+from tests.sim.outages.world import HOSTS, MOVING
 
 
 class Story(NamedTuple):
@@ -15,6 +15,7 @@ class Story(NamedTuple):
     victims: tuple[str, ...] = HOSTS
     """The hosts that may have faults. A restart is a fault already, so no other host may have one then."""
     keeps_primary: bool = True
+    moves_slot: bool = False
 
 
 def write_steadily(world):
@@ -23,7 +24,8 @@ def write_steadily(world):
 
 def change_the_set(world):
     """A replica pauses, as for a fork, and leaves the in-sync set."""
-    world.freeze("n2", 0.1)
+    for name in world.nodes_on("n2"):
+        world.freeze(name, 0.1)
 
 
 def have_a_standby(world):
@@ -33,13 +35,31 @@ def have_a_standby(world):
 
 
 def fail_over(world):
-    world.order("n1", Failover())
+    world.order(world.node_of(0, "n1"), Failover())
 
 
 def restart_the_primary(world):
-    world.crash("n0")
+    world.crash(*world.nodes_on("n0"))
     world.wait(0.5)
-    world.restart("n0")
+    world.restart(*world.nodes_on("n0"))
+
+
+def move_a_slot(world):
+    """A slot moves from the first shard to the second, and straight back."""
+
+    def there_and_back():
+        yield from world.move_atomically(MOVING, "n0", "n1")
+        yield from world.move_atomically(MOVING, "n1", "n0")
+
+    world.keys.append(MOVING)
+    world.meddled = True
+    world.start(there_and_back())
+
+
+def cancel_the_move(world):
+    """The operator sends CLUSTER SETSLOT STABLE to the source, if the move has not ended after a second."""
+    move_a_slot(world)
+    world.after(1, lambda: "n0" in world.up() and world.tell("n0", SetSlotStable(MOVING)))
 
 
 STORIES = {
@@ -48,4 +68,6 @@ STORIES = {
     "standby": Story(have_a_standby, 0.4),
     "failover": Story(fail_over, 0.2, keeps_primary=False),
     "restart": Story(restart_the_primary, 0.4, victims=("n0",), keeps_primary=False),
+    "migration": Story(move_a_slot, 0.9, moves_slot=True),
+    "cancellation": Story(cancel_the_move, 0.4, victims=("n1",), moves_slot=True),
 }

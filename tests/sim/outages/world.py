@@ -1,56 +1,82 @@
-"""One shard on three simulated hosts, with a client that never stops, and with connections that can fail one by one."""
+"""Shards on three simulated hosts, with a client that never stops, and with connections that can fail one by one.
+
+Each shard has a node on each host. A host has the name of its first node, which is a voter.
+"""
 
 from __future__ import annotations
 
 from collections import Counter, defaultdict
 from heapq import heappop
-from itertools import count
+from itertools import count, pairwise
 from math import inf
 
 from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import Fetch, Follow
 from shardkv.cluster.events import Hinted, Received
+from shardkv.cluster.write_lease import leased_until
 from shardkv.replication.replica import ReplicaLink, Settings, State
 from shardkv.replication.stuck_link import SilenceWatch
 from tests.sim.conftest import NODE_TIMEOUT
-from tests.sim.durable_world import STEP, DurableWorld
+from tests.sim.durable_world import STEP
+from tests.sim.migrating_world import MigratingWorld
 from tests.sim.voter_world import give_voters
 
 HOSTS = ("n0", "n1", "n2")
 #: A node reports ``Progress`` this often, or at once when its replicas change.
 REPORT_SECONDS = 0.1
 CLIENT_SECONDS = 0.05
+#: The slot that moves in the stories with a migration. It belongs to the first shard, and so does its key.
+MOVING = 7
 
 
-class OutageWorld(DurableWorld):
-    """``n0`` starts as the primary. With ``quorum``, the nodes have the production configuration."""
+class OutageWorld(MigratingWorld):
+    """The first nodes start as the primaries. With ``quorum``, the nodes have the production configuration."""
 
-    def __init__(self, seed, *, quorum):
+    def __init__(self, seed, *, quorum, shards=1):
+        self.shards = shards
+        self.keys = [16384 * shard // shards for shard in range(shards)]  #: those that the client uses
         self.dead_links = set()  #: bus links that lose every packet, and that neither end has closed
         self.dead_streams = set()  #: the replicas whose replication links are in that state
         self.without_data_port = set()  #: the hosts that can use only the bus
         self.seconds_per_message = defaultdict(float)
-        self.events_seen = (
-            Counter()
-        )  #: by host, the messages that have arrived there and the changes of any node's view
+        self.events_seen = Counter()  #: by node, the messages that have arrived there and the changes of any view
         self.changes_seen = 0  #: only the changes
+        self.healthy = []  #: from the first fault on, the nodes of the other hosts
+        self.safe_writes = []  #: those that these nodes have acknowledged
         self.refusals = 0  #: how often the client has found no node that would take its write
+        self._last_step = None
+        self._unread = set()
         self._watches = defaultdict(SilenceWatch)
         self._links = defaultdict(lambda: ReplicaLink(Settings(60, b"", b"", b"", 0), 0.0))
-        self._chains = {name: iter(busy.make_chain(name.encode(), 100)) for name in HOSTS}
+        self._chains = {name: iter(busy.make_chain(name.encode(), 200)) for name in self.nodes_on(*HOSTS)}
         self._report_at, self._values = defaultdict(float), count(1)
-        super().__init__(3, seed, syncs=True, quorum=quorum, min_replicas=int(quorum), node_timeout=NODE_TIMEOUT)
-        for name in HOSTS:
+        super().__init__(3 * shards, seed, quorum=quorum, min_replicas=int(quorum), node_timeout=NODE_TIMEOUT)
+        self.meddled = False
+        for name in self.hosts:
             self.reconfigure(name, last_hint=next(self._chains[name]))
-        self.form_shards(1, 2)
+        self.form_shards(shards, 2)
         give_voters(self, *HOSTS)
-        self.until(lambda: not quorum or self.machine("n0").copies_in_sync == 3, 30, "all copies are in sync")
+        primaries = [self.machine(f"n{shard}") for shard in range(shards)]
+        self.until(
+            lambda: not quorum or all(each.copies_in_sync == 3 for each in primaries), 30, "all copies are in sync"
+        )
         self.full_sync_seconds = 10 * NODE_TIMEOUT
         for host in self.hosts.values():
             host.disk_seconds = 0.004
         self._run_client()
         self.wait(0.2)
+
+    def nodes_on(self, *hosts):
+        """The names of the nodes on these hosts."""
+        return [self.node_of(shard, host) for host in hosts for shard in range(self.shards)]
+
+    def node_of(self, shard, host):
+        """The name of a shard's node on a host."""
+        return f"n{shard + (HOSTS.index(host) - shard) % 3 * self.shards}"
+
+    def shard_of(self, name):
+        return int(name[1:]) % self.shards
 
     def after(self, seconds, action, *arguments):
         """Call an action later."""
@@ -68,21 +94,51 @@ class OutageWorld(DurableWorld):
     # ---- the client
 
     def _run_client(self):
-        serving = self.serving(0)
-        for name in serving:
-            for value in (next(self._values), next(self._values), None):
-                self.ask(name, 0, value)
-        self.refusals += not any(self._keeps_clients_waiting(name) or self._accepts(name) for name in self.up())
+        for key in self.keys:
+            owners = [name for name in self.up() if self.view(name).me.slots >> key & 1]
+            for name in owners:
+                if (name, key) not in self._unread:
+                    self._send_requests(name, key)
+            if key != MOVING:
+                self.refusals += not any(
+                    self._keeps_clients_waiting(name) or self._accepts(name, key) for name in owners
+                )
         self.after(CLIENT_SECONDS, self._run_client)
 
+    def _send_requests(self, name, key):
+        """Requests wait in the socket of a node that stands still."""
+        if self.is_frozen(name):
+            self._unread.add((name, key))
+            self._at(self.stores[name].frozen_until + 1e-6, self._send_requests, name, key)
+            return
+        self._unread.discard((name, key))
+        for value in (next(self._values), next(self._values), None):
+            self.ask(name, key, value)
+
+    def _carry_out(self, host, life, operation, slow):
+        is_paused = (host.name, operation.key) in self._in_transit and operation.value is not None
+        if self._serves(host, operation.key) and not is_paused:
+            super()._carry_out(host, life, operation, slow)
+
+    def _reply(self, host, reply):
+        if reply.operation.key == MOVING:
+            reply.ballot = (0, "")  # The ballots of two shards cannot be compared.
+        elif not host.settings.quorum:
+            reply.ballot = (host.machine.view.me.config_epoch, "")
+        if not host.settings.quorum and self.now + host.skew >= leased_until(host.machine._core):
+            self.overlaps.append(f"{host.name} has replied without a lease")
+        super()._reply(host, reply)
+        if host.name in self.healthy and not reply.operation.reads:
+            self.safe_writes.append(reply.operation)
+
     def write_to_one_replica(self, name, replica):
-        self.ask(name, 0, next(self._values))
+        self.ask(name, self.keys[self.shard_of(name)], next(self._values))
         self.wait(0)
         if self.stores[replica].linked == name:
             self._replicate(self.hosts[replica], self.hosts[name])
 
-    def _accepts(self, name):
-        return self._serves(self.hosts[name], 0) and self._takes_writes(self.hosts[name])
+    def _accepts(self, name, key):
+        return self._serves(self.hosts[name], key) and self._takes_writes(self.hosts[name])
 
     def _keeps_clients_waiting(self, name):
         is_paused = self.stores[name].quorum_acks.order.gathering or self.now < self.hosts[name].paused_until
@@ -92,16 +148,29 @@ class OutageWorld(DurableWorld):
         """Whether a write that began at this time or later has been acknowledged."""
         return any(each.began >= moment and each.ended < inf and not each.reads for each in self.operations[-100:])
 
+    def longest_pause(self, key, since):
+        """The longest time since then in which no write to a key has succeeded."""
+        writes = (each for each in self.operations if each.key == key and each.began >= since and not each.reads)
+        moments = sorted([since, self.now, *(each.ended for each in writes if each.ended < inf)])
+        return max(later - earlier for earlier, later in pairwise(moments))
+
     # ---- slow requests
 
     def compute(self, name, seconds):
         """A node is inside one request for this long, and its second thread says so."""
-        if name in self.serving(0):
-            self.ask(name, 0, slow=seconds)
+        self.ask(name, self.keys[self.shard_of(name)], slow=seconds)
         self.after(0, self.freeze, name, seconds)
         interval = busy.HINT_INTERVAL * NODE_TIMEOUT
         for number in range(1, int(seconds / interval)):
             self.after(number * interval, self._send_hint, self.hosts[name], self.hosts[name].lives)
+
+    def compute_in_series(self, name, seconds, count):
+        """The next slow request begins as soon as the node runs requests again."""
+        if self.is_frozen(name) or self.stores[name].quorum_acks.order.renewing:
+            self.after(0.002, self.compute_in_series, name, seconds, count)
+        elif count and name in self.up():
+            self.compute(name, seconds)
+            self.after(seconds + 0.0001, self.compute_in_series, name, seconds, count - 1)
 
     def _send_hint(self, host, life):
         hint = Hinted(self.id(host.name), next(self._chains[host.name]))
@@ -121,10 +190,19 @@ class OutageWorld(DurableWorld):
         super()._handle(host, event)
         changed = host.machine.view is not view and host.machine.view.differs_durably(view)
         self.changes_seen += changed
-        if changed or isinstance(event, Received):
+        if MOVING in self.keys:
+            self._count_handover_step()
+        elif changed or isinstance(event, Received):
             self.events_seen.update(HOSTS if changed else [host.name])
         if isinstance(event, Received) and self.seconds_per_message[host.name]:
             self.freeze(host.name, self.seconds_per_message[host.name])
+
+    def _count_handover_step(self):
+        """The steps are those of the two tasks, and each change of the slot's owner on one of their disks."""
+        step = self.progress, self.hosts["n0"].disk.me.slots, self.hosts["n1"].disk.me.slots
+        if step != self._last_step:
+            self._last_step = step
+            self.events_seen.update(HOSTS)
 
     def _send(self, host, send):
         if host.links.get(send.link) not in self.dead_links:
@@ -147,7 +225,13 @@ class OutageWorld(DurableWorld):
                 if self.stores[name].quorum_acks.look(self.now) or is_urgent or self.now >= self._report_at[name]:
                     self._report_at[name] = self.now + REPORT_SECONDS - STEP / 2
                     self._report_progress(host)
+        self._run_tasks()
         self.after(STEP, self._flow)
+
+    def _is_cut(self, sender, receiver):
+        return super()._is_cut(sender, receiver) or bool(
+            sender and receiver and {sender, receiver} & self.without_data_port
+        )
 
     def _replicate(self, host, primary):
         """A link that loses its packets stays open. A dial that loses them hangs until the replica gives it up."""
