@@ -133,5 +133,8 @@ class LoneCluster:
     def links(self) -> list[Any]:
         return []
 
+    def link_totals(self) -> tuple[int, int]:
+        return 0, 0
+
     def links_exceeded(self) -> int:
         return 0

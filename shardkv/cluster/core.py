@@ -27,9 +27,10 @@ from .nodes import FAIL, HANDSHAKE, MYSELF, PFAIL, Node, NodeId, pack_bitmap
 from .peers import Failure, Peer, Pings
 from .phases import Phase, Standing
 from .promises import Promises
-from .quorum.state import Leadership, Recording, Replies, Selection, Standbys
+from .quorum.state import Backing, Leadership, Recording, Replies, Selection, Standbys
 from .replica_lag import ReplicaLag
-from .state import GossipRate, Health, Partners, Search
+from .state import GossipRate, Health, Partners, Search, Watching
+from .summary import Summary
 from .view import ClusterView
 from .voters.state import Change, Leases
 
@@ -75,6 +76,7 @@ class Core:
         self.partners = Partners()
         self.change: Change | None = None
         self.leadership = Leadership()
+        self.backing = Backing(view.voter_list)
         self.replies = Replies()
         self.recording = Recording(view.in_sync)
         self.selection = Selection()
@@ -95,6 +97,8 @@ class Core:
         self.inbound: dict[int, NodeId] = {}
         self.forgotten: dict[NodeId, float] = {}
         self.agenda: list[tuple[float, int, NodeId]] = []
+        self.watching = Watching()
+        self.summary = Summary(view)
         self.gossip_rate = GossipRate(now)
         self.next_random_ping = now
         self.adopt_due = now
@@ -213,11 +217,17 @@ class Core:
         self._entries_made += 1
         heappush(self.agenda, (when, self._entries_made, peer.id))
 
+    def watch_peer(self, peer: Peer) -> None:
+        """Ping a peer regularly for a while, whether or not this node always does."""
+        if self.now >= peer.links.watched_until:
+            self.schedule_check(peer, self.now)
+        peer.links.watched_until = self.now + self.settings.node_timeout * 0.75
+
     def dial(self, peer: Peer) -> None:
         """Request a link to a peer that has none."""
         node = self.view.nodes[peer.id]
         peer.links.outbound = self.dial_at(node.ip, node.bus_port, peer.id)
-        peer.links.is_up, peer.links.dialled_at = False, self.now
+        peer.links.is_up, peer.links.is_accepted, peer.links.dialled_at = False, False, self.now
         self.links[peer.links.outbound] = peer.id
 
     def dial_at(self, ip: str, bus_port: int, node: NodeId = "") -> int:
@@ -242,6 +252,8 @@ class Core:
         """Record the link on which a peer sends its requests."""
         peer.links.inbound = link
         self.inbound[link] = peer.id
+        if not peer.links.is_up:
+            self.watch_peer(peer)
 
     def lose(self, link: int) -> None:
         """Record that a link has closed."""
@@ -254,7 +266,8 @@ class Core:
         if peer is None or peer.links.outbound != link:
             return
         was_up = peer.links.is_up
-        peer.links.outbound, peer.links.is_up = None, False
+        peer.links.outbound, peer.links.is_up, peer.links.is_accepted = None, False, False
+        peer.links.silent_links += was_up
         peer.links.redials = 0 if was_up else peer.links.redials + 1
         peer.links.redial_at = self.now + min(0.1 * 2 ** min(peer.links.redials, 10), _LONGEST_REDIAL)
         if not self.now < peer.links.check_at < peer.links.redial_at:
@@ -353,6 +366,7 @@ class Core:
             self.succession.unsettled,
             self.position,
             self.settings,
+            summary := self.summary.of(view),
         )
         if self._header is None or key != self._header_of:
             if self._packed[0] != speaks_for.slots:
@@ -391,6 +405,7 @@ class Core:
                 process=self.process,
                 hint=self.settings.last_hint,
                 version=VERSION,
+                summary=summary,
             )
         return self._header
 

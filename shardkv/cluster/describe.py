@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any
 
 from shardkv.errors import ReplyError
@@ -108,21 +109,16 @@ def slots_reply(view: ClusterView, seen: Seen, settings: Settings, tls: bool = F
 
     Replicas that have failed, are loading or have no data are left out: clients would send reads there.
     """
-    runs = [(start, end, node) for node in view.nodes.values() for start, end in ranges_of(node.slots)]
-    runs.sort(key=lambda run: run[0])
-    return [
-        [
-            start,
-            end,
-            _endpoint_reply(node, settings, tls),
-            *(
-                _endpoint_reply(replica, settings, tls)
-                for replica in view.replicas_of(node.id)
-                if _health(replica, seen) == b"online"
-            ),
-        ]
-        for start, end, node in runs
-    ]
+    nodes = {node.id: [_endpoint_reply(node, settings, tls)] for node in view.nodes.values() if node.slots}
+    for replica in readable_replicas(view, seen):
+        nodes.get(replica.primary or "", []).append(_endpoint_reply(replica, settings, tls))
+    runs = sorted((start, end, node) for node in nodes for start, end in ranges_of(view.nodes[node].slots))
+    return [[start, end, *nodes[node]] for start, end, node in runs]
+
+
+def readable_replicas(view: ClusterView, seen: Seen) -> list[Node]:
+    """The replicas that CLUSTER SLOTS lists."""
+    return [node for node in view.nodes.values() if node.primary and _health(node, seen) == b"online"]
 
 
 def _endpoint(node: Node, settings: Settings) -> str | None:
@@ -157,12 +153,17 @@ def shards_reply(view: ClusterView, seen: Seen, settings: Settings) -> list[Repl
         members.setdefault(owner.id, []).extend([primary, *view.replicas_of(primary.id)])
     return [
         {
-            b"slots": [edge for run in ranges_of(primary.slots) for edge in run],
+            b"slots": list(_edges(primary.slots)),
             b"nodes": [_member_reply(node, seen, settings) for node in members[primary.id]],
         }
         for primary in primaries
         if primary.id in members
     ]
+
+
+@lru_cache(maxsize=256)
+def _edges(slots: int) -> tuple[int, ...]:
+    return tuple(edge for run in ranges_of(slots) for edge in run)
 
 
 def _member_reply(node: Node, seen: Seen, settings: Settings) -> dict[bytes, Any]:

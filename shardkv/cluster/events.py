@@ -47,6 +47,13 @@ class Received:
 
 
 @dataclass(frozen=True, slots=True)
+class LinkAccepted:
+    """The TCP connection of an outbound link exists. The bus limits how long its handshake may take."""
+
+    link: LinkId
+
+
+@dataclass(frozen=True, slots=True)
 class LinkUp:
     """An outbound link is connected and, if required, authenticated."""
 
@@ -168,6 +175,7 @@ Event: TypeAlias = (
     Tick
     | Inherited
     | Received
+    | LinkAccepted
     | LinkUp
     | LinkLost
     | Ordered

@@ -7,6 +7,7 @@ pong of the sender renews.
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from .addresses import relocate
@@ -15,6 +16,7 @@ from .bus.validation import valid_entry, valid_id
 from .failure_detection import receive_fail_report
 from .nodes import FAILING, HANDSHAKE, MASTER, MYSELF, NOADDR, PFAIL, SLAVE, UNKNOWN_YET, Node, NodeId
 from .peers import Peer
+from .summary import differing_groups, group_of
 
 if TYPE_CHECKING:
     from .core import Core
@@ -52,19 +54,26 @@ def may_gossip(core: Core) -> bool:
     return core.gossip_rate.pings <= _GOSSIP_PINGS_MAX
 
 
-def notify_replicas(core: Core, primary: Node) -> None:
-    """Notify a primary's replicas at once that it is suspected, since they must act when a majority agrees."""
-    if not (primary.slots and core.view.votes(core.view.me)):
-        return
-    news = Pong(core.header, (_entry(core.view.nodes[primary.id], core.peers[primary.id]),))
-    for replica in core.view.replicas_of(primary.id):
-        peer = core.peers.get(replica.id)
-        if peer is not None and peer.links.outbound is not None and peer.links.is_up:
-            core.send(peer.links.outbound, news)
+def has_news_for(core: Core, peer: Peer) -> bool:
+    """Whether a regular ping needs gossip. A replica that has lost its primary needs to hear whether others have."""
+    if not core.watching.by_voters or core.suspects or core.now < core.gossip_rate.needed_until or core.watch.alerted:
+        return True
+    return peer.announced.summary != core.summary.of(core.view)
 
 
-def ping_random_peer(core: Core) -> None:
-    """Of five random nodes, ping the one with the oldest pong."""
+def report_suspicion(core: Core, node: Node) -> None:
+    """As a voter, tell the listed voters and the node's replicas at once that it is suspected."""
+    view = core.view
+    core.gossip_rate.needed_until = core.now + 3 * core.settings.node_timeout
+    if view.votes(view.me):
+        news = Pong(core.header, (_entry(view.nodes[node.id], core.peers[node.id]),))
+        replicas = [replica.id for replica in view.replicas_of(node.id)] if node.slots else []
+        for receiver in dict.fromkeys((*replicas, *view.voter_list.ids)):
+            core.send_to(receiver, news)
+
+
+def ping_random_peer(core: Core) -> Peer | None:
+    """Of five random nodes, ping the one with the oldest pong, and return it."""
     oldest: Peer | None = None
     for _ in range(5 if core.ids else 0):
         peer = core.peers[core.ids[int(core.rng.random() * len(core.ids))]]
@@ -73,17 +82,34 @@ def ping_random_peer(core: Core) -> None:
         if oldest is None or peer.pings.pong_received < oldest.pings.pong_received:
             oldest = peer
     if oldest is not None:
-        ping(core, oldest)
+        (ping if oldest.pings.is_meeting or has_news_for(core, oldest) else ping_without_gossip)(core, oldest)
+    return oldest
+
+
+def _subjects(core: Core, to: NodeId) -> Iterable[NodeId]:
+    """Return the next few nodes of a shuffled list. With voters gossip is rare, so add the receiver's primary and some
+    of the nodes about which the receiver disagrees."""
+    peers = core.peers
+    dealt = core.deal(min(max(3, (len(peers) + 1) // 10), len(peers)))
+    if not core.watching.by_voters or to not in peers:
+        return dealt
+    groups = differing_groups(core.summary.of(core.view), peers[to].announced.summary)
+    disputed = [node for node in peers if group_of(node) in groups] if groups else []
+    more = (core.view.nodes[to].primary or "", *core.rng.sample(disputed, min(len(disputed), len(dealt))))
+    return dict.fromkeys((*dealt, *(node for node in more if node in peers)))
 
 
 def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
-    """The gossip section for ``to``: the next few nodes of a shuffled list, and all PFAIL nodes."""
+    """The gossip section for ``to``, which has some nodes and all PFAIL nodes."""
     nodes, peers = core.view.nodes, core.peers
-    wanted = min(max(3, (len(peers) + 1) // 10), len(peers))
     entries = []
-    for about in core.deal(wanted):
+    for about in _subjects(core, to):
         node, peer = nodes[about], peers[about]
-        if about != to and not node.flags & _SILENT and (peer.links.outbound is not None or node.slots):
+        if (
+            about != to
+            and not node.flags & _SILENT
+            and (peer.links.outbound is not None or node.slots or core.watching.by_voters)
+        ):
             entry = peer.pings.entry
             if entry is None or peer.pings.entry_node is not node or entry.pong_received != _last_answer(peer):
                 entry = _entry(node, peer)
@@ -129,7 +155,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
             continue
         # Only its own answer clears a failure, so this must not put off the ping.
         is_doubted = peer.pings.unanswered_since or peer.failure.reports or core.view.nodes[entry.id].flags & FAILING
-        if not is_doubted and peer.pings.pong_received < answered <= now:
+        if not is_doubted and not core.watching.by_voters and peer.pings.pong_received < answered <= now:
             peer.pings.pong_received = answered
         if not peer.links.is_up:
             node = core.view.nodes[entry.id]

@@ -6,12 +6,15 @@ rescheduled if there is nothing to do. A thousand idle peers cost nothing.
 
 With a node timeout T, the rules are these:
 
-- A node pings a peer that has not answered any node for T/2, and every second one of five random peers. A primary also
-  pings a voter that has not answered its last lease request.
+- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2, and every second one
+  of five random peers. A primary also pings a voter that has not answered its last lease request, and a voter pings a
+  primary whose next request is overdue.
 - It replaces a link older than T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends on
-  its own link says nothing about this one.
-- It suspects a peer that is silent on both links for T since an unanswered ping.
-- It abandons a handshake after T or one second, whichever is longer, and retries every second until then.
+  its own link says nothing about this one. While new links bring no answer, they are kept ever longer.
+- It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
+  by itself, so it counts from that primary's last message.
+- It abandons a handshake after T or one second, whichever is longer, and retries every second until then. If the
+  other host has accepted the connection, the node may only be short of CPU, and gets a minute.
 
 Silence counts only from a peer's last busy hint (``busy.py``). The time for which this node has stood still
 does not count (``stalls.py``).
@@ -24,10 +27,11 @@ from typing import TYPE_CHECKING
 
 from .admission import forget_proof
 from .failure_detection import suspect
-from .gossip import may_gossip, notify_replicas, ping, ping_random_peer, ping_without_gossip
+from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
 from .nodes import FAILING, HANDSHAKE, NOADDR, Node
 from .peers import Peer
-from .retries import RENEWAL
+from .retries import RENEWAL, next_renewal, on_beat
+from .watching import choose_watched, is_watched
 from .write_lease import partners
 
 if TYPE_CHECKING:
@@ -35,6 +39,9 @@ if TYPE_CHECKING:
 
 _PING_EVERY = 1.0
 _GREET_EVERY = 1.0
+_SLOW_HANDSHAKE = 60.0
+_UNWATCHED_REDIAL = 30.0
+"""Seconds between two dials of an unreachable node that is not watched. That node dials this one when it returns."""
 _NEVER = float("inf")
 _LATE = 0.1
 """An answer is late after this fraction of the node timeout."""
@@ -44,9 +51,11 @@ _AGAIN = 0.01
 
 def tend(core: Core) -> None:
     """Run the checks that are due."""
+    choose_watched(core)
     if core.now >= core.next_random_ping:
-        core.next_random_ping = core.now + _PING_EVERY
-        ping_random_peer(core)
+        core.next_random_ping = core.now + _PING_EVERY - (core.now - core.started) % _PING_EVERY
+        if (pinged := ping_random_peer(core)) is not None and not is_watched(core, pinged):
+            core.schedule_check(pinged, next_renewal(core))
     agenda = core.agenda
     while agenda and agenda[0][0] <= core.now:
         due, _, node = heappop(agenda)
@@ -78,6 +87,7 @@ def deadline(core: Core) -> float:
 def link_up(core: Core, peer: Peer) -> None:
     """Send the first PING or MEET on a new outbound link."""
     peer.links.mark_up()
+    core.schedule_check(peer, min(max(peer.links.check_at, core.now), core.now + core.settings.node_timeout / 2))
     if peer.pings.is_meeting or may_gossip(core):
         ping(core, peer)
     else:
@@ -100,25 +110,39 @@ def _look(core: Core, peer: Peer) -> None:
     node = core.view.nodes[peer.id]
     timeout = core.settings.node_timeout
     if node.flags & HANDSHAKE:
-        if core.now >= peer.born + core.settings.handshake_timeout:
+        if core.now >= _handshake_deadline(core, peer):
             core.remove_nodes([peer.id])
             return
         if peer.links.is_up and core.now >= peer.pings.last_sent + _GREET_EVERY:
             ping(core, peer)
     elif peer.links.outbound is not None:
         _check_link(core, peer, timeout)
-    if peer.links.outbound is None and core.now >= peer.links.redial_at and not node.flags & NOADDR:
+    if peer.links.outbound is None and core.now >= _redial_at(core, peer) and not node.flags & NOADDR:
         core.dial(peer)
     if (
         peer.pings.unanswered_since
         and not node.flags & (FAILING | HANDSHAKE)
-        and core.now >= _suspect_at(peer, timeout)
+        and core.now >= _suspect_at(core, peer, timeout)
     ):
         suspect(core, peer)
-        notify_replicas(core, node)
+        report_suspicion(core, node)
     moment = _next_look(core, core.view.nodes[peer.id], peer, timeout)
     if moment < _NEVER:
         core.schedule_check(peer, max(moment, core.now + _AGAIN))
+
+
+def _handshake_deadline(core: Core, peer: Peer) -> float:
+    return peer.born + max(core.settings.handshake_timeout, _SLOW_HANDSHAKE * peer.links.is_accepted)
+
+
+def _redial_at(core: Core, peer: Peer) -> float:
+    is_prompt = not peer.links.redials or is_watched(core, peer)
+    return peer.links.redial_at if is_prompt else peer.links.dialled_at + _UNWATCHED_REDIAL
+
+
+def _expects_lease_requests(core: Core, peer: Peer) -> bool:
+    view = core.view
+    return core.watching.by_voters and view.myself in view.voter_list.ids and bool(view.nodes[peer.id].slots)
 
 
 def _check_link(core: Core, peer: Peer, timeout: float) -> None:
@@ -128,7 +152,7 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
             return
         if not peer.links.is_up:
             peer.pings.expect_answer(core.now)
-        elif core.now >= peer.pings.last_gossip + timeout / 2 and may_gossip(core):
+        elif core.now >= peer.pings.last_gossip + timeout / 2 and has_news_for(core, peer) and may_gossip(core):
             ping(core, peer)
         else:
             ping_without_gossip(core, peer)
@@ -141,7 +165,13 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     """When the next ping is due. A lease partner must answer directly; gossip about it does not count."""
+    if not is_watched(core, peer):
+        return _NEVER
     due = peer.pings.pong_received + timeout / 2
+    if core.watching.by_voters:
+        due = on_beat(core, due)
+    if _expects_lease_requests(core, peer):
+        due = min(due, peer.arrivals.last + timeout * (RENEWAL + _LATE))
     if peer.id in core.view.voter_list.ids and core.view.me.slots:
         return min(due, peer.arrivals.last_on_outbound + timeout * (RENEWAL + _LATE))
     return min(due, peer.pings.acked + timeout * RENEWAL) if peer.id in partners(core) else due
@@ -151,21 +181,25 @@ def _unanswered_since(peer: Peer) -> float:
     return max(peer.pings.unanswered_since, peer.arrivals.last_on_outbound, peer.hints.received, peer.excused_until)
 
 
-def _suspect_at(peer: Peer, timeout: float) -> float:
+def _suspect_at(core: Core, peer: Peer, timeout: float) -> float:
+    if _expects_lease_requests(core, peer) and peer.links.outbound is not None:
+        heard = max(peer.arrivals.last + core.settings.watch_interval / 2, peer.hints.received, peer.excused_until)
+        return max(heard, peer.pings.unanswered_since - timeout * (RENEWAL + _LATE)) + timeout
     return max(_unanswered_since(peer), peer.arrivals.last) + timeout
 
 
 def _link_stale_at(peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
-        return peer.links.dialled_at + timeout  # the connect hangs
-    return max(peer.links.dialled_at + timeout, _unanswered_since(peer) + timeout / 2)
+        return peer.links.dialled_at + max(timeout, _SLOW_HANDSHAKE * peer.links.is_accepted)
+    life = timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
+    return max(peer.links.dialled_at + life, _unanswered_since(peer) + timeout / 2)
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
     """The earliest moment at which a rule could fire for this peer."""
     moments = []
     if node.flags & HANDSHAKE:
-        moments.append(peer.born + core.settings.handshake_timeout)
+        moments.append(_handshake_deadline(core, peer))
         if peer.links.is_up:
             moments.append(peer.pings.last_sent + _GREET_EVERY)
     elif peer.links.outbound is not None:
@@ -175,11 +209,13 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
             moments.append(_link_stale_at(peer, timeout))
             if peer.links.is_up:
                 moments.append(peer.pings.last_sent + timeout / 2)
-            if peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.view.me.slots):
+            if core.watching.by_voters:
+                moments.append(next_renewal(core))
+            elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.view.me.slots):
                 # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.pings.last_sent, core.now) + timeout * RENEWAL)
     if peer.links.outbound is None and not node.flags & NOADDR:
-        moments.append(peer.links.redial_at)
+        moments.append(_redial_at(core, peer))
     if peer.pings.unanswered_since and not node.flags & (FAILING | HANDSHAKE):
-        moments.append(_suspect_at(peer, timeout))
+        moments.append(_suspect_at(core, peer, timeout))
     return min(moments, default=_NEVER)

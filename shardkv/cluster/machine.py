@@ -24,7 +24,8 @@ its real id.
 These modules share one ``Core`` and do not import this one:
 
 - ``message_handling``, ``administration``: incoming messages, and CLUSTER commands
-- ``links``, ``gossip``: when to connect and ping, and what the pings tell
+- ``links``, ``watching``, ``gossip``: when to connect, whom to ping, and what the pings tell
+- ``routine``: the events after which no rule has anything to do
 - ``admission``: who may join a cluster that has a password
 - ``clones``: which of two processes with one node ID counts
 - ``busy``, ``retries``, ``stalls``: peers that are slow to answer, and the times when this node is
@@ -68,6 +69,7 @@ from .events import (
     Hinted,
     Inherited,
     KeysLeft,
+    LinkAccepted,
     LinkLost,
     LinkUp,
     Ordered,
@@ -90,13 +92,14 @@ from .migration.offers import Offer, Stage
 from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, tend_succession
-from .nodes import FAILING, NOFAILOVER, PFAIL, NodeId
+from .nodes import NOFAILOVER, PFAIL, NodeId
 from .peers import Liveness
 from .phases import Standing
 from .quorum.durability import is_member, is_standby, receive_stored
 from .quorum.leading import admits, leads, renew_with_new_timeout
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
+from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
@@ -128,6 +131,9 @@ class ClusterMachine:
         inherit_offers(self._core, view.offers)
         self._started = False
         self._deadline = now
+        self._is_at_rest = False
+        self.events = 0
+        """How many events the machine has handled. Nothing that it tells changes between two of them."""
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
 
@@ -226,11 +232,16 @@ class ClusterMachine:
     def steady(self) -> bool:
         """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
         core, settings = self._core, self._core.settings
-        strict = settings.quorum or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT
-        changing = (
-            core.watch.alerted or core.comparison.pending or core.losses.successor or core.manual.until is not None
+        if not self._is_at_rest or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
+            return False
+        if core.view.me.is_replica:
+            return not (core.watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
+        return not core.losses.successor and not any(
+            state.late or state.copy not in (core.leadership.recorded or ()) for state in core.data.copies
         )
-        return core.view.state == "ok" and not (strict or changing or core.view.my_shard_primary.flags & FAILING)
+
+    def _lags(self) -> bool:
+        return self.offset_of(self.view.me.primary or "") > self._core.data.offset
 
     def is_behind(self, header: Header) -> bool:
         """Whether a header comes from this replica's primary, and has an offset beyond the last ``Progress``. The
@@ -278,6 +289,7 @@ class ClusterMachine:
         before = core.view
         starting = not self._started
         self._started = True
+        self.events += 1
         time_out(core)
         if isinstance(event, Received):
             if admit_message(core, event) and admit_process(core, event):
@@ -285,6 +297,9 @@ class ClusterMachine:
         elif isinstance(event, Tick):
             tend(core)
             search(core)
+        elif isinstance(event, LinkAccepted):
+            if event.link in core.links:
+                core.peers[core.links[event.link]].links.mark_accepted()
         elif isinstance(event, LinkUp):
             if event.link not in core.links:
                 greet(core, event.link)
@@ -313,6 +328,10 @@ class ClusterMachine:
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
+        if self._is_at_rest and core.view is before and core.now < expected and is_routine(event):
+            self._deadline = self._next_deadline()
+            effects, core.out = core.out, []
+            return effects
         if core.change is not None:
             change_voters(core)
         if core.view.me.is_replica:
@@ -325,7 +344,7 @@ class ClusterMachine:
             tend_offers(core)
         tend_succession(core, before)
         tend_strays(core, before)
-        self._deadline = self._next_deadline()
+        self._deadline, self._is_at_rest = self._next_deadline(), is_at_rest(core)
         return self._effects(before, starting)
 
     def _reconfigure(self, settings: Settings) -> None:
@@ -344,12 +363,13 @@ class ClusterMachine:
 
     def _progress(self, event: Progress) -> None:
         core = self._core
-        core.data, was_loading = event, core.position.loading
+        was_readable = (core.position.loading, bool(core.data.offset))
+        core.data = event
         core.position = event.position or Position(0, event.offset, event.loading, event.silence is not None)
         if core.view.me.is_replica:
             core.replica_staleness.record_progress(core.now, event)
             core.replica_lag.reached(event.offset, linked=event.linked)
-            if core.position.loading != was_loading:
+            if (core.position.loading, bool(event.offset)) != was_readable:
                 core.broadcast(Pong(core.header))  # all nodes tell clients which replicas they can read from
         elif (
             core.manual.pausing_for is not None and not event.transferring and not admits(core, core.manual.pausing_for)

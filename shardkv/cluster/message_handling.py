@@ -11,6 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from .addresses import learn_own_address, relocate, update_address
+from .bus.headers import says_the_same
 from .bus.messages import (
     DISCOVERED,
     RESIGNING,
@@ -64,6 +65,7 @@ from .replica_reads import receive_offset_reply, receive_offset_request
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
+from .watching import compare_with_voter
 from .write_lease import distrusts
 
 if TYPE_CHECKING:
@@ -81,8 +83,8 @@ def handle_message(core: Core, event: Received) -> None:
         return  # the link was closed meanwhile, or leads to a node that is not missing
     peer = core.peers.get(header.sender)
     known = peer is not None or header.sender == core.view.myself
-    checked = None if peer is None else peer.arrivals.known_header
-    if header is not checked and header != checked and not valid_header(header):
+    checked = None if peer is None else peer.arrivals.applied_header
+    if not (min(header.offset, header.keys) >= 0 if says_the_same(header, checked) else valid_header(header)):
         core.log("warning", f"Invalid bus message from {event.peer_ip}, closing the link")
         core.cut(link)
         return
@@ -115,6 +117,8 @@ def handle_message(core: Core, event: Received) -> None:
     elif isinstance(message, VotersAck):
         receive_voters_ack(core, peer, message)
     elif isinstance(message, SyncRequest):
+        if message.number:
+            _learn(core, peer, header, link)
         receive_sync_request(core, peer, message, link)
     elif isinstance(message, SyncAck):
         receive_sync_ack(core, peer, message)
@@ -146,6 +150,11 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     silence, peer.arrivals.last = core.now - peer.arrivals.last, core.now
     if link == peer.links.outbound:
         peer.arrivals.last_on_outbound = core.now
+        if core.watching.by_voters and not core.view.nodes[peer.id].flags & FAILING:
+            peer.pings.postpone(core.now)
+    peer.announced.summary = header.summary
+    if peer.id in core.view.voter_list.ids:
+        compare_with_voter(core, peer)
     learn_chain(peer, header.hint)
     peer.announced.offset = header.offset
     peer.announced.discovered = bool(header.mflags & DISCOVERED)
@@ -227,7 +236,8 @@ def _answered(core: Core, peer: Peer, pong: Pong) -> None:
 
 def _learn(core: Core, peer: Peer, header: Header, link: int) -> None:
     """Apply a header's role, names and slots, and cache it once it changes nothing."""
-    if header == peer.arrivals.known_header and core.view.token is peer.arrivals.known_in:
+    if core.view.token is peer.arrivals.known_in and says_the_same(header, peer.arrivals.known_header):
+        peer.arrivals.known_header = peer.arrivals.applied_header = header
         return
     if _is_older(header, peer.arrivals.applied_header):
         return

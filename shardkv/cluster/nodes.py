@@ -136,6 +136,12 @@ def ranges_of(bitmap: int) -> Iterator[tuple[int, int]]:
         base += gap + run
 
 
+@lru_cache(maxsize=256)
+def ranges_text(bitmap: int) -> str:
+    """A set of slots as CLUSTER NODES and nodes.conf list it, each range after a space."""
+    return "".join(f" {first}" if first == last else f" {first}-{last}" for first, last in ranges_of(bitmap))
+
+
 def slots_of(bitmap: int) -> tuple[int, ...]:
     """The members of a set of slots, ascending."""
     return tuple(chain.from_iterable(range(start, end + 1) for start, end in ranges_of(bitmap)))

@@ -32,6 +32,7 @@ from .nodes import (
     NodeId,
     bitmap_of_range,
     ranges_of,
+    ranges_text,
 )
 from .peers import Liveness
 from .quorum.in_sync import Copy, InSync
@@ -127,7 +128,7 @@ def node_line(view: ClusterView, node: Node, seen: Liveness, address: str, *, op
         str(view.endpoint_epoch(node)),
         "connected" if seen.connected or node.flags & MYSELF else "disconnected",
     ]
-    words += [str(start) if start == end else f"{start}-{end}" for start, end in ranges_of(node.slots)]
+    words[-1] += ranges_text(node.slots)
     if node.flags & MYSELF and (opened or node.is_primary):
         words += [f"[{slot}->-{there}]" for slot, there in sorted(view.migrating.items())]
         words += [f"[{slot}-<-{there}]" for slot, there in sorted(view.importing.items())]

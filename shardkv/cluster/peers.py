@@ -44,6 +44,12 @@ class Links:
     redial_at: float = 0.0
     redials: int = 0
     """The number of failed connects since the peer last answered, for the backoff."""
+    watched_until: float = 0.0
+    """Until this time the peer is watched for a passing reason (``watching.py``)."""
+    is_accepted: bool = False
+    """The peer's host has accepted the outbound link, whose handshake may still be running."""
+    silent_links: int = 0
+    """How many connected links were closed since the peer last answered, for the backoff."""
     check_at: float = 0.0
     """When ``links.tend`` next checks the peer."""
 
@@ -51,13 +57,17 @@ class Links:
         """Record that the outbound link has connected."""
         self.is_up = True
 
+    def mark_accepted(self) -> None:
+        """Record that the TCP connection of the outbound link exists."""
+        self.is_accepted = True
+
     def allow_redial(self, now: float) -> None:
         """Let the next check dial without waiting for the backoff."""
         self.redial_at = now
 
     def reset_backoff(self) -> None:
         """Forget the failed connects, because the peer has answered."""
-        self.redials = 0
+        self.redials = self.silent_links = 0
 
 
 @dataclass(slots=True)
@@ -107,6 +117,11 @@ class Pings:
         if pong.recognised:
             self.is_meeting = False
 
+    def postpone(self, now: float) -> None:
+        """The peer has answered another kind of request, which makes the next ping needless."""
+        if not self.unanswered_since:
+            self.pong_received = now
+
     def record_answer(self, sent: float) -> None:
         """Record that the peer has answered another kind of request, which was sent at this time."""
         self.acked, self.backed = max(self.acked, sent), max(self.backed, sent)
@@ -142,6 +157,7 @@ class Announced:
     relay_key: bytes | None = None
     knows_voters: bool = False
     """Whether the peer's release supports voter lists."""
+    summary: bytes = b""
     is_since_0_8: bool = False
     """Whether the peer runs version 0.8.0 or a later one."""
     discovered: bool = False

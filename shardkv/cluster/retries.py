@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 RENEWAL = 0.25
 """The interval between two renewals of a lease, as a fraction of the node timeout."""
 _SHORTEST_PAUSE = 0.05
+_EARLY = 0.001
+"""A tick may come this many seconds before its time."""
 _LONGEST_PAUSE = 1.0
 
 
@@ -22,3 +24,15 @@ def next_attempt(core: Core, first_attempt: float) -> float:
     two renewals of a lease."""
     pause = max((core.now - first_attempt) / 2, _SHORTEST_PAUSE)
     return core.now + min(pause, core.settings.node_timeout * RENEWAL, _LONGEST_PAUSE)
+
+
+def next_renewal(core: Core) -> float:
+    """Return when to renew a lease that is being requested now."""
+    return on_beat(core, core.now + core.settings.node_timeout * RENEWAL)
+
+
+def on_beat(core: Core, latest: float) -> float:
+    """Return the last multiple of the renewal interval since this node's start that is not after ``latest``. Regular
+    messages are sent at these times, because waking up costs an idle node more than sending one."""
+    interval = core.settings.node_timeout * RENEWAL
+    return core.started + (latest - core.started + _EARLY) // interval * interval

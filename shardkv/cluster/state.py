@@ -57,6 +57,24 @@ class GossipRate:
 
     since: float
     pings: int = 0
+    needed_until: float = 0.0
+    """Until this time regular pings carry gossip, because this node has suspected another."""
+
+
+@dataclass(slots=True)
+class Watching:
+    """The peers that this node pings regularly. Its rules are in ``watching.py``."""
+
+    by_voters: bool = False
+    """The cluster has voters, which watch all nodes on behalf of the others."""
+    chosen: set[NodeId] | None = None
+    """The nodes that this one always watches, or None for all."""
+    chosen_in: object = None
+    """The token of the view from which they were chosen."""
+    published: int = 0
+    publishes_until: float = 0.0
+    disagreements: dict[NodeId, tuple[float, set[int]]] = field(default_factory=dict)
+    """For each voter, when its summary was last found to differ, and in which groups."""
 
 
 @dataclass(slots=True)

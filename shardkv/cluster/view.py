@@ -34,7 +34,7 @@ from .voters.records import NO_LIST, Holder, VoterList
 
 State: TypeAlias = Literal["ok", "fail"]
 
-_FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size")
+_FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "majority_of_nodes", "shard_mates")
 """The cached properties that are computed from the nodes."""
 
 _MANY = 100
@@ -127,7 +127,7 @@ class ClusterView:
         """The majority of the voters, failed ones included."""
         return (len(self.voter_list.ids) or self.size) // 2 + 1
 
-    @property
+    @cached_property
     def majority_of_nodes(self) -> int:
         """The majority of all nodes, failed ones included. That many must record an in-sync set."""
         return sum(not node.flags & HANDSHAKE for node in self.nodes.values()) // 2 + 1
@@ -166,7 +166,7 @@ class ClusterView:
         """The replicas of a primary, in the order in which they were met."""
         return [node for node in self.nodes.values() if node.primary == primary]
 
-    @property
+    @cached_property
     def shard_mates(self) -> list[Node]:
         """The other nodes of this primary's shard. Just after a failover they are not known as its replicas yet."""
         me = self.me

@@ -164,6 +164,9 @@ class ClusterPort(Protocol):
     def links(self) -> list[LinkRecord]:
         """Records of the bus links for CLUSTER LINKS."""
 
+    def link_totals(self) -> tuple[int, int]:
+        """How many bus links there are, and how many bytes are queued on them."""
+
     def links_exceeded(self) -> int:
         """How many links were closed for exceeding their send buffer limit."""
 

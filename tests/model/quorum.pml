@@ -4,7 +4,8 @@
    A request stays in the network for good, so it can arrive late, twice or never. There is no clock: a lease ends in
    two steps, first for the leader and then for the node that has promised it.
 
-   The model leaves out the comparison of disks after all members have restarted, and TAKEOVER.
+   The model leaves out the comparison of disks after all members have restarted, and TAKEOVER. All three nodes are
+   voters here; leases.pml has voters that are fewer than the nodes.
    -DWITHOUT=n removes rule n. `make model` sets the bounds. */
 
 #define RULE(n)      (WITHOUT != n)
@@ -75,10 +76,10 @@ inline find_lacking(wanted) {
 }
 
 /* Rule 2: a copy is proposed only if replies wait for it already, and it has what they have revealed. */
-inline propose(members) {
+inline propose(members, unchecked) {
   find_lacking(T.released);
   if
-  :: !((members) & lacking) ->
+  :: !((members) & ~(unchecked) & lacking) ->
      changes = changes + (T.number > 0); T.number++; T.proposed = members; T.agreed = 0;
      T.awaited = T.proposed | (RULE(2) -> T.awaited : 0);
      memory[T.node].version = VERSION(t); memory[T.node].set = T.proposed
@@ -128,11 +129,14 @@ end:
   :: d_step { T.phase == LEADING && !IS_LEADER(i) && !HAS(data[T.candidate], data[copy[i]]) &&
               copies < 3 + NEW_COPIES -> replace_copy(i) }
   /* The leader puts it into its first set, adds it later, or removes it. */
-  :: d_step { T.phase == LEADING && !T.number -> propose(BIT(T.candidate) | BIT(copy[i])) }
+  :: d_step { T.phase == LEADING && !T.number -> propose(BIT(T.candidate) | BIT(copy[i]), 0) }
   :: d_step { T.phase == LEADING && T.number && T.node != i && changes < CHANGES ->
-       propose(T.proposed ^ BIT(copy[i])) }
+       propose(T.proposed ^ BIT(copy[i]), T.proposed) }
   od
 }
+
+/* The last term before t whose slot state its leader has. There are at most three terms. */
+#define LAST_FOLLOWED (t == 2 && data[T.candidate] & BIT(WRITES + 1) -> 1 : 0)
 
 /* The steps of the leader of term t. */
 proctype leader(byte t) {
@@ -141,6 +145,10 @@ end:
   :: d_step { T.phase == ASKING && MOST(T.agreed) && IS_FREE(T.node) ->
        T.phase = LEADING; T.agreed = 0; T.released = data[T.candidate] & CLIENT_WRITES;
        data[T.candidate] = data[T.candidate] | BIT(WRITES + t) }
+  /* It keeps its predecessor in its first set without hearing from it, if it has its data from that leader. */
+  :: d_step { T.phase == LEADING && !T.number && memory[T.node].version / 8 == LAST_FOLLOWED ->
+       propose(BIT(T.candidate) | BIT(term[LAST_FOLLOWED].candidate), BIT(term[LAST_FOLLOWED].candidate)) }
+
   /* It runs requests with or without a lease, and holds the reply. */
   :: d_step { T.recorded && writes < WRITES -> data[T.candidate] = data[T.candidate] | BIT(writes); writes++ }
   :: d_step { T.recorded && !reply.held ->

@@ -74,3 +74,17 @@ def test_a_slot_changes_its_owner_exactly_once(spin, tmp_path, bounds):
 @pytest.mark.parametrize("rule", [1, 3, 5])
 def test_each_rule_of_the_handover_is_needed(spin, tmp_path, rule):
     assert "assertion violated" in check_handover(spin, tmp_path, WITHOUT=rule)
+
+
+def check_leases(spin, folder, **changes):
+    return verify(spin, folder, "leases.pml", {"WITHOUT": 0, "OLD": 2, "FORCE": 0} | changes)
+
+
+@pytest.mark.parametrize("bounds", [{}, {"OLD": 0}, {"OLD": 1}], ids=str)
+def test_the_lease_of_the_voters_is_enough(spin, tmp_path, bounds):
+    assert_holds(check_leases(spin, tmp_path, **bounds), bounds)
+
+
+@pytest.mark.parametrize("bounds", [{"WITHOUT": 1}, {"WITHOUT": 2}, {"WITHOUT": 3, "OLD": 1}, {"FORCE": 1}], ids=str)
+def test_that_lease_needs_each_rule_and_the_consent_of_the_voters(spin, tmp_path, bounds):
+    assert "assertion violated" in check_leases(spin, tmp_path, **bounds)

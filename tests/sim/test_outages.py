@@ -7,15 +7,18 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster import links, machine, serving
+from shardkv.cluster import links, machine, message_handling, serving
 from shardkv.cluster.failover import election, manual_failover, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
-from shardkv.cluster.quorum import leading
+from shardkv.cluster.quorum import leading, replies
 from shardkv.cluster.view import ClusterView
 from shardkv.replication.stuck_link import SilenceWatch
+from tests.sim import mutations
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults, search
 from tests.sim.outages.search import Case
+from tests.sim.outages.stories import move_a_slot
+from tests.sim.outages.world import MOVING
 from tests.sim.test_voter_rules import disable
 
 
@@ -112,3 +115,59 @@ def test_the_search_finds_an_outage_without_a_rule(seed, monkeypatch, mutation, 
         found = next((case for case in cases if run(search.find_violation, case)), None)
     assert found is not None
     assert not run(search.find_violation, found), str(found)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("durability", ["quorum", "local"])
+def test_all_shards_of_a_host_keep_the_promise(seed, durability):
+    for story in search.stories(seed, durability, shards=3):
+        case = Random(str(story)).choice(search.single_faults(story, run(search.count_events, story), 1))
+        assert not run(search.find_violation, case), f"python -m tests.sim.outages --replay '{case}'"
+
+
+def drop_relayed_requests(patch):
+    receive = message_handling.receive_step_aside
+
+    def receive_own(core, sender, request):
+        return sender == core.view.me.primary and receive(core, sender, request)
+
+    patch.setattr(message_handling, "receive_step_aside", receive_own)
+
+
+def give_one_vote_for_all_shards(patch):
+    patch.setattr(election, "_votes_by_shard", lambda core: False)
+    patch.setattr(election, "_shard_of", lambda core, candidate: "")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("mutation", "where"),
+    [
+        (mutations.end_doubts_by_time, "3 {} local migration n1 run_slow_request"),
+        (mutations.end_doubts_by_command, "3 {} quorum cancellation n1 run_slow_request"),
+        (drop_relayed_requests, "1 {} quorum standby n0 lose_one_peer_and_data_port"),
+        (disable(machine, "discount_stall", None), "1 {} quorum steady n0 run_slow_requests"),
+        (disable(replies, "_may_renew_late", False), "1 {} local steady n0 run_slow_request"),
+        (give_one_vote_for_all_shards, "10 {} quorum steady n0 crash_beside_slow_disks"),
+    ],
+)
+def test_the_search_finds_lost_writes_and_outages_of_several_shards(seed, monkeypatch, mutation, where):
+    cases = (Case.parse(f"{where.format(seed)} {event}") for event in range(8))
+    with monkeypatch.context() as patch:
+        mutation(patch)
+        found = next((case for case in cases if run(search.find_violation, case)), None)
+    assert found is not None
+    assert not run(search.find_violation, found), str(found)
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("is_checked", [True, False])
+def test_slots_stay_in_service_if_their_target_has_lost_its_replicas(seed, monkeypatch, is_checked):
+    world = search.healthy_world(Case(seed, "quorum", "migration", shards=3))
+    if not is_checked:
+        mutations.give_slots_to_any_target(monkeypatch)
+    world.crash("n4", "n7")
+    world.wait(2 * NODE_TIMEOUT)
+    move_a_slot(world)
+    world.wait(NODE_TIMEOUT)
+    assert (world.longest_pause(MOVING, world.now - NODE_TIMEOUT) < search.LONGEST_PAUSE) == is_checked

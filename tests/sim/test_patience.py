@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from math import inf
 
+import pytest
+
 from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import Ping
-from shardkv.cluster.events import Hinted
+from shardkv.cluster.events import Hinted, LinkAccepted
 from shardkv.cluster.orders import Failover, SendPublish
 from shardkv.cluster.quorum.leading import has_leadership, leads_until
 from tests.sim.conftest import NODE_TIMEOUT
@@ -14,6 +16,7 @@ from tests.sim.durable_world import DurableWorld
 from tests.sim.outages.world import HOSTS, OutageWorld
 from tests.sim.test_serving import nothing_is_lost, three_hosts, write
 from tests.sim.test_standby import members
+from tests.sim.voter_world import give_voters, one_shard
 
 
 def elections(world):
@@ -166,3 +169,53 @@ def test_a_lone_primary_that_meets_a_node_which_cannot_reach_it_refuses_after_on
     cluster.reconfigure("n0", announce_bus_port=0)
     cluster.meet("n1", "n0")
     cluster.until(lambda: not replies.order.refusal, 5, "it serves again")
+
+
+@pytest.mark.parametrize(("is_write", "waits"), [(False, False), (True, True)])
+def test_a_busy_replica_that_is_not_needed_is_awaited_only_for_a_slow_write(seed, is_write, waits):
+    world = OutageWorld(seed, quorum=True)
+    world.reconfigure("n0", min_replicas=0)
+    world.without_data_port.add("n2")
+    world.wait(NODE_TIMEOUT)
+    if is_write:
+        world.compute("n0", NODE_TIMEOUT)
+        world.wait(NODE_TIMEOUT)
+    world.compute("n1", 4 * NODE_TIMEOUT)
+    world.wait(NODE_TIMEOUT)
+    assert world.has_written_since(world.now - 0.2) != waits
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_without_voters_a_primary_serves_at_once_after_a_stall_unless_it_was_replaced(seed, is_replaced):
+    world = DurableWorld(6, seed, syncs=True, quorum=False, node_timeout=NODE_TIMEOUT)
+    world.form_shards(3, 1)
+    world.ask("n0", 0, 1, slow=2 * NODE_TIMEOUT)
+    world.wait(0)
+    for name in () if is_replaced else world.hosts:
+        world.freeze(name, 2 * NODE_TIMEOUT)
+    world.partition(["n0"], ["n3"])
+    world.wait(2 * NODE_TIMEOUT + 0.1)
+    assert (world.serving(0), world.cut_off) == ((["n3"], 1) if is_replaced else (["n0"], 0))
+    assert (world.operations[0].ended > world.now) == is_replaced
+
+
+def test_the_voters_change_however_slow_the_disks_are(seed):
+    world = one_shard(seed, replicas=3, node_timeout=15.0)
+    for host in world.hosts.values():
+        host.disk_seconds = 1.5
+    assert give_voters(world, "n1", "n2", "n3", limit=90) > 3
+
+
+def test_a_replica_is_elected_although_every_vote_comes_after_a_second(seed):
+    world = one_shard(seed, node_timeout=15.0)
+    world._wire = lambda: world.now + 0.7
+    world.crash("n0")
+    world.until(world.writer, 45, "a replica serves")
+
+
+def test_a_node_whose_host_has_accepted_the_link_gets_a_minute_for_its_handshake(strangers):
+    strangers.cut(["n1"], ["n0"])
+    strangers.meet("n0", "n1")
+    strangers.wait(0.01)
+    strangers._handle(strangers.hosts["n0"], LinkAccepted(1))
+    assert strangers.until(lambda: len(strangers.view("n0").nodes) == 1, 61, "it gives up") > 59

@@ -73,6 +73,7 @@ def test_transactions_resume_when_the_failover_times_out(seed):
         world.run(1000, lambda: old.failover_pause.pending)
         world.cluster.freeze(replica, 6)
         assert world.ask(world.connect(old), "MSET {b}2 1 c 1") == [b"+OK\r\n"]
+        world.run(1000, lambda: replies)
         assert (replies, world.cluster.promotions) == ([[b":1\r\n"]], 0)
 
 

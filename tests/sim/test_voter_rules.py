@@ -69,6 +69,18 @@ def voters_restart_during_a_lease(seed):
     world.until(lambda: world.writer() == "n1", 16.2, "n1 serves")
 
 
+def test_a_restarted_voter_keeps_a_promise_that_is_longer_than_its_own_node_timeout(seed):
+    world = one_shard(seed)
+    world.reconfigure("n0", node_timeout=15.0)
+    world.wait(0.1)
+    world.isolate("n0")
+    world.crash("n1", "n2")
+    world.restart("n1", "n2")
+    world.wait(NODE_TIMEOUT + 0.3)
+    assert world.order("n1", Failover(force=True)) == OK
+    assert world.until(lambda: world.writer() == "n1", 16.2, "n1 serves") > 12
+
+
 def replaced_primary_meets_a_voter_whose_view_is_old(seed):
     """The witness has backed n1 and restarted, and then a late message makes n0 the owner in its view."""
     world = one_shard(seed, replicas=1, others=1)
@@ -227,7 +239,7 @@ def voters_change_behind_the_primary(seed):
 
 def forget_promises_at_restart(patch):
     start = Promises.__init__
-    patch.setattr(Promises, "__init__", lambda promises, view, until: start(promises, view, 0.0))
+    patch.setattr(Promises, "__init__", lambda promises, view, now, seconds: start(promises, view, now, 0.0))
 
 
 def keep_takeover(patch):
@@ -243,12 +255,12 @@ def keep_takeover(patch):
 
 def record_alone(patch):
     majority = changes._has_majority
-    patch.setattr(changes, "_has_majority", lambda core, change: change.elected or majority(core, change))
+    patch.setattr(changes, "_has_majority", lambda core, acks: core.change.elected or majority(core, acks))
 
 
 def keep_own_vote_in_memory(patch):
     vote = election._vote
-    patch.setattr(election, "_vote", lambda core, who, forced: who == core.view.myself or vote(core, who, forced))
+    patch.setattr(election, "_vote", lambda core, asked: asked.header.sender == core.view.myself or vote(core, asked))
 
 
 def disable(module, name, result):

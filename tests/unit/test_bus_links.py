@@ -20,7 +20,7 @@ from shardkv.cluster.bus.handshake import Handshake, Role
 from shardkv.cluster.bus.messages import AuthAck, Fail, Header, Message, Ping, Publish
 from shardkv.cluster.bus.wire import FRAME_LIMIT, FrameReader, encode
 from shardkv.cluster.effects import Answer, Connect, Disconnect, Effect, Follow, Log, Persist, Route, Send
-from shardkv.cluster.events import Event, LinkLost, LinkUp, Ordered, Received, Tick
+from shardkv.cluster.events import Event, LinkAccepted, LinkLost, LinkUp, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import ALL_SLOTS, SLOTS, Node
 from shardkv.cluster.orders import AddSlots, BumpEpoch, MeetNode, SaveConfig, SetConfigEpoch
@@ -41,10 +41,11 @@ class Peer:
     def __init__(self, name: str, secret: bytes = b"", limits: BusLimits | None = None) -> None:
         self.name = name
         self.events: list[Event] = []
+        self.accepted: list[Event] = []
         self.lines: list[str] = []
         self.port = 0
         self.bus = Bus(
-            deliver=self.events.append,
+            deliver=lambda event: (self.accepted if isinstance(event, LinkAccepted) else self.events).append(event),
             log=lambda level, text: self.lines.append(text) if level == "warning" else None,
             clock=time,
             secret=secret,
@@ -162,6 +163,7 @@ def test_a_peer_that_never_answers_the_handshake_times_out() -> None:
         async with mute, Peer("a", limits=BusLimits(setup_timeout=0.05)).running() as a:
             a.dial(1, mute.socket.getsockname()[1])
             await until(lambda: a.events == [LinkLost(1)])
+            assert a.accepted == [LinkAccepted(1)]
 
     trio.run(main)
 

@@ -163,8 +163,10 @@ class Acceptor:
         stats = self._stats
         refusal = b""
         cluster = self._engine.sharding.cluster if arrival is None else None
-        links = 0 if cluster is None else len(cluster.links())
-        is_full = self._clients() + links >= self._config.maxclients
+        links = 0 if cluster is None else cluster.link_totals()[0]
+        is_full = self._clients() + links >= (
+            self._config.maxclients if cluster is None else self._reserve.limit(cluster.view)
+        )
         if is_full and (cluster is None or not self._reserve.make_room(cluster.view)):
             refusal = TOO_MANY if cluster is None else REFUSAL
         elif isinstance(peer, tuple) and self.denies(peer):

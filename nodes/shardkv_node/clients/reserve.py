@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from shardkv.state.clients.reserve import TOO_MANY_CLIENTS, is_privileged
 
 from ..process.clock import stopwatch
+from ..process.process import raise_descriptor_limit
 
 if TYPE_CHECKING:
     from shardkv.cluster.view import ClusterView
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
 #: The reserve has this many connections, and some more for each node of the cluster.
 _SIZE: Final = 16
 _SIZE_PER_NODE: Final = 4
+#: The connections that a node itself opens to each other one, for the proxy, transactions, migrations and options.
+_DIALLED_PER_NODE: Final = 4
 #: A connection has this many seconds to introduce itself.
 _PATIENCE_SECONDS: Final = 1.0
 REFUSAL: Final = f"-{TOO_MANY_CLIENTS}\r\n".encode()
@@ -29,6 +32,16 @@ class Reserve:
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._accepted: dict[Connection, float] = {}  #: with the time of arrival, oldest first
+        self._wanted = (0, 0)
+        self._limit = 0
+
+    def limit(self, view: ClusterView) -> int:
+        """Return ``maxclients``, or less if the limit on open files would otherwise leave too few descriptors for the
+        reserve and for the node's own connections."""
+        wanted = self._engine.config.maxclients, _SIZE + (_SIZE_PER_NODE + _DIALLED_PER_NODE) * len(view.nodes)
+        if wanted != self._wanted:
+            self._wanted, self._limit = wanted, raise_descriptor_limit(sum(wanted)) - wanted[1]
+        return self._limit
 
     def make_room(self, view: ClusterView) -> bool:
         """Return whether one more connection fits. If necessary, close the oldest that has not introduced itself, but

@@ -17,21 +17,23 @@ from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, socket
 import trio
 
 from shardkv.cluster.bus.handshake import NONCE_SIZE, SEAL_OVERHEAD, Handshake, Role
-from shardkv.cluster.bus.messages import COUNTER_NAMES, Message
-from shardkv.cluster.bus.wire import BUS, HEADER, FrameReader, frame, length
+from shardkv.cluster.bus.headers import FIRST_VERSION, LinkDecoder, pack_after
+from shardkv.cluster.bus.messages import COUNTER_NAMES, Header, Message, Publish, PublishPart, PublishShard
+from shardkv.cluster.bus.wire import HEADER, FrameReader, frame, length
 from shardkv.cluster.effects import Connect, Level
-from shardkv.cluster.events import Event, LinkId, LinkLost, LinkUp, Received
+from shardkv.cluster.events import Event, LinkAccepted, LinkId, LinkLost, LinkUp, Received
 
 from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
 from ..process.faults import start_unless_stopping
+from ..process.periodic import Alarm
 from .bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 from .dialling import dial, unwrapped
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
-BURST = 0.002  # seconds: messages that keep following each other sooner are queued and share a system call
-BURST_MESSAGES = 4  # so many may be sent singly before that
+BURST = 0.005  # seconds: published messages that keep following each other sooner are sent together, this much later
+BURST_MESSAGES = 8  # so many may be sent singly before that
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
 
@@ -51,13 +53,16 @@ class Bus:
         source: Callable[[], str | None] = lambda: None,
         nonce: Callable[[int], bytes] = os.urandom,
         tls: Callable[[], Tls | None] = lambda: None,
+        after_messages: Callable[[], None] = lambda: None,
     ) -> None:
         """``deliver`` receives link events (``ClusterDriver.submit``). ``clock``: seconds since the epoch. ``secret``:
         empty for none; then new links prove one of the current ``passwords``. ``source``: an optional local address to
         connect from. ``nonce(n)`` returns n random bytes. ``tls``: the current TLS setup for new links, if any.
+        ``after_messages`` is called when the messages of one read have been delivered.
         """
         self.limits = limits or BusLimits()
         self._deliver = deliver
+        self._after_messages = after_messages
         self._log = log
         self._clock = clock
         self._secret, self._accepted_secret = secret, b""
@@ -70,18 +75,24 @@ class Bus:
         self._strangers: dict[Link, None] = {}  # oldest first
         self._inbound = 0
         self._accepted = 0
-        self._packed: tuple[Message | None, bytes] = (None, b"")
+        self._packed: tuple[Message | None, Header | None, bytes] = (None, None, b"")
+        self._burst_end = Alarm(self._send_gathered)
+        self._burst_until = 0.0  # each published message moves this on
+        self._is_gathering = self._is_large = False  # about the last message
+        self._gathered: dict[Link, None] = {}  # the links whose queues wait for the end of a burst
+        self._ready: set[Link] = set()
+        self._writing: set[Link] = set()  # the links whose writing tasks have work
         self._tellings: dict[str, float] = {}
         self._sent = dict.fromkeys(COUNTER_NAMES.values(), 0)
         self._received = dict.fromkeys(COUNTER_NAMES.values(), 0)
         self._bytes_sent = self._bytes_received = 0
-        self._refused = self._garbage = self._exceeded = self._skipped = self._oversized = 0
+        self._refused = self._garbage = self.sendbuf_exceeded = self._skipped = self._oversized = 0
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Serve until cancelled; reports started once it can connect and ``take``."""
         async with trio.open_nursery() as self._nursery:
             task_status.started()
-            await trio.sleep_forever()
+            await self._burst_end.run()
 
     # ---------------------------------------------------------------- effects
 
@@ -104,19 +115,24 @@ class Bus:
         link = self._links.get(number)
         if link is None or not link.ready:
             return
-        if message is not self._packed[0] and message != self._packed[0]:  # broadcasts and heartbeats repeat
+        if message is not self._packed[0]:
+            self._classify(message)
+        last = None if self._is_large else link.last_header  # All links share the payload of a large message.
+        if message is not self._packed[0] or last is not self._packed[1]:  # a broadcast repeats
             try:
-                self._packed = message, BUS.pack(message)
+                self._packed = message, last, pack_after(message, last)
             except ValueError as why:
                 self._oversized += 1
                 self._log("warning", f"A cluster bus message was not sent: {why}")
                 return
-        payload = self._packed[1]
+        payload = self._packed[2]
+        if link.shortens_headers:
+            link.last_header = message.header
         if link.sealer is not None:
             payload = link.sealer.seal(payload)
         size = HEADER + len(payload)
         if link.queued + size > (self.limits.sendbuf or SENDBUF_CEILING):
-            self._exceeded += 1
+            self.sendbuf_exceeded += 1
             self._log(
                 "warning",
                 f"Closing the cluster link with {link.node or link.peer_ip}: {link.queued} bytes are queued for it",
@@ -128,23 +144,41 @@ class Bus:
         link.queue += [frame(payload)] if size <= TOGETHER else [length(payload), payload]
         link.queued += size
         self._sent[COUNTER_NAMES[type(message)]] += 1
-        if link.sock is not None and link.queued == size <= TOGETHER:
-            self._write_at_once(link, link.sock)
-        if link.queued:
-            link.wake.set()
-
-    def _write_at_once(self, link: Link, sock: Polled) -> None:
-        """Send the only queued frame of a quiet link: waking the writing task costs more than the system call."""
-        now = self._clock()
-        if link.burst_until - now > (BURST_MESSAGES - 1) * BURST:
+        if not self._is_gathering or link.queued >= TOGETHER:
+            self._flush(link)
             return
-        link.burst_until = max(link.burst_until, now) + BURST
-        with suppress(OSError):  # the writing task waits for buffer space, or gets the same error
-            sent = sock.send(link.queue[0])
+        if not self._gathered:
+            self._burst_end.set(BURST)
+        self._gathered[link] = None
+
+    def _classify(self, message: Message) -> None:
+        """Waking a peer costs it several times as much as a published message, so those of a burst are gathered."""
+        self._is_gathering, self._is_large = False, isinstance(message, PublishPart)
+        if isinstance(message, Publish | PublishShard):
+            now = self._clock()
+            self._is_gathering = self._burst_until > now + (BURST_MESSAGES - 1) * BURST
+            self._burst_until = min(max(self._burst_until, now) + BURST, now + 2 * BURST_MESSAGES * BURST)
+            self._is_large = len(message.payload) > TOGETHER
+
+    def _send_gathered(self) -> None:
+        gathered, self._gathered = self._gathered, {}
+        for link in gathered:
+            if link.number in self._links:
+                self._flush(link)
+
+    def _flush(self, link: Link) -> None:
+        """Send a short queue at once, because waking the writing task costs more than the system call."""
+        if link.sock is not None and link not in self._writing and 0 < link.queued <= TOGETHER:
+            data, sent = link.next(), 0
+            with suppress(OSError):  # the writing task waits for buffer space, or gets the same error
+                sent = link.sock.send(data)
             link.queued -= sent
             self._bytes_sent += sent
-            if rest := link.queue.pop()[sent:]:
-                link.queue.append(rest)
+            if link.queued:
+                link.queue.append(data[sent:])
+        if link.queued:
+            self._writing.add(link)
+            link.wake.set()
 
     def use_secrets(self, secret: bytes, accepted: bytes) -> None:
         """Prove ``secret`` on new links, and accept either. Links that rest on another secret are closed."""
@@ -152,6 +186,10 @@ class Bus:
         for link in self._links.values():
             if link.secret not in (b"", secret, accepted):
                 link.scope.cancel()
+
+    def totals(self) -> tuple[int, int]:
+        """Return the number of established links, and the bytes that are queued on them."""
+        return len(self._ready), sum(link.queued for link in self._writing)
 
     def statistics(self) -> BusStatistics:
         """The current counters and links."""
@@ -162,7 +200,7 @@ class Bus:
             bytes_received=self._bytes_received,
             links_refused=self._refused,
             garbage=self._garbage,
-            sendbuf_exceeded=self._exceeded,
+            sendbuf_exceeded=self.sendbuf_exceeded,
             skipped=self._skipped,
             oversized=self._oversized,
             strangers=len(self._strangers),
@@ -177,7 +215,7 @@ class Bus:
             deadline = trio.current_time() + self.limits.setup_timeout
             sock = None
             with trio.move_on_at(deadline):
-                sock = await self._connected(ip, port)
+                sock = await self._connected(link, ip, port)
             if sock is not None:
                 with closing(sock):
                     if (early := await self._set_up(link, sock, Role.DIALER, deadline)) is not None:
@@ -186,12 +224,13 @@ class Bus:
                         await self._serve(link, sock, early)
         self._ended(link)
 
-    async def _connected(self, ip: str, port: int) -> Polled | None:
+    async def _connected(self, link: Link, ip: str, port: int) -> Polled | None:
         """A connection, or None. Only numeric addresses: gossip must not trigger DNS lookups."""
         try:
             if not 0 < port < 65536:
                 raise ValueError("no port")
             sock = unwrapped(await dial(self._source(), str(ip_address(ip)), port))
+            self._deliver(LinkAccepted(link.number))
             return sock if (tls := self._tls()) is None else await tls.enter(sock)
         except (OSError, ValueError) as why:
             self._log("debug", f"Unable to connect to the cluster bus at {ip[:64]!r}:{port}: {why}")
@@ -200,6 +239,7 @@ class Bus:
     def _ended(self, link: Link) -> None:
         if self._links.get(link.number) is link:
             del self._links[link.number]
+        self._writing.discard(link)
         if not link.dropped:
             self._deliver(LinkLost(link.number))
 
@@ -279,10 +319,11 @@ class Bus:
                 return None
         if handshake.agreed is not None and not timer.cancelled_caught:
             link.sealer, link.credential, link.secret = handshake.sealer, handshake.credential, handshake.proven_secret
+            link.shortens_headers = handshake.agreed.version >= FIRST_VERSION
             if handshake.unsealer is None:
-                link.reader = FrameReader()
+                link.reader = FrameReader(LinkDecoder())
             else:
-                link.reader = FrameReader(unseal=handshake.unsealer.unseal, overhead=SEAL_OVERHEAD)
+                link.reader = FrameReader(LinkDecoder(), handshake.unsealer.unseal, SEAL_OVERHEAD)
             return handshake.rest
         self._garbage += handshake.garbage
         self._refused += not handshake.garbage and role is Role.ACCEPTOR
@@ -293,11 +334,13 @@ class Bus:
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._write, link, sock, nursery.cancel_scope)
             link.sock = sock
+            self._ready.add(link)
             try:
                 if self._take_in(link, early):
                     await read_until(sock.fileno(), partial(self._read, link, sock))
             finally:
                 link.sock = None
+                self._ready.discard(link)
             nursery.cancel_scope.cancel()
 
     def _read(self, link: Link, sock: Polled) -> bool:
@@ -316,15 +359,16 @@ class Bus:
         skipped = reader.skipped
         for message in reader.feed(data):
             if self._links.get(link.number) is not link:
-                return False  # the machine closed it because of the message before
+                break  # the machine closed it because of the message before
             link.node = message.header.sender
             self._received[COUNTER_NAMES[type(message)]] += 1
             self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
+        self._after_messages()
         self._skipped += reader.skipped - skipped
         if reader.fault is not None:
             self._garbage += 1
             self._warn("warning", link.peer_ip, reader.fault)
-        return reader.fault is None
+        return reader.fault is None and self._links.get(link.number) is link
 
     async def _write(self, link: Link, sock: Polled, scope: trio.CancelScope) -> None:
         while True:
@@ -340,6 +384,7 @@ class Bus:
                 link.queued -= len(data)
                 self._bytes_sent += len(data)
                 await trio.lowlevel.checkpoint()
+            self._writing.discard(link)
 
     def _warn(self, level: Level, ip: str, why: str) -> None:
         """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import trio
 
 from shardkv.cluster.bus.handshake import Sealer
+from shardkv.cluster.bus.messages import Header
 from shardkv.cluster.bus.wire import FrameReader
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.events import Credential, LinkId
@@ -32,8 +33,9 @@ class BusLimits:
     """Established inbound links: one per peer, and a second while it reconnects."""
     strangers: int = 128
     """Inbound links in handshake. Beyond this the oldest is closed; a real node needs milliseconds."""
-    setup_timeout: float = 5.0
-    """From the start of a connect, or the accept, to the end of the handshake."""
+    setup_timeout: float = 30.0
+    """From the start of a connect, or the accept, to the end of the handshake. When a hundred nodes on one host
+    connect to each other, that takes many seconds."""
     sendbuf: int = 0
     """cluster-link-sendbuf-limit: the most that is queued for a slow peer. 0: ``SENDBUF_CEILING``."""
 
@@ -77,7 +79,6 @@ class Link:
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
     ready: bool = False
     sock: Polled | None = None  # while it is served
-    burst_until: float = 0.0  # each message that is written without the writing task moves this on
     dropped: bool = False  # closed by the machine, so no LinkLost is reported
     sealer: Sealer | None = None
     credential: Credential = Credential.NOT_NEEDED
@@ -86,6 +87,8 @@ class Link:
     queued: int = 0  # bytes in the queue and in the send under way
     wake: trio.Event = field(default_factory=trio.Event)
     reader: FrameReader | None = None
+    shortens_headers: bool = False
+    last_header: Header | None = None  # the last one sent, if the peer reads shortened headers
     peer_ip: str = ""
     local_ip: str = ""
 

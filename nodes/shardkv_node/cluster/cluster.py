@@ -15,7 +15,7 @@ import trio
 
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
-from shardkv.cluster.bus.messages import Header, OffsetReply, needs_current_offset
+from shardkv.cluster.bus.messages import Header, OffsetReply, Publish, PublishShard, needs_current_offset
 from shardkv.cluster.busy import read_hint
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.effects import AwaitCopies
@@ -145,6 +145,7 @@ class ClusterNode:
             )
         self.bus = Bus(
             deliver=self._deliver,
+            after_messages=self._reactor.flush_woken,
             log=self._log,
             clock=self._clock,
             secret=secret,
@@ -305,16 +306,19 @@ class ClusterNode:
         if message is not None and (needs_current_offset(message) or self._is_outdated_by(message.header)):
             self.driver.submit(self._progress())
         self.driver.submit(event)
+        if isinstance(message, Publish | PublishShard):
+            return
         self.endpoint.check_view(self.view)
         if message is not None and message.header.shared not in (self.shared.digest, None):
             self.shared.differs(message.header.sender)
         if isinstance(message, OffsetReply):
             self._lease.renew()
-        if not self.machine.steady:
+        if is_slowed() and not self.machine.steady:
             still_idle()
         if self.machine.failover_pending:
             self._progress_needed.set()
-        self._reactor.flush_woken()
+        if message is None:
+            self._reactor.flush_woken()
 
     def _take_hint(self, data: bytes) -> None:
         hint = read_hint(data)
@@ -516,6 +520,10 @@ class ClusterNode:
         """Records of the bus links."""
         return list(self.bus.statistics().links)
 
+    def link_totals(self) -> tuple[int, int]:
+        """See ``ClusterPort``."""
+        return self.bus.totals()
+
     def links_exceeded(self) -> int:
         """How many links were closed for exceeding the send buffer limit."""
-        return self.bus.statistics().sendbuf_exceeded
+        return self.bus.sendbuf_exceeded

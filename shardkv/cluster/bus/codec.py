@@ -73,8 +73,9 @@ class Compiler:
         type(None): _none,
     }
 
-    def __init__(self) -> None:
-        self._records: dict[type, tuple[Check, Check]] = {}
+    def __init__(self, *passed_on: type) -> None:
+        """The caller converts the records of the classes ``passed_on`` itself."""
+        self._records: dict[type, tuple[Check, Check]] = dict.fromkeys(passed_on, (_same, _same))
 
     def hint(self, hint: Any) -> tuple[Check, Check]:
         """The reader and writer for a type hint. Raises ``TypeError`` if it is unsupported."""

@@ -89,6 +89,8 @@ class Header:
     knows no such hints."""
     version: int = 0
     """The sender's version of the bus. Versions before 0.8.0 do not send it."""
+    summary: bytes = b""
+    """The summary of the sender's view, if it has a voter list (``summary.py``)."""
 
 
 @dataclass(slots=True)

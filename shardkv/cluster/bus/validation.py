@@ -10,6 +10,7 @@ import re
 from typing import TYPE_CHECKING
 
 from ..nodes import BITMAP_BYTES, MASTER, SLAVE, SLOTS
+from ..summary import SUMMARY_BYTES
 from ..voters.records import NO_LIST, VOTERS_MAX, VoterList
 
 if TYPE_CHECKING:
@@ -56,6 +57,7 @@ def valid_header(header: Header) -> bool:
         and valid_address(header.ip, header.port, header.tls_port, header.bus_port)
         and len(header.slots) == BITMAP_BYTES
         and len(header.strays) in (0, BITMAP_BYTES)
+        and len(header.summary) in (0, SUMMARY_BYTES)
         and 0 <= header.current_epoch < _EPOCH_MAX
         and 0 <= header.config_epoch < _EPOCH_MAX
         and 0 <= header.offset < 1 << 63

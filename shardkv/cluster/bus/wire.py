@@ -20,7 +20,7 @@ a few kilobytes of nested headers could take gigabytes.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import Any, Protocol
 
 import msgpack
 
@@ -55,26 +55,36 @@ __all__ = [
 class Codec:
     """A set of message classes with their type codes and validators."""
 
-    def __init__(self, vocabulary: Mapping[int, type], version: int = VERSION, limit: int = FRAME_LIMIT) -> None:
+    def __init__(
+        self,
+        vocabulary: Mapping[int, type],
+        version: int = VERSION,
+        limit: int = FRAME_LIMIT,
+        compiler: Compiler | None = None,
+    ) -> None:
         """``limit``: bytes of the largest payload that is written or read. ``TypeError`` for an unsupported class."""
-        compiler = Compiler()
+        compiler = compiler or Compiler()
         self.version = version
         self.limit = limit
         self._readers = {code: compiler.record(cls)[0] for code, cls in vocabulary.items()}
         self._writers = {cls: (code, compiler.record(cls)[1]) for code, cls in vocabulary.items()}
         self._packer = msgpack.Packer(use_bin_type=True)
 
-    def pack(self, message: object) -> bytes:
+    def pack(self, message: object, *first: object) -> bytes:
         """The payload of a message. ``ValueError`` if it is too large for a frame, ``KeyError`` if its type is not
-        registered."""
+        registered. ``first`` replaces the first fields."""
         code, write = self._writers[type(message)]
-        payload: bytes = self._packer.pack((self.version, code, *write(message)))
+        payload: bytes = self._packer.pack((self.version, code, *first, *write(message)[len(first) :]))
         if len(payload) > self.limit:
             raise ValueError(f"{type(message).__name__} of {len(payload)} bytes exceeds the size limit of a bus frame")
         return payload
 
     def unpack(self, payload: bytes) -> Any:
         """The message in a payload, or None for a type that only a newer version knows. ``Malformed`` for all else."""
+        return self.read(self.row_of(payload))
+
+    def row_of(self, payload: bytes) -> tuple[Any, ...]:
+        """The plain values in a payload. Raises ``Malformed``."""
         if len(payload) > self.limit:
             raise Malformed("payload exceeds the limit")
         try:
@@ -93,6 +103,10 @@ class Codec:
             raise Malformed(f"invalid msgpack ({type(why).__name__})") from None
         if type(row) is not tuple or len(row) < 2 or type(row[0]) is not int or type(row[1]) is not int:
             raise Malformed("no version and type code")
+        return row
+
+    def read(self, row: tuple[Any, ...]) -> Any:
+        """The second half of ``unpack``."""
         reader = self._readers.get(row[1])
         if reader is not None:
             return reader(row[2:])
@@ -117,6 +131,14 @@ def frame(payload: bytes) -> bytes:
 def encode(message: object) -> bytes:
     """The whole frame of a bus message, for a link without seals. ``ValueError`` if it is too large."""
     return frame(BUS.pack(message))
+
+
+class Decoder(Protocol):
+    """A ``Codec``, or the receiving end of one link."""
+
+    limit: int
+
+    def unpack(self, payload: bytes) -> Any: ...
 
 
 class FrameCutter:
@@ -163,7 +185,7 @@ class FrameReader:
     an unauthenticated link. ``overhead`` is how many bytes a seal adds to the largest payload.
     """
 
-    def __init__(self, codec: Codec = BUS, unseal: Callable[[bytes], bytes] | None = None, overhead: int = 0) -> None:
+    def __init__(self, codec: Decoder = BUS, unseal: Callable[[bytes], bytes] | None = None, overhead: int = 0) -> None:
         self._codec = codec
         self._unseal = unseal
         self._cutter = FrameCutter(codec.limit + overhead)

@@ -3,6 +3,9 @@
 A replica pings its primary often enough to notice silence within ``Settings.watch_interval``. It then sends its offset
 to the other replicas, so that they can rank each other. It also sends an ``Alert`` to the voters, which ping the
 primary at once. All of them therefore suspect a hung primary at the same time, one node timeout later.
+
+Listed voters notice by themselves when a primary stops renewing its lease (``links.py``). With them, a replica that
+has all of its primary's stream only looks whether its regular pings are answered.
 """
 
 from __future__ import annotations
@@ -13,6 +16,7 @@ from ..bus.messages import Alert, Pong
 from ..gossip import ping, ping_without_gossip
 from ..nodes import FAIL
 from ..peers import Peer
+from ..retries import next_renewal
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -25,9 +29,16 @@ def _pong_timeout(core: Core) -> float:
     return min(core.settings.watch_interval / 4, _PATIENCE_MAX)
 
 
+def _relies_on_voters(core: Core) -> bool:
+    """Frequent pongs also tell a replica whether a silent stream is dead (``replication/stuck_link.py``)."""
+    primary, data = core.peers.get(core.view.me.primary or ""), core.data
+    return core.watching.by_voters and data.linked and primary is not None and data.offset >= primary.announced.offset
+
+
 def primary_answered(core: Core, primary: Peer) -> None:
     """Record that the primary has answered, so nothing needs to be checked until the next ping."""
-    core.watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
+    if not _relies_on_voters(core):
+        core.watch.due = primary.pings.last_sent + core.settings.watch_interval - _pong_timeout(core)
 
 
 def watch(core: Core) -> None:
@@ -35,7 +46,7 @@ def watch(core: Core) -> None:
     if core.now < core.watch.due:
         return
     interval = core.settings.watch_interval
-    core.watch.due = core.now + interval
+    core.watch.due = next_renewal(core) if _relies_on_voters(core) else core.now + interval
     view = core.view
     primary = view.nodes.get(view.me.primary or "")
     if primary is None or primary.flags & FAIL:
@@ -47,6 +58,8 @@ def watch(core: Core) -> None:
     late_at = (max(asked, peer.arrivals.last) if asked else core.now) + _pong_timeout(core)
     if core.now < late_at:
         core.watch.alerted = False
+        if _relies_on_voters(core):
+            return
         if peer.links.is_up and not peer.pings.unanswered_since:
             ping_without_gossip(core, peer)
         if peer.pings.unanswered_since:

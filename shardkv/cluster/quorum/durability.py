@@ -20,7 +20,8 @@ each shard in its nodes.conf.
 5. The leader holds a lease. A node that records a set promises to accept no other leader for one node timeout
    (``promises.py``). The leader counts from when it sent the request, minus 5 % for clock drift, and only sends replies
    to requests that it had received before the lease ended. A renewal in the same term also covers the time since the
-   last lease, because no other node can have led meanwhile (``replies.py``).
+   last lease, because no other node can have led meanwhile (``replies.py``). With a voter list, only the voters
+   renew the lease (``lease.py``).
 
 No write is lost: one majority recorded the set under which a write was acknowledged, and another accepted the next
 leader, so some node did both. The latest set it knew was that set (rule 1) or a later one (2); in both, every copy has

@@ -15,10 +15,10 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING
-from ..retries import RENEWAL, next_attempt
-from ..voters.leases import end_of_lease
-from .durability import evidence, guarding_set, is_recorded, learn
+from ..retries import RENEWAL, next_attempt, next_renewal
+from .durability import evidence, guarding_set, learn
 from .in_sync import Copy, InSync
+from .lease import backed_by_most_nodes, count_answer, forget_answers, leads_until, shorten_lease, update_lease
 from .selection import choose, note_choice, usable
 
 if TYPE_CHECKING:
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 GATHERING = 2.0
 """For how many seconds a leader waits for the replicas that ``min-replicas-to-write`` needs."""
+_INSTANT = 0.001
+"""A request waits this long after a change, so that its time tells it from those before the change."""
 _NEVER = float("inf")
 
 
@@ -38,7 +40,8 @@ def _resign(core: Core, since: float) -> None:
     lead.term = lead.claim = 0
     lead.ask_at = 0.0
     lead.forced = False
-    lead.recorded, lead.asked, lead.acks, lead.joining = None, {}, {}, ()
+    lead.recorded, lead.asked, lead.joining = None, {}, ()
+    forget_answers(core)
     core.selection.forget_standbys()
 
 
@@ -99,7 +102,7 @@ def _retire(core: Core) -> None:
     if lead.term and lead.recorded and core.view.me.is_replica:
         noted = core.view.in_sync.get(core.view.me.shard_id)
         if noted is not None and noted.ballot == (lead.term, core.view.myself):
-            _spread(core, noted, 0.0)
+            core.broadcast(_request_for(core, noted, 0.0))
     if lead.since:
         _resign(core, 0.0)
 
@@ -111,24 +114,9 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
-        number, until = lead.acks.get(sender.id, (0, 0.0))
-        if ack.number and ack.sent > lead.timeout_changed_at:
-            until = max(until, end_of_lease(core, min(ack.sent, core.now)))
-        lead.acks[sender.id] = (max(number, ack.number), until)
+        count_answer(core, sender.id, ack)
     if not ack.term:
         core.comparison.record_copy(sender.id, ack.copy_id, ack.sent)
-
-
-def _backed(core: Core, number: int) -> float | None:
-    """Return None unless a majority has recorded this change of the set, or a later one. Otherwise return when the
-    lease from that majority ends."""
-    nodes, acks = core.view.nodes, core.leadership.acks
-    needed = core.view.majority_of_nodes
-    needed -= is_recorded(core, core.view.me.shard_id, (core.leadership.term, core.view.myself, number))
-    if not needed:
-        return _NEVER
-    times = sorted((end for node, (noted, end) in acks.items() if noted >= number and node in nodes), reverse=True)
-    return times[needed - 1] if len(times) >= needed else None
 
 
 # Acquiring leadership -----------------------------------------------------------------------------------------------
@@ -142,7 +130,7 @@ def _request_leadership(core: Core) -> None:
     stands = lead.claim and noted.ballot == (lead.claim, view.myself)
     # This node is one of the majority, so its own promise to the former leader must have ended too.
     is_free = not core.promises.reason_to_refuse(view.me.shard_id, view.myself, core.now)
-    if stands and is_free and _backed(core, 0) is not None:
+    if stands and is_free and backed_by_most_nodes(core, 0) is not None:
         _become_leader(core)
         return
     if core.now < lead.ask_at:
@@ -151,23 +139,32 @@ def _request_leadership(core: Core) -> None:
     lead.ask_at = lead.due = next_attempt(core, lead.since)
     mine = Copy(view.myself, core.data.copy_id)
     if not stands:
-        lead.claim, lead.acks = view.next_epoch, {}
+        lead.claim = view.next_epoch
+        forget_answers(core)
         noted = noted.led_by(lead.claim, view.myself)
         core.set_view(view.in_epoch(lead.claim).noting(view.me.shard_id, noted))
     copies = (mine,) if mine in noted.copies else noted.copies
     lease, known = core.settings.node_timeout, noted.as_noted
     request = SyncRequest(core.header, lead.claim, 0, copies, core.now, lease, lead.forced, known)
-    for node in view.nodes:
-        if node not in lead.acks:
-            core.send_to(node, request)
-    if is_free and _backed(core, 0) == _NEVER:
+    _ask_the_rest(core, request, lead.since)
+    if is_free and backed_by_most_nodes(core, 0) == _NEVER:
         lead.due = core.now  # this node alone is a majority
+
+
+def _ask_the_rest(core: Core, request: SyncRequest, since: float) -> None:
+    """Send a request to the nodes that have not agreed to it. If they take long, their links may be dead."""
+    for peer in core.peers.values():
+        if core.backing.answers.get(peer.id, (-1,))[0] < request.number:
+            core.send_to(peer.id, request)
+            if core.now > since + core.settings.watch_interval:
+                core.watch_peer(peer)
 
 
 def _become_leader(core: Core) -> None:
     lead = core.leadership
     assert core.view.me.owns_slots
-    lead.term, lead.claim, lead.acks, lead.ask_at, lead.waiting_since = lead.claim, 0, {}, 0.0, core.now
+    lead.term, lead.claim, lead.ask_at, lead.waiting_since = lead.claim, 0, 0.0, core.now
+    forget_answers(core)
     core.log("notice", f"This node leads its shard as of epoch {lead.term}.")
 
 
@@ -191,14 +188,35 @@ def _maintain_set(core: Core) -> None:
         lead.forced, lead.followed_term = False, 0
         names = ", ".join(copy.node for copy in wanted) or "none, durability is local"
         core.log("notice", f"In-sync set of epoch {noted.term}, change {noted.number}: {names}")
-    if is_backed := _backed(core, noted.number) is not None:
-        lead.recorded, lead.asked, lead.waiting_since = noted.copies, {}, core.now
+    if is_backed := backed_by_most_nodes(core, noted.number) is not None:
+        lead.recorded, lead.asked = noted.copies, {}
+        if core.backing.has_voters_consent:
+            lead.waiting_since = core.now
+    if update_lease(core):
+        lead.ask_at = core.now + _INSTANT
     if core.now >= lead.ask_at:
-        lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
-        _spread(core, noted, core.settings.node_timeout)
-    if not is_backed:  # The set is new, or nodes have joined and the majority has grown.
+        lead.ask_at = next_renewal(core)
+        _renew(core, noted, is_backed=is_backed)
+    if not (is_backed and core.backing.has_voters_consent):  # The set is new, or the majority has grown.
         lead.ask_at = min(lead.ask_at, next_attempt(core, lead.waiting_since))
     lead.due = lead.ask_at
+
+
+def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
+    """Ask for the lease. The shard's replicas are asked too, because the request tells them of the standbys."""
+    view, backing = core.view, core.backing
+    request = _request_for(core, noted, core.settings.node_timeout)
+    if not backing.is_by_voters:
+        for peer in core.peers.values():
+            core.send_to(peer.id, request)
+            if core.now > core.leadership.waiting_since + core.settings.watch_interval or is_backed:
+                core.watch_peer(peer)
+        return
+    for node in dict.fromkeys((*view.voter_list.ids, *(node.id for node in view.shard_mates))):
+        if is_backed or backing.answers.get(node, (0,))[0] >= noted.number:
+            core.send_to(node, request)
+    if not is_backed:
+        _ask_the_rest(core, request, core.leadership.waiting_since)
 
 
 def _await_replicas(core: Core) -> None:
@@ -262,11 +280,6 @@ def admits(core: Core, node: NodeId) -> bool:
     return any(copy.node == node and copy not in (lead.recorded or ()) for copy in coming)
 
 
-def _spread(core: Core, noted: InSync, lease: float) -> None:
-    """Ask all nodes to record the set and grant a lease."""
-    core.broadcast(_request_for(core, noted, lease))
-
-
 def _request_for(core: Core, noted: InSync, lease: float) -> SyncRequest:
     standby = core.selection.standby
     return SyncRequest(core.header, noted.term, noted.number, noted.copies, core.now, lease, standby=standby)
@@ -279,19 +292,10 @@ def repeat_sync_request(core: Core, peer: Peer) -> None:
         core.send_to(peer.id, _request_for(core, noted, core.settings.node_timeout))
 
 
-def leads_until(core: Core) -> float:
-    """When this leader's lease ends; 0 if it has none."""
-    return (_backed(core, 1) if core.leadership.term else None) or 0.0
-
-
 def renew_with_new_timeout(core: Core) -> None:
-    """Ask for a lease of the new length. The present lease never becomes longer than it was granted. It may become
-    shorter, because a restarted node before 0.8.0 keeps its promises for only one node timeout."""
-    lead = core.leadership
-    latest = end_of_lease(core, core.now)
-    lead.acks = {node: (number, min(end, latest)) for node, (number, end) in lead.acks.items()}
-    lead.timeout_changed_at = core.now
-    lead.ask_at = core.now + 0.001  # Its time tells this request from those before the change.
+    """Ask for a lease of the new length."""
+    shorten_lease(core)
+    core.leadership.ask_at = core.now + _INSTANT
 
 
 def has_leadership(core: Core) -> bool:

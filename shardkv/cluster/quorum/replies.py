@@ -26,7 +26,8 @@ from ..phases import Phase
 from ..retries import RENEWAL
 from ..write_lease import leased_until
 from .in_sync import AwaitCopies, Copy
-from .leading import GATHERING, awaits_replicas, leads_until
+from .leading import GATHERING, awaits_replicas
+from .lease import leads_until
 from .selection import usable
 
 if TYPE_CHECKING:
@@ -80,7 +81,8 @@ def await_copies(core: Core) -> None:
 
 def _decide_without_quorum(core: Core, last: AwaitCopies) -> AwaitCopies:
     """A primary without replicas cannot be replaced, so an operator can still flush it while it has no lease."""
-    view, replies, until = core.view, core.replies, leased_until(core)
+    view, replies = core.view, core.replies
+    until = leased_until(core) if replies.asking_until else inf
     replies.due = until if core.now < until < replies.asking_until else inf
     if view.me.owns_slots and view.state == "ok" and until <= core.now < replies.asking_until:
         return AwaitCopies((), last.serial, until, gathering=True, renewing=True)

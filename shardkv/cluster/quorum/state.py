@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from ..bus.messages import SyncRequest
 from ..effects import AwaitCopies
 from ..nodes import NodeId
+from ..voters.records import VoterList
 from .in_sync import Copy, InSync
 
 
@@ -35,14 +36,32 @@ class Leadership:
     """The last set of this term that a majority has recorded."""
     asked: dict[Copy, None] = field(default_factory=dict)
     """The copies of all sets proposed since then."""
-    acks: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
-    """For each node, the last change that it has acknowledged in this term, and when its lease ends."""
-    timeout_changed_at: float = float("-inf")
-    """When the node timeout last changed. Requests up to then have asked for leases of another length."""
     joining: tuple[Copy, ...] = ()
     """The replicas that are about to join the set. Replies already wait for them."""
     ask_at: float = 0.0
     due: float = float("inf")
+
+
+@dataclass(slots=True)
+class Backing:
+    """The answers to a leader's requests in one ballot. Its rules are in ``lease.py``."""
+
+    voter_list: VoterList
+    answers: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
+    """For each node, the last change of the set that it has acknowledged, and when its lease ends."""
+    until: float = 0.0
+    """When the leader's lease ends."""
+    has_voters_consent: bool = False
+    """Most voters have granted a lease in this ballot, or the cluster had no voter list."""
+    confirmed_after: float = 0.0
+    """A lease that ends later than this was requested under the present voter list."""
+    is_by_voters: bool = False
+    """The voters alone renew the lease."""
+    timeout_changed_at: float = float("-inf")
+    """When the node timeout last changed. Requests up to then have asked for leases of another length."""
+    majorities: dict[tuple[int, int], float | None] = field(default_factory=dict)
+    """The results of ``backed_by_most_nodes`` for the nodes ``counted_among``."""
+    counted_among: object = None
 
 
 @dataclass(slots=True)

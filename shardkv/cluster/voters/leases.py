@@ -20,9 +20,9 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import LeaseGrant, LeaseRequest
 from ..migration.losses import prepare_to_serve
-from ..nodes import Node
+from ..nodes import Node, NodeId
 from ..promises import LEASE_MAX
-from ..retries import RENEWAL, next_attempt
+from ..retries import RENEWAL, next_attempt, on_beat
 from .records import Holder
 
 if TYPE_CHECKING:
@@ -53,7 +53,8 @@ def renew_lease(core: Core) -> None:
     leases.asked_at = core.now
     _back_myself(core)
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
-    for voter in view.voter_list.ids:
+    is_leader = core.leadership.recorded and core.now < backed_until(core)  # Its SyncRequest asks for the lease.
+    for voter in () if is_leader else view.voter_list.ids:
         core.send_to(voter, request)
     leases.due = next_attempt(core, leases.since)
     _await_renewal(core)
@@ -73,7 +74,7 @@ def repeat_lease_request(core: Core, voter: Peer) -> None:
 def _await_renewal(core: Core) -> None:
     """A primary that has a lease asks only at the regular interval, however late the answers are."""
     if core.now < backed_until(core):
-        core.leases.due = core.leases.asked_at + core.settings.node_timeout * RENEWAL
+        core.leases.due = on_beat(core, core.leases.asked_at + core.settings.node_timeout * RENEWAL)
 
 
 def end_of_lease(core: Core, asked_at: float) -> float:
@@ -90,10 +91,16 @@ def _back_myself(core: Core) -> None:
 
 def receive_lease_grant(core: Core, voter: Peer, grant: LeaseGrant) -> None:
     """Count a voter's grant."""
+    if core.leases.since <= grant.sent <= core.now:
+        count_grant(core, voter.id, grant.sent + grant.seconds * (1 - DRIFT))
+
+
+def count_grant(core: Core, voter: NodeId, until: float) -> None:
+    """A voter has promised to back this primary until that time."""
     leases = core.leases
-    if not leases.since <= grant.sent <= core.now:
+    if leases.since == _NEVER:
         return
-    leases.held[voter.id] = max(leases.held.get(voter.id, 0.0), grant.sent + grant.seconds * (1 - DRIFT))
+    leases.held[voter] = max(leases.held.get(voter, 0.0), until)
     if core.view.myself not in leases.held:
         _back_myself(core)  # the grant may be from its predecessor, which has stepped down then
     _check_health(core)

@@ -16,6 +16,7 @@ from ...keyspace.slots import key_slot
 from ...resp.replies import Reply, Verbatim
 from ...state.context import Context
 from ...state.ports import ClusterPort
+from ...state.sharding import slot_maps
 
 _STALE = Flags.STALE
 _LOADING = Flags.LOADING | Flags.STALE
@@ -77,9 +78,7 @@ def cluster_info(ctx: Context) -> Reply:
 )
 def cluster_nodes(ctx: Context) -> Reply:
     """Returns the cluster configuration as this node sees it."""
-    ctx.sharding.gave_map(ctx.session)
-    machine = cluster_port(ctx).machine
-    return Verbatim(describe.nodes_text(machine.view, machine.liveness(), ctx.session.secure).encode())
+    return _slot_map(ctx, slot_maps.NODES)
 
 
 @command(
@@ -96,9 +95,7 @@ def cluster_nodes(ctx: Context) -> Reply:
 )
 def cluster_slots(ctx: Context) -> Reply:
     """Returns the mapping of slots to nodes."""
-    ctx.sharding.gave_map(ctx.session)
-    machine = cluster_port(ctx).machine
-    return describe.slots_reply(machine.view, machine.liveness(), machine.settings, ctx.session.secure)
+    return _slot_map(ctx, slot_maps.SLOTS)
 
 
 @command(
@@ -111,9 +108,15 @@ def cluster_slots(ctx: Context) -> Reply:
 )
 def cluster_shards(ctx: Context) -> Reply:
     """Returns the mapping of slots to shards with the details of their nodes."""
+    return _slot_map(ctx, slot_maps.SHARDS)
+
+
+def _slot_map(ctx: Context, kind: slot_maps.SlotMap) -> Reply:
     ctx.sharding.gave_map(ctx.session)
-    machine = cluster_port(ctx).machine
-    return describe.shards_reply(machine.view, machine.liveness(), machine.settings)
+    machine, tls = cluster_port(ctx).machine, ctx.session.secure
+    if ctx.inside:  # A script or a module needs the values.
+        return kind.build(machine.view, machine.liveness(), machine.settings, tls)
+    return ctx.sharding.slot_maps.reply(kind, machine, resp3=ctx.resp3, tls=tls)
 
 
 @command("CLUSTER VOTERS", flags=_LOADING, group="cluster", since="8.10.0", tips=("nondeterministic_output",))

@@ -22,6 +22,7 @@ from .locks import Locks
 from .migrating_keys import MigratingKeys
 from .replica_reads import ReplicaReads
 from .revisions import Revisions
+from .slot_maps import SlotMaps
 
 #: How many clients that have fetched the slot map are remembered.
 _MAP_READERS_MAX: Final = 4096
@@ -55,6 +56,7 @@ class Sharding:
         self.ordering = False  #: a pipeline has requests of only one slot in flight
         #: the clients that have fetched the slot map from this node, as far as ``identity_of`` tells them apart
         self.map_readers: dict[bytes, None] = {}
+        self.slot_maps = SlotMaps()
         self.routing = False  #: requests may have to be redirected or postponed
         self.whole = False  #: all slots are served here and none is leaving; see ``stands_alone``
         self.on_split: Callable[[], None] = lambda: None  #: called when that ends

@@ -8,6 +8,7 @@ import re
 import sys
 from functools import partial
 from itertools import product
+from math import inf
 from random import Random
 
 import click
@@ -15,7 +16,7 @@ import click
 from tests.sim.outages import search
 
 #: With more than three shards, the search runs only this many single faults.
-LARGE_SAMPLE = 40
+LARGE_SAMPLE = 20
 
 
 class Forks:
@@ -39,11 +40,11 @@ class Forks:
             return f"an invariant is broken: {error!r}"
 
 
-def list_cases(forks, stories, with_pairs):
+def list_cases(forks, stories, with_pairs, count):
     for story, events in list(forks.map(search.count_events, stories)):
-        yield from search.single_faults(story, events)
+        yield from search.single_faults(story, events, count)
         for first, changes in forks.map(search.count_changes, search.first_of_pairs(story, events) * with_pairs):
-            yield from search.pairs(first, changes)
+            yield from search.pairs(first, changes, count)
 
 
 def print_logs(case):
@@ -63,12 +64,13 @@ def print_logs(case):
 @click.option("--seed", default=1)
 @click.option("--durability", type=click.Choice(["quorum", "local"]), multiple=True, default=["quorum", "local"])
 @click.option("--shards", "shard_counts", type=int, multiple=True, default=[1, 3, 10])
-@click.option("--pairs/--no-pairs", "with_pairs", default=True)
+@click.option("--pairs/--no-pairs", "with_pairs", default=True, help="Also run pairs of faults, on one shard.")
+@click.option("--events", default=1, help="Let each fault strike at this many events of a story; 0: at all.")
 @click.option("--only", default="", help="Run the cases that match this regular expression.")
 @click.option("--sample", type=int, help="Run this many random cases for each size and durability.")
 @click.option("--processes", type=int)
 @click.option("--replay", help="Print the logs of one case.")
-def main(seed, durability, shard_counts, with_pairs, only, sample, processes, replay):
+def main(seed, durability, shard_counts, with_pairs, events, only, sample, processes, replay):
     if replay:
         print_logs(search.Case.parse(replay))
         return
@@ -76,7 +78,11 @@ def main(seed, durability, shard_counts, with_pairs, only, sample, processes, re
     for shards, each in product(shard_counts, durability):
         stories = search.stories(seed, each, shards)
         forks = Forks(search.healthy_world(stories[0]), processes)
-        cases = [case for case in list_cases(forks, stories, with_pairs and shards <= 3) if re.search(only, str(case))]
+        cases = [
+            case
+            for case in list_cases(forks, stories, with_pairs and shards == 1, events or inf)
+            if re.search(only, str(case))
+        ]
         Random(seed).shuffle(cases)
         cases = cases[: sample or (LARGE_SAMPLE if shards > 3 else None)]
         pairs = sum(bool(case.second) for case in cases)

@@ -43,6 +43,13 @@ def crash(world, name):
     return 0
 
 
+def crash_beside_slow_disks(world, host):
+    """All nodes of a host write their nodes.conf at once during a failover, so each write takes longer."""
+    for node in world.hosts.values():
+        node.disk_seconds = 0.05
+    return crash(world, host)
+
+
 def crash_while_sending(world, host):
     """A primary's last write reaches only one of its replicas."""
     for shard, name in enumerate(world.nodes_on(host)):
@@ -210,17 +217,18 @@ def slow_down_all_disks(world, _):
 
 
 OF_ONE_HOST = (
-    *(crash, crash_while_sending, restart, stall, stall_for_long, lack_cpu),
+    *(crash, crash_beside_slow_disks, crash_while_sending, restart, stall, stall_for_long, lack_cpu),
     *(run_slow_request, run_slow_requests, run_slow_read_on_replicas),
     *(lose_data, lose_disk, slow_down_disk),
     *(vanish, vanish_for_a_while, lose_incoming_packets, lose_outgoing_packets, lose_one_peer, lose_some_packets),
     *(lose_data_port, lose_one_peer_and_data_port, forget_dialled_links, forget_streams, forget_connections),
 )
 #: After one of these faults, the other hosts never hear of the node again.
-FINAL = (crash, crash_while_sending, lose_disk, vanish)
+FINAL = (crash, crash_beside_slow_disks, crash_while_sending, lose_disk, vanish)
 OF_ALL_HOSTS = (split_network, forget_all_connections, stall_all, slow_down_all_disks)
 #: One of these faults alone must cause neither an error nor a failover.
 HARMLESS = (
     *(stall, run_slow_request, run_slow_requests, run_slow_read_on_replicas, lack_cpu),
     *(slow_down_disk, forget_streams, stall_all, slow_down_all_disks),
 )
+AT_EVERY_STEP = (crash, restart, stall_for_long, run_slow_request, vanish_for_a_while, lose_data_port)

@@ -6,10 +6,10 @@ one. With quorum durability, the client's history must also be linearizable. Wit
 may lose writes, and only the last ones. A primary can then not end the pause of a manual failover before its timeout,
 which is therefore added.
 
-With one shard, a single fault strikes at every event of a story, which is each message that arrives at the faulty host
-and each change of any view. In a pair, the first fault strikes at one event, and the second at every change of a view
-that follows from it. With more shards the seed chooses a few of these events and changes. In a story with a migration,
-the events are the steps of the handover, and a single fault strikes at each.
+The events of a story are the messages that arrive at the faulty host and the changes of any view. In a story with a
+migration, they are the steps of the handover, and the faults ``AT_EVERY_STEP`` strike its two hosts at each. For any
+other fault the seed chooses a few events, unless all are asked for. In a pair, the first fault strikes at one event,
+and the second at a change of a view that follows from it.
 """
 
 from __future__ import annotations
@@ -27,8 +27,6 @@ from tests.support.anomalies import contradiction
 
 #: From just before the deadline on, and for a node timeout after it, writes may not pause for longer than this.
 LONGEST_PAUSE = 0.25
-#: With several shards, a fault strikes at this many events of a story.
-CHOSEN_EVENTS = 2
 
 
 class Case(NamedTuple):
@@ -141,16 +139,24 @@ def stories(seed, durability, shards=1):
 
 
 def _choose(case, last, count):
-    every = range(last + 1)
-    return every if case.shards == 1 else Random(str(case)).sample(every, min(count, len(every)))
+    return Random(str(case)).sample(range(last + 1), min(count, last + 1))
 
 
-def single_faults(story, events):
+def _is_at_every_step(case):
+    return (
+        STORIES[case.story].moves_slot and case.victim != "n2" and getattr(faults, case.first) in faults.AT_EVERY_STEP
+    )
+
+
+def single_faults(story, events, count=inf):
     victims = STORIES[story.story].victims
     kinds = [*product(victims, faults.OF_ONE_HOST), *product(victims[:1], faults.OF_ALL_HOSTS)]
     cases = (story._replace(victim=victim, first=fault.__name__) for victim, fault in kinds)
-    count = inf if STORIES[story.story].moves_slot else CHOSEN_EVENTS
-    return [case._replace(event=event) for case in cases for event in _choose(case, events[case.victim], count)]
+    return [
+        case._replace(event=event)
+        for case in cases
+        for event in _choose(case, events[case.victim], inf if _is_at_every_step(case) else count)
+    ]
 
 
 def first_of_pairs(story, events):
@@ -163,11 +169,11 @@ def first_of_pairs(story, events):
     ]
 
 
-def pairs(first, changes):
+def pairs(first, changes, count=inf):
     """At each change, the second fault is once a crash, and once another fault that the seed chooses."""
     dice = Random(str(first))
     return [
         first._replace(second=fault.__name__, change=change)
-        for change in _choose(first, changes, 1)
+        for change in _choose(first, changes, count)
         for fault in (faults.crash, dice.choice(faults.OF_ONE_HOST[1:]))
     ]

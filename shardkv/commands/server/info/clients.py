@@ -14,7 +14,7 @@ def clients(ctx: Context, facts: Facts) -> Fields:
     held = waiting.count_clients() + sum(session.shown_blocked - (session.blocked is not None) for session in notable)
     return [
         ("connected_clients", len(ctx.clients.sessions) - sum(session.is_replica for session in notable)),
-        ("cluster_connections", 0 if ctx.sharding.cluster is None else len(ctx.sharding.cluster.links())),
+        ("cluster_connections", 0 if ctx.sharding.cluster is None else ctx.sharding.cluster.link_totals()[0]),
         ("maxclients", ctx.config.maxclients),
         ("client_recent_max_input_buffer", max((session.query_pending for session in notable), default=0)),
         ("client_recent_max_output_buffer", max((session.unsent_peak for session in notable), default=0)),

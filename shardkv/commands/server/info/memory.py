@@ -105,7 +105,8 @@ def _buffers(ctx: Context) -> Fields:
 def _cluster_links(ctx: Context) -> int:
     """The bytes of the cluster bus's links, with the messages that they have yet to send."""
     cluster = ctx.sharding.cluster
-    return 0 if cluster is None else sum(_LINK_BYTES + link.send_buffer_allocated for link in cluster.links())
+    links, queued = (0, 0) if cluster is None else cluster.link_totals()
+    return links * _LINK_BYTES + queued
 
 
 def _slot_migrations(ctx: Context) -> Fields:

@@ -1,0 +1,53 @@
+"""Keeps the encoded replies of CLUSTER SLOTS, SHARDS and NODES for as long as they are true.
+
+After a failover all clients ask for them at once.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, NamedTuple
+
+from ...cluster import describe
+from ...resp.encoder import encode
+from ...resp.replies import Encoded, Reply, Verbatim
+
+if TYPE_CHECKING:
+    from ...cluster.machine import ClusterMachine
+    from ...cluster.settings import Settings
+    from ...cluster.view import ClusterView
+
+
+class SlotMap(NamedTuple):
+    """How one of the replies is made. ``uses`` returns what it depends on besides the view and the settings."""
+
+    build: Callable[[ClusterView, describe.Seen, Settings, bool], Reply]
+    uses: Callable[[ClusterView, describe.Seen], object]
+
+
+SLOTS = SlotMap(describe.slots_reply, describe.readable_replicas)
+SHARDS = SlotMap(
+    lambda view, seen, settings, tls: describe.shards_reply(view, seen, settings),
+    lambda view, seen: [(each.offset, each.loading) for each in seen.values()],
+)
+NODES = SlotMap(
+    lambda view, seen, settings, tls: Verbatim(describe.nodes_text(view, seen, tls).encode()), lambda view, seen: seen
+)
+
+
+class SlotMaps:
+    """The latest replies of one node, for each protocol and kind of port."""
+
+    def __init__(self) -> None:
+        self._kept: dict[tuple[SlotMap, bool, bool], tuple[int, object, Encoded]] = {}
+
+    def reply(self, kind: SlotMap, machine: ClusterMachine, *, resp3: bool, tls: bool) -> Encoded:
+        """Return a reply that is true now."""
+        events, used, reply = self._kept.get((kind, resp3, tls), (-1, None, Encoded()))
+        if events != machine.events:
+            view, seen = machine.view, machine.liveness()
+            uses = view.token, machine.settings, kind.uses(view, seen)
+            if uses != used:
+                reply = Encoded(encode(kind.build(view, seen, machine.settings, tls), resp3))
+            self._kept[kind, resp3, tls] = machine.events, uses, reply
+        return reply

@@ -1,0 +1,69 @@
+"""With voters, a node pings only a few others, and still learns of all."""
+
+from __future__ import annotations
+
+import pytest
+
+from shardkv.cluster.orders import Failover, SendPublish
+from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.outages.world import OutageWorld
+
+
+def messages_per_second(world):
+    """Return what a voter sends, and the mean of the other nodes."""
+
+    def counts():
+        return [sum(world.machine(name).messages_sent().values()) for name in world.hosts]
+
+    world.keys.clear()
+    world.wait(2 * NODE_TIMEOUT)
+    before = counts()
+    world.wait(4)
+    sent = [(after - earlier) / 4 for earlier, after in zip(before, counts(), strict=True)]
+    return sent[0], sum(sent[3:]) / len(sent[3:])
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("quorum", [False, True])
+def test_only_the_messages_of_voters_grow_with_the_cluster(seed, quorum):
+    small, large = (messages_per_second(OutageWorld(seed, quorum=quorum, shards=shards)) for shards in (4, 8))
+    assert large[0] < 2.2 * small[0]
+    assert large[1] < 1.25 * small[1]
+
+
+@pytest.fixture
+def world(seed, monkeypatch):
+    """n3 is the primary of n7 and n11. None of them is a voter, and n4 belongs to another shard."""
+    made = OutageWorld(seed, quorum=False, shards=4)
+    made.keys.clear()
+    made.wait(NODE_TIMEOUT)
+    monkeypatch.setattr("shardkv.cluster.links.ping_random_peer", lambda core: None)
+    return made
+
+
+def test_a_node_that_has_missed_a_failover_learns_of_it_from_a_voter(world):
+    world.cut(["n3", "n7", "n11"], ["n4"])
+    world.order("n7", Failover())
+    world.wait(0.3)
+    world.heal()
+    assert not world.agreed()
+    world.until(world.agreed, 2 * NODE_TIMEOUT, "n4 knows the new primary")
+
+
+def test_all_nodes_learn_that_a_node_has_failed_and_has_returned(world):
+    others = [name for name in world.hosts if name != "n7"]
+    world.partition(["n7"], others)
+    world.until(lambda: all(world.failed("n7", name) for name in others), 2 * NODE_TIMEOUT, "it has failed")
+    world.wait(3 * NODE_TIMEOUT)
+    world.heal()
+    world.until(world.agreed, 3 * NODE_TIMEOUT, "it is back")
+
+
+def test_a_publisher_replaces_its_dead_links(world):
+    world.dead_links.update(world.hosts["n7"].links.values())
+
+    def arrives():
+        world.order("n7", SendPublish(b"news", b"text", sharded=False))
+        return world.hosts["n4"].delivered
+
+    world.until(arrives, 2 * NODE_TIMEOUT, "a message arrives")
