@@ -9,7 +9,7 @@ With a node timeout T, the rules are these:
 - A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2, and every second one
   of five random peers. A primary also pings a voter that has not answered its last lease request, and a voter pings a
   primary whose next request is overdue.
-- It replaces a link older than T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends on
+- It replaces a link older than 0.7 T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends on
   its own link says nothing about this one. While new links bring no answer, they are kept ever longer.
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
@@ -53,7 +53,7 @@ def tend(core: Core) -> None:
     """Run the checks that are due."""
     choose_watched(core)
     if core.now >= core.next_random_ping:
-        core.next_random_ping = core.now + _PING_EVERY - (core.now - core.started) % _PING_EVERY
+        core.next_random_ping = (core.now // _PING_EVERY + 1) * _PING_EVERY
         if (pinged := ping_random_peer(core)) is not None and not is_watched(core, pinged):
             core.schedule_check(pinged, next_renewal(core))
     agenda = core.agenda
@@ -191,7 +191,7 @@ def _suspect_at(core: Core, peer: Peer, timeout: float) -> float:
 def _link_stale_at(peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
         return peer.links.dialled_at + max(timeout, _SLOW_HANDSHAKE * peer.links.is_accepted)
-    life = timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
+    life = 0.7 * timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
     return max(peer.links.dialled_at + life, _unanswered_since(peer) + timeout / 2)
 
 

@@ -32,7 +32,7 @@ def next_renewal(core: Core) -> float:
 
 
 def on_beat(core: Core, latest: float) -> float:
-    """Return the last multiple of the renewal interval since this node's start that is not after ``latest``. Regular
-    messages are sent at these times, because waking up costs an idle node more than sending one."""
+    """Return the last multiple of the renewal interval that is not after ``latest``. All nodes send their regular
+    messages at these times, because waking up costs an idle node more than handling several messages."""
     interval = core.settings.node_timeout * RENEWAL
-    return core.started + (latest - core.started + _EARLY) // interval * interval
+    return (latest + _EARLY) // interval * interval

@@ -28,13 +28,14 @@ class Reason(Enum):
 class Pause:
     """The active pauses and the postponed clients. ``until`` is the earliest end in Unix milliseconds, or None."""
 
-    __slots__ = ("_ends", "held", "until", "writes_only")
+    __slots__ = ("_ends", "held", "last_slow", "until", "writes_only")
 
     def __init__(self) -> None:
         self._ends: dict[Reason, tuple[int, bool]] = {}  #: until when, writes only
         self.until: int | None = None
         self.writes_only = False
         self.held: list[Session] = []
+        self.last_slow = 0  #: the ID of the client of the last slow command, which continues after all others
 
     def begin(self, until: int, writes_only: bool, reason: Reason) -> None:
         """Pause until then; a longer or stricter pause for the same reason stays."""
@@ -60,7 +61,7 @@ class Pause:
 
     def _release(self) -> list[Session]:
         self._sum_up()
-        released, self.held = self.held, []
+        released, self.held = sorted(self.held, key=lambda session: session.id == self.last_slow), []
         for session in released:
             session.postponed = False
             session.refresh()

@@ -15,13 +15,17 @@ from tests.wire.test_migration_failovers import says
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 
 #: It computes for at least a node timeout.
-SPIN = """local function now() local time = redis.call('TIME') return time[1] + time[2] / 1e6 end
-local ends = now() + 2.2 while now() < ends do for i = 1, 100000 do end end """
+SPIN = "local ends = os.clock() + 2 while os.clock() < ends do end"
 
 
 def one_shard(**options):
     return shardkv.Cluster(
-        shards=1, replicas=2, cluster_node_timeout=2000, cluster_replica_no_failover="yes", **options
+        shards=1,
+        replicas=2,
+        cluster_node_timeout=2000,
+        cluster_busy_timeout=60_000,
+        cluster_replica_no_failover="yes",
+        **options,
     )
 
 
@@ -29,20 +33,20 @@ def test_a_script_that_outlasts_the_lease_runs_to_its_end():
     with one_shard(busy_reply_threshold=100) as cluster:
         primary = cluster.primary_of("b")
         script = f"redis.call('DECR', KEYS[1]) {SPIN} return redis.call('INCR', KEYS[1])"
-        with Client(primary.host, primary.port) as client:
+        with Client(primary.host, primary.port, timeout=60) as client:
             assert client("EVAL", script, 1, "b") == 0
 
 
 @pytest.mark.parametrize("durability", ["quorum", "local"])
 def test_a_write_gets_its_turn_in_a_series_of_slow_reads(durability):
-    with one_shard(durability=durability) as cluster, ExitStack() as stack:
+    with one_shard(durability=durability, busy_reply_threshold=60_000) as cluster, ExitStack() as stack:
         primary = cluster.primary_of("b")
-        reader, writer = (stack.enter_context(Client(primary.host, primary.port)) for _ in range(2))
+        reader, writer = (stack.enter_context(Client(primary.host, primary.port, timeout=60)) for _ in range(2))
         writer.must("PING")
-        for _ in range(4):
-            reader.send("EVAL_RO", f"{SPIN} return redis.call('EXISTS', KEYS[1])", 1, "b")
+        for script in (SPIN, SPIN, "return redis.call('EXISTS', KEYS[1])"):
+            reader.send("EVAL_RO", script, 1, "b")
         writer.send("INCR", "b")
-        assert ([reader.read() for _ in range(4)][-1], writer.read()) == (1, 1)
+        assert ([reader.read() for _ in range(3)], writer.read()) == ([None, None, 1], 1)
 
 
 def test_a_primary_without_its_lease_refuses_writes_without_keys():

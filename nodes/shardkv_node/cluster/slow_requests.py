@@ -40,6 +40,7 @@ class SlowRequests:
         self, engine: Engine, reactor: Reactor, machine: ClusterMachine, log: Log, announce: Callable[[], None]
     ) -> None:
         self._config = engine.config
+        self._pausing = engine.readiness.pausing
         self._reactor = reactor
         self._machine = machine
         self._log = log
@@ -53,6 +54,7 @@ class SlowRequests:
         engine.statistics.instruments.on_long_command = self._finish_command
 
     def _finish_command(self, session: Session, command: Command, seconds: float) -> None:
+        self._pausing.last_slow = session.id
         self._reactor.record_slow_command(session, stopwatch() - seconds)
         self._reactor.request_end_of_round()
         if seconds >= self._machine.settings.node_timeout / 2:

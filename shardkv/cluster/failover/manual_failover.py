@@ -18,7 +18,7 @@ from ..effects import PauseWrites
 from ..nodes import FAIL, NOFAILOVER, NodeId
 from ..orders import Failover
 from ..peers import Peer
-from ..quorum.durability import guarding_set, is_member
+from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.leading import take_over
 from ..quorum.selection import usable
 from ..slot_claims import announce, bump_without_consensus
@@ -199,7 +199,8 @@ def receive_step_aside(core: Core, sender: NodeId, request: StepAside) -> None:
     """Take over from a primary that has less data than this replica or no replicas, for as long as it keeps asking."""
     primary, successor = request.between or (sender, core.view.myself)
     if successor != core.view.myself:
-        if sender == primary:
+        if sender == primary and (proof := evidence(core)) is not None:
+            core.send_to(successor, proof)  # It may not know that it is in the set.
             core.send_to(successor, replace(request, header=core.header))
         return
     if core.view.me.primary != primary or (request.unfollowed and (core.data.disk_fault or not is_member(core))):

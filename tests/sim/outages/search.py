@@ -79,8 +79,9 @@ def find_violation(case, world):
     if case.durability != "quorum" and case.story == "failover":
         deadline += world.hosts["n0"].settings.manual_failover_timeout
     world.wait(deadline + NODE_TIMEOUT - world.now)
+    longest = LONGEST_PAUSE * (4 if "lack_cpu" in (case.first, case.second) else 1)  # Requests queue behind the bus.
     for key in world.keys:
-        if (pause := world.longest_pause(key, deadline - LONGEST_PAUSE)) > LONGEST_PAUSE:
+        if (pause := world.longest_pause(key, deadline - LONGEST_PAUSE)) > longest:
             reasons = {name: reason for name in world.up() if (reason := world.machine(name).standing.reason)}
             return f"writes to slot {key} pause for {pause:.2f} s: {reasons}"
     is_harmless = _is_harmless(case)
