@@ -167,6 +167,8 @@ def _add_slots(core: Core, order: AddSlots) -> Reply:
         raise ReplyError("ERR A replica cannot own slots. Assign them to a master.")
     view = core.view.assign(core.view.myself, slots)
     core.set_view(view.but(importing={slot: node for slot, node in view.importing.items() if not slots >> slot & 1}))
+    if view.voter_list.ids:  # Most nodes do not ping this one.
+        announce_soon(core)
     return OK
 
 

@@ -13,7 +13,7 @@ from collections import deque
 from collections.abc import Iterator
 from typing import Protocol
 
-from .effects import Answer, Deliver, DropSlots, Effect, Log, PauseWrites, Persist, Resolve, Route
+from .effects import Answer, AwaitCopies, Deliver, DropSlots, Effect, Log, PauseWrites, Persist, Resolve, Route
 from .events import Stored
 from .view import ClusterView
 
@@ -76,6 +76,8 @@ class EffectOrder:
             waits = waits and bool(view.me.slots & ~(0 if self.routed is None else self.routed.me.slots))
             if not waits:
                 self.routed = view
+        elif waits and isinstance(effect, AwaitCopies) and not effect.rests_on_disk:
+            waits = any(isinstance(held, AwaitCopies) for _, held in self._held)
         if waits and not isinstance(effect, _SAFE):
             self._held.append((self._awaited, effect))
             return False

@@ -9,8 +9,8 @@ With a node timeout T, the rules are these:
 - A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2, and every second one
   of five random peers. A primary also pings a voter that has not answered its last lease request, and a voter pings a
   primary whose next request is overdue.
-- It replaces a link older than 0.7 T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends on
-  its own link says nothing about this one. While new links bring no answer, they are kept ever longer.
+- It replaces a link older than 0.7 T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends
+  on its own link says nothing about this one. While new links bring no answer, they are kept ever longer.
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
 - It abandons a handshake after T or one second, whichever is longer, and retries every second until then. If the

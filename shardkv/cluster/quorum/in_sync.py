@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from ...extensions import SharedField
@@ -88,6 +88,8 @@ class AwaitCopies:
     allows_reads: bool = False
     renewing: bool = False
     lacks_lease: bool = False
+    rests_on_disk: bool = field(default=True, compare=False)
+    """The order waits for nodes.conf like other effects. Without quorum durability it concerns only the lease."""
 
     @property
     def refuses_all(self) -> bool:

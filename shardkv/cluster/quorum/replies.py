@@ -85,10 +85,11 @@ def _decide_without_quorum(core: Core, last: AwaitCopies) -> AwaitCopies:
     until = leased_until(core) if replies.asking_until else inf
     replies.due = until if core.now < until < replies.asking_until else inf
     if view.me.owns_slots and view.state == "ok" and until <= core.now < replies.asking_until:
-        return AwaitCopies((), last.serial, until, gathering=True, renewing=True)
+        return AwaitCopies((), last.serial, until, gathering=True, renewing=True, rests_on_disk=False)
     is_backed = view.me.owns_slots and core.health.backed and core.now < until
     lacks_lease = view.me.owns_slots and not is_backed and bool(view.shard_mates)
-    return AwaitCopies((), last.serial, inf, abandon=last.renewing and not is_backed, lacks_lease=lacks_lease)
+    abandon = last.renewing and not is_backed
+    return AwaitCopies((), last.serial, inf, abandon=abandon, lacks_lease=lacks_lease, rests_on_disk=False)
 
 
 def _begin_term(core: Core) -> None:

@@ -123,6 +123,8 @@ class OutageWorld(MigratingWorld):
     def _reply(self, host, reply):
         if reply.operation.key == MOVING:
             reply.ballot = (0, "")  # The ballots of two shards cannot be compared.
+        elif not host.settings.quorum and reply.operation.reads:  # A primary serves reads while it hands over.
+            reply.ballot = self.latest.get(reply.operation.key, (0, (0, "")))[1]
         elif not host.settings.quorum:
             reply.ballot = (host.machine.view.me.config_epoch, "")
         if not host.settings.quorum and self.now + host.skew >= leased_until(host.machine._core):
