@@ -223,7 +223,7 @@ cluster: install ## start a local cluster: three primaries, three replicas, port
 
 .PHONY: cluster-stop
 cluster-stop: $(VENV)/.installed ## stop the local cluster
-	@$(BIN)/shardkv-admin down
+	@$(BIN)/shardkv-admin down --dir cluster
 
 .PHONY: clean
 clean: ## remove build output, caches and .venv

@@ -21,27 +21,44 @@ NO_NODES: Final = (
     else ""
 )
 _PROC: Final = Path("/proc")
+_CGROUPS: Final = Path("/sys/fs/cgroup")
 _PR_SET_PDEATHSIG: Final = 1
 _LISTENING: Final = "0A"
 _TOOL_SECONDS: Final = 10.0
 
 
 def cores() -> int:
-    """How many processors this process may use."""
-    if hasattr(os, "sched_getaffinity"):
-        return len(os.sched_getaffinity(0))
-    return os.cpu_count() or 1
+    """How many processors this process may use, by its affinity and by the CPU quotas of its control groups."""
+    limits = [len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1]
+    for folder in _control_groups("cpu"):
+        for files in (["cpu.max"], ["cpu.cfs_quota_us", "cpu.cfs_period_us"]):
+            with suppress(OSError, ValueError):  # a group without a quota has the word "max", or -1
+                quota, period = (int(word) for file in files for word in (folder / file).read_text().split())
+                if quota > 0:
+                    limits.append(max(1, quota // period))
+    return min(limits)
 
 
 def host_memory() -> int:
     """The bytes of physical memory, or the lowest limit of this process's control groups if that is less."""
     limits = [os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")]
-    with suppress(OSError):
-        group = Path((_PROC / "self/cgroup").read_text().partition("0::/")[2].strip())
-        for folder in (group, *group.parents):
+    for folder in _control_groups("memory"):
+        for file in ("memory.max", "memory.limit_in_bytes"):
             with suppress(OSError, ValueError):  # a group without a limit has the word "max"
-                limits.append(int(("/sys/fs/cgroup" / folder / "memory.max").read_text()))
+                limits.append(int((folder / file).read_text()))
     return min(limits)
+
+
+def _control_groups(controller: str) -> list[Path]:
+    """The folders of this process's control groups and of their ancestors, for cgroups of version 1 and 2."""
+    folders = []
+    with suppress(OSError):
+        for line in (_PROC / "self/cgroup").read_text().splitlines():
+            _, controllers, path = line.split(":", 2)
+            if not controllers or controller in controllers.split(","):
+                root, group = _CGROUPS / controller if controllers else _CGROUPS, Path(path.lstrip("/"))
+                folders += [root / folder for folder in (group, *group.parents)]
+    return folders
 
 
 def start_time(pid: int) -> str | None:

@@ -14,6 +14,7 @@ import pytest
 from click.testing import CliRunner
 from hypothesis import given
 from hypothesis import strategies as st
+from shardkv_cli import platforms
 from shardkv_cli.cluster.newborn import Place, newborn_files
 from shardkv_cli.exits import Failure
 from shardkv_cli.launcher.backoff import Backoff
@@ -311,3 +312,23 @@ def test_only_a_primary_with_a_replica_on_another_host_gets_a_turn_to_stop(tmp_p
     for text, gets_turn in zip(newborn_files(places, 1), expected, strict=True):
         (tmp_path / "nodes.conf").write_text(text)
         assert may_hand_over(tmp_path) == gets_turn
+
+
+@pytest.mark.parametrize(
+    ("group", "files", "cores"),
+    [
+        ("0::/", {"cpu.max": "250000 100000"}, 2),
+        ("0::/", {"cpu.max": "max 100000"}, 64),
+        ("0::/pod/node", {"pod/cpu.max": "50000 100000", "pod/node/cpu.max": "400000 100000"}, 1),
+        ("3:cpu,cpuacct:/hidden", {"cpu/cpu.cfs_quota_us": "300000", "cpu/cpu.cfs_period_us": "100000"}, 3),
+        ("3:cpu,cpuacct:/", {"cpu/cpu.cfs_quota_us": "-1", "cpu/cpu.cfs_period_us": "100000"}, 64),
+    ],
+)
+def test_the_cores_are_limited_by_the_quota_of_a_container(group, files, cores, tmp_path, monkeypatch):
+    for name, text in {"self/cgroup": group, **files}.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"{text}\n")
+    monkeypatch.setattr(platforms, "_PROC", tmp_path)
+    monkeypatch.setattr(platforms, "_CGROUPS", tmp_path)
+    monkeypatch.setattr("os.sched_getaffinity", lambda pid: range(64), raising=False)
+    assert platforms.cores() == cores

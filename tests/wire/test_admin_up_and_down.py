@@ -11,7 +11,7 @@ import pytest
 from shardkv_cli.launcher.kept_options import begin_aofs
 from shardkv_cli.launcher.processes import read_record
 
-from tests.support.forks import run_admin
+from tests.support.forks import run_admin, run_node
 from tests.support.ports import free_run_of_ports
 from tests.support.processes import Node
 from tests.support.wire import Client
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.wire
 @pytest.fixture
 def folder(tmp_path: Path) -> Iterator[Path]:
     yield tmp_path
-    assert run_admin("down", "--force", "--wait", 10, folder=tmp_path).returncode == 0
+    assert run_admin("down", "--dir", "cluster", "--force", "--wait", 10, folder=tmp_path).returncode == 0
 
 
 def test_a_single_endpoint_has_sixteen_databases_and_spans_slots(folder: Path) -> None:
@@ -49,7 +49,7 @@ def test_up_returns_with_a_cluster_that_down_stops(folder: Path) -> None:
     assert json.loads(again.stdout)["result"] == "unchanged"
     other = run_admin(*up, "--maxmemory", "60mb", folder=folder)
     assert other.returncode == 1
-    assert other.stderr.endswith("shardkv-admin down stops them\n")
+    assert other.stderr.endswith(f"shardkv-admin down --dir {folder / 'cluster'} stops them\n")
     assert "50mb" in (folder / "cluster/launch.conf").read_text()
 
     record = read_record(folder / "cluster")
@@ -78,3 +78,16 @@ def test_switching_the_aof_on_keeps_the_data_of_the_snapshot(tmp_path: Path) -> 
         begin_aofs([tmp_path], ["--appendonly", appendonly])
         with Node(dir=str(tmp_path), appendonly=appendonly) as node, node.client() as client:
             assert client.must("INCR", "starts") == count
+
+
+def test_down_without_a_folder_fails_while_the_nodes_of_another_folder_run(tmp_path: Path) -> None:
+    home = tmp_path / "nodes"
+    assert (
+        run_node(tmp_path, "launch", "--nodes", 1, "--port", free_run_of_ports(1), "--dir", home, "-d").returncode == 0
+    )
+    try:
+        for where, advice in ((tmp_path, "Name their folder with --dir"), (home, "down --dir . stops them")):
+            done = run_admin("down", folder=where)
+            assert (done.returncode, advice in done.stderr) == (1, True)
+    finally:
+        assert run_admin("down", "--dir", ".", folder=home).stdout == "The nodes have stopped.\n"

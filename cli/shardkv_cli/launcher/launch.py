@@ -59,7 +59,8 @@ def require_idle(plan: LaunchPlan) -> None:
     if earlier is not None and earlier.living:
         pids = ", ".join(str(one.pid) for one in earlier.living)
         raise Failure(
-            f"processes of an earlier launch still run in {plan.folder} (pid {pids}); shardkv-admin down stops them"
+            f"processes of an earlier launch still run in {plan.folder} (pid {pids}); "
+            f"shardkv-admin down --dir {plan.folder} stops them"
         )
     require_free_ports(plan)
 
