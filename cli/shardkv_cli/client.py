@@ -125,6 +125,25 @@ class Client:
             raise Failure(f"{self.address} answered {words[0]} with a reply that is not an integer")
         return reply
 
+    async def refusal(self, *words: str | int) -> ReplyError | None:
+        """The error with which the node would reject a command before running it. The command is only queued in a
+        transaction, so a node that does not allow MULTI and DISCARD tells nothing."""
+        discarded = await self.call("DISCARD")
+        if not (isinstance(discarded, ReplyError) and "without MULTI" in discarded.text):
+            return None
+        if isinstance(await self.call("MULTI"), ReplyError):
+            return None
+        queued, _ = await self.many([words, ("DISCARD",)])
+        return queued if isinstance(queued, ReplyError) else None
+
+    async def require(self, command: str, *arguments: str | int) -> None:
+        """Raises Failure if the node has disabled a command, or denies it to this user."""
+        error = await self.refusal(*command.split(), *arguments)
+        if error is not None and (error.code == "NOPERM" or error.text.startswith("ERR unknown command")):
+            raise Failure(
+                f"this needs {command}, which {self.address} does not allow: {error.text.strip()} (nothing was changed)"
+            )
+
     async def snapshot(self, take: Callable[[bytes], object]) -> int:
         """SYNC: passes on the node's snapshot in chunks and returns its size. The connection is unusable afterwards.
 

@@ -51,10 +51,11 @@ def made(picture: ClusterModel, step: Step, wants: Goal) -> ClusterModel:
     after = step.after(picture)
     assert sorted(slot for member in after.members for slot in member.slots) == list(range(SLOTS))
     assert all(member.primary is None and not member.gone for member in after.owners)
-    owners = {owner.id: owner for owner in after.owners}
+    owners = {owner.id: owner for owner in after.owners + after.empty_primaries}
     assert all(member.gone or member.primary is None or member.primary in owners for member in after.members)
     match step:
-        case MoveSlots(slots, source, _):
+        case MoveSlots(slots, source, target):
+            assert target.slots or len(picture.replicas_of(target)) >= wants.replicas
             assert 0 < len(slots) <= wants.slots
             assert set(slots) < source.slots, "its last slot stays with a primary"
         case Release(_, primary):
@@ -200,4 +201,4 @@ def test_another_shard_is_made_of_spares_if_they_suffice_for_its_replicas() -> N
     assert words(*THREE, node("s", 4), wants=wants) == ["there are 3 of 4 shards, and too few spares for another one"]
     steps, idle = plan(ClusterModel((*THREE, node("s", 4), node("t", 5)), costs={}), wants)
     assert idle == Idle()
-    assert [step.word for step in steps[:2]] == ["move-slots", "attach"]
+    assert [step.word for step in steps[:2]] == ["attach", "move-slots"]

@@ -125,7 +125,7 @@ def test_one_changed_detail_of_each_type_is_found_under_writes(cluster):
         named = re.findall(r"'(.*?)'", problem["text"])
         assert len(named) == 10
         assert set(named) <= {*CASES, "{missing}other"}
-        assert problem["text"].endswith(f"shardkv-admin resync {address(replica)}")
+        assert problem["remedy"].endswith(f"shardkv-admin resync {address(replica)}")
         resync(cluster, replica)
 
 

@@ -18,6 +18,7 @@ from .definitions import Comparison, compare
 from .findings import Finding as Finding
 from .placement import choose_shard, overlap, spreading_failovers
 from .plan import FEWEST_VOTERS
+from .remedies import remedy
 from .replica_data import compare_replicas, differing_replicas
 from .risks import electable_shards, is_catching_up, risks, voters_of
 from .single_endpoint import is_endpoint_option
@@ -135,6 +136,8 @@ def not_ready(seen: Survey) -> Iterator[Finding]:
             yield Finding(kind, f"{node.address} is not ready ({node.phase}): {node.not_ready}", place)
         elif kind == "durability":
             yield Finding(kind, f"{node.address} refuses reads and writes: durability quorum cannot be met now", place)
+        elif node.line.slots and node.write_refusal:
+            yield Finding("refuses-writes", f"{node.address} refuses writes: {node.write_refusal}", place)
 
 
 def stuck_transactions(seen: Survey) -> Iterator[Finding]:
@@ -273,6 +276,7 @@ def document(seen: Survey, findings: list[Finding]) -> dict[str, Any]:
     def listed(serious: bool) -> list[dict[str, Any]]:
         return [
             {"kind": finding.kind, "text": finding.text, "nodes": list(finding.nodes)}
+            | ({"remedy": remedy(finding, seen)} if serious else {})
             for finding in findings
             if finding.serious is serious
         ]
@@ -298,6 +302,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
 
     Checks that every slot has exactly one primary, all nodes are reachable and agree, every replica has caught up and
     has as many keys as its primary, no slot is open, and all shards have the same search definitions and functions.
+    Every primary with slots must accept writes. For each problem it prints what to do.
+
     Warns, with the repair, of each host or zone whose loss would stop writes or lose data, of unevenly spread primaries
     and replicas, of replicas whose options keep them from being elected, and of certificates that expire soon.
 
@@ -328,6 +334,8 @@ def check(address: Address, access: Access, as_json: bool, dry_run: bool, data: 
         show(nodes_table(seen.nodes))
         for finding in findings:
             show(f"{'PROBLEM' if finding.serious else 'warning'}: {finding.text}")
+        for advice in dict.fromkeys(remedy(finding, seen) for finding in findings if finding.serious):
+            click.echo(f"What to do: {advice}")  # not wrapped, so that its commands can be copied
         if (soonest := min((left for node in seen.nodes for _, left in node.certificates), default=0)) > 0:
             show(f"The first TLS certificate expires in {soonest // _DAY} day(s).")
         if data:

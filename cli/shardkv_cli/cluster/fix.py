@@ -4,7 +4,7 @@ If a slot is open on both source and target, or the target has taken it, its mig
 on the source, it is closed, but not while the target is unreachable: the source would create its keys a second time.
 If it is open only on the target, its keys are moved back to the owner first. If several nodes import a slot, the move
 to the last one is finished, and that node also gets the others' keys. An unassigned slot goes to the primary that has
-keys in it, or to the one with the fewest slots.
+keys in it, and empty ones are spread (``lost_slots.py``).
 
 Shards whose search definitions or functions differ get the latest version of each (``definitions.py``).
 """
@@ -22,9 +22,12 @@ from ..exits import Failure, run
 from ..render import Progress, errors_as_json, finish
 from . import definitions
 from .change_options import changing_options, confirmed, primaries_of, print_lines
+from .lost_slots import assign, forget_shards, lost_primaries, takers_among
 from .migration.mover import Mover
+from .migration.plan import slots_of
+from .remedies import for_lost_node, has_lost_most_voters
 from .survey import NodeReport, Survey, survey
-from .view import SLOTS
+from .view import SLOTS, show_ranges, to_ranges
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,13 +107,11 @@ async def apply_repair(mover: Mover, repair: Repair, heads: Sequence[NodeReport]
     if repair.how == "wait":
         raise Failure(
             f"Slot {slot} stays open: its target is not a reachable primary, and may have some of its keys. Run fix "
-            "again when the target or its replica serves, or remove a lost target with CLUSTER FORGET."
+            "again when the target or its replica serves, or remove a lost target with CLUSTER FORGET, as "
+            "--give-up-lost-slots does."
         )
     if repair.how == "assign":
-        owner = await _best_owner(mover, slot, heads)
-        await mover.client(owner).ask("CLUSTER", "ADDSLOTS", slot)
-        await mover.client(owner).call("CLUSTER", "BUMPEPOCH")
-        await mover.settle(slot, owner)
+        await assign(mover, [slot], heads)
         return
     assert repair.source is not None
     source = mover.client(repair.source)
@@ -126,28 +127,72 @@ async def apply_repair(mover: Mover, repair: Repair, heads: Sequence[NodeReport]
     await source.ask("CLUSTER", "SETSLOT", slot, "STABLE")
 
 
-async def _best_owner(mover: Mover, slot: int, heads: Sequence[NodeReport]) -> NodeReport:
-    """The primary with most keys of a slot; with none anywhere the one with the fewest slots."""
-    counts = [(await mover.client(node).number("CLUSTER", "COUNTKEYSINSLOT", slot), node) for node in heads]
-    return max(counts, key=lambda pair: (pair[0], -pair[1].line.slot_count, pair[1].line.id))[1]
+async def _repair_slots(seen: Survey, access: Access, progress: Progress) -> None:
+    todo, heads = repairs(seen), primaries_of(seen)
+    unassigned = [repair.slot for repair in todo if repair.how == "assign"]
+    opened = [repair for repair in todo if repair.how != "assign"]
+    async with Mover(seen.nodes, access) as mover:
+        if unassigned:
+            await assign(mover, unassigned, heads)
+            progress.update("Slots fixed", len(unassigned), len(todo))
+        for done, repair in enumerate(opened, len(unassigned) + 1):
+            await apply_repair(mover, repair, heads)
+            progress.update("Slots fixed", done, len(todo))
+
+
+def _lines_of(todo: Sequence[Repair], lost: Sequence[NodeReport]) -> list[str]:
+    """The plan for the slots."""
+    lines = [
+        f"slots {show_ranges(node.line.slots)}: give up their keys, and spread them over the other primaries. "
+        f"{node.address} and its replicas are forgotten; do not start them again with their files"
+        for node in lost
+    ]
+    for first, last in to_ranges(repair.slot for repair in todo if repair.how == "assign"):
+        lines.append(
+            str(Repair("assign", first)) if first == last else f"slots {first}-{last}: assign them to primaries"
+        )
+    return lines + [str(repair) for repair in todo if repair.how != "assign"]
+
+
+def _require_service(seen: Survey) -> None:
+    """Raises Failure if lost nodes keep slots from being served, so that ``fix`` does not report success then."""
+    lost = [node for node in seen.nodes if node.failure is not None]
+    if owner := next((node for node in lost if node.line.slots), None):
+        raise Failure(f"the slots {show_ranges(owner.line.slots)} are not served. {for_lost_node(seen, owner)}")
+    if has_lost_most_voters(seen) or (2 * len(lost) >= len(seen.nodes) and any(node.quorum for node in seen.nodes)):
+        raise Failure(f"too many nodes are down. {for_lost_node(seen, lost[0])}")
 
 
 @click.command("fix")
 @click.argument("address", type=address_word, metavar="HOST:PORT")
+@click.option(
+    "--give-up-lost-slots",
+    is_flag=True,
+    help="Forget each shard whose nodes have all failed, and spread its slots over the others. Its keys are lost.",
+)
 @changing_options
-def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool) -> None:
+def fix(
+    address: Address, yes: bool, dry_run: bool, access: Access, as_json: bool, give_up_lost_slots: bool = False
+) -> None:
     """Fix open and uncovered slots in the cluster of HOST:PORT, for example after an interrupted migration, and give
-    all shards the same search definitions and functions."""
+    all shards the same search definitions and functions.
+
+    If slots stay unserved because nodes are down, it says what to do, and exits with 1.
+    """
     with errors_as_json(as_json, command="fix", result="failed"):
         seen = run(lambda: survey(address, access))
-        todo = repairs(seen)
+        todo, lost = repairs(seen), lost_primaries(seen) if give_up_lost_slots else []
+        if lost:
+            takers_among(primaries_of(seen))
         differences = [text for _, text in run(lambda: definitions.compare(seen, access)).differences()]
-        if not todo and not differences:
+        if not todo and not lost and not differences:
+            _require_service(seen)
             finish("fix", "nothing to do", as_json, "Nothing to fix.", repairs=[])
             return
-        counts = {"slot(s)": len({repair.slot for repair in todo}), "definition(s)": len(differences)}
+        slots = {repair.slot for repair in todo}.union(*map(slots_of, lost))
+        counts = {"slot(s)": len(slots), "definition(s)": len(differences)}
         count = " and ".join(f"{number} {what}" for what, number in counts.items() if number)
-        listed = [*map(str, todo), *differences]
+        listed = [*_lines_of(todo, lost), *differences]
         if not as_json or not (yes or dry_run):
             shown = [f"  {line}" for line in listed]
             print_lines(as_json, f"{count} to fix:", *shown[:40], *(["  ..."] if len(shown) > 40 else []))
@@ -155,16 +200,14 @@ def fix(address: Address, yes: bool, dry_run: bool, access: Access, as_json: boo
             finish("fix", "planned", as_json, "Nothing was changed (--dry-run).", repairs=listed)
             return
         confirmed("Fix them?", yes=yes)
-
-        async def go() -> None:
-            heads = primaries_of(seen)
-            with Progress(quiet=as_json) as progress:
-                async with Mover(seen.nodes, access) as mover:
-                    for done, repair in enumerate(todo, 1):
-                        await apply_repair(mover, repair, heads)
-                        progress.update("Slots fixed", done, len(todo))
-
-        run(go)
+        if lost:  # The question may have been open for a long time.
+            seen = run(lambda: survey(address, access))
+            if [node.line.id for node in lost_primaries(seen)] != [node.line.id for node in lost]:
+                raise Failure("a node has returned or failed since the plan was made (nothing was changed)")
+            seen = run(lambda: forget_shards(lost, seen, access))
+        with Progress(quiet=as_json) as progress:
+            run(lambda: _repair_slots(seen, access, progress))
         if differences:
             run(lambda: definitions.repair(seen, access))
+        _require_service(seen)
     finish("fix", "done", as_json, f"{count} fixed.", repairs=listed)

@@ -30,14 +30,15 @@ from .change_options import (
 from .configuration import configurations
 from .forecast import forecast_memory, require_room
 from .forming import NotMet, examine_one, invite
-from .migration.mover import Mover
+from .migration.mover import Mover, require_writable
 from .migration.plan import MoveError, drain
 from .placement import choose_shard
 from .plan import FEWEST_VOTERS, Member
 from .preflight import NETWORK_ADVICE, require_compatible
+from .remedies import for_lost_node
 from .reshard import lines_of
 from .single_endpoint import match_options
-from .survey import NodeReport, Survey, read_linked, read_view, survey
+from .survey import NodeReport, Survey, read_linked, read_options, read_view, survey
 from .voters import best_voters, change_voters, voters_without
 
 #: How long it may take until all nodes have connected to a new one.
@@ -148,18 +149,18 @@ async def _copy_functions(source: Client, target: Client, address: Address) -> N
     functions = await source.call("FUNCTION", "DUMP")
     if not isinstance(functions, bytes) or functions == await target.call("FUNCTION", "DUMP"):
         return
-    restore = partial(target.call, "FUNCTION", "RESTORE", functions, "FLUSH")
-    restored = await restore()
+    restore = ("FUNCTION", "RESTORE", functions, "FLUSH")
+    restored = await target.call(*restore)
     if isinstance(restored, ReplyError) and restored.code == "NOREPLICAS":  # a new node cannot have replicas yet
         option = "min-replicas-to-write"
-        wanted = await target.ask("CONFIG", "GET", option)
-        assert isinstance(wanted, list)
-        assert isinstance(wanted[1], bytes)
-        await target.ask("CONFIG", "SET", option, "0")
-        try:
-            restored = await restore()
-        finally:
-            await target.ask("CONFIG", "SET", option, wanted[1])
+        lower = ("CONFIG", "SET", option, "0")
+        if (wanted := await read_options(target, option)) and not await target.refusal(*lower):
+            # One pipeline, so that the option is put back even if this tool is killed.
+            _, restored, _ = await target.many([lower, restore, ("CONFIG", "SET", option, wanted[option])])
+        elif isinstance(await target.call("_DEFINITIONS"), bytes):
+            return  # it fetches them itself when it has joined
+        else:
+            raise Failure(f"{address} must allow CONFIG, or it cannot get the cluster's functions despite its {option}")
     if isinstance(restored, ReplyError):
         raise Failure(f"{address} rejected the cluster's functions: {restored.text}")
 
@@ -183,6 +184,19 @@ def primary_for(member: Member, seen: Survey) -> NodeReport:
     if not (shards := seen.live_shards()):
         raise Failure("no primary with slots answers; if one has failed, wait for its failover (nothing was changed)")
     return choose_shard(member, shards)[0]
+
+
+async def _how_to_give_slots(new: Address, member: Member, address: Address, access: Access) -> str:
+    """The advice for a primary that has just joined."""
+    node = find(await survey(address, access), member.id)
+    if node.lacks_replicas:
+        return (
+            " It cannot take slots yet, because of its min-replicas-to-write. To give it a replica, run: "
+            f"shardkv-admin add-node NEW_HOST:PORT {address} --replica-of {new}"
+        )
+    if node.write_refusal:
+        return f" It cannot take slots, because {node.write_refusal}."
+    return f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
 
 
 @click.command("add-node")
@@ -228,7 +242,7 @@ def add_node(
             run(lambda: join_or_reset(seen, member, head, access))
         if all(node.cluster_state == "ok" for node in seen.nodes):
             run(lambda: wait_until_serving(new, access))
-    advice = "" if head is not None else f" To give it slots, run: shardkv-admin rebalance {address} --use-empty"
+        advice = "" if head is not None else run(lambda: _how_to_give_slots(new, member, address, access))
     finish("add-node", "done", as_json, f"Added {line}; all nodes know it.{advice}", id=member.id, role=role)
 
 
@@ -344,9 +358,13 @@ def remove_node(address: Address, node: str, yes: bool, dry_run: bool, access: A
         except MoveError as error:
             raise Failure(f"{error} (nothing was changed)") from None
         if moves and leaving.failure is not None:
-            raise Failure(f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed)")
+            raise Failure(
+                f"{leaving.address} has slots and cannot be reached: {leaving.failure} (nothing was changed). "
+                f"{for_lost_node(seen, leaving)}"
+            )
         forecasts = run(lambda: forecast_memory(moves, access))
         require_room(forecasts)
+        require_writable(moves)
         if not as_json or not (yes or dry_run):
             print_lines(as_json, *consequences(seen, leaving), *lines_of(moves, forecasts))
         pairs = reassign_replicas(seen, leaving)

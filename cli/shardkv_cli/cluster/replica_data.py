@@ -42,9 +42,8 @@ def differing_replicas(results: Iterable[Result], *, data: bool) -> Iterator[Fin
     for result in results:
         place = (str(result.replica),)
         if result.differs:
-            repair = f"To give it a full sync, run: shardkv-admin resync {result.replica}"
             text = f"{result.replica} differs from its primary {result.primary}: {'; '.join(_differences(result))}"
-            yield Finding("data", f"{text}. {repair}", place)
+            yield Finding("data", text, place)
         if result.failure:
             text = f"{result.replica} was not compared with its primary: {result.failure}"
             yield Finding("not-compared", text, place, serious=data)

@@ -15,7 +15,7 @@ from ..numbers import FloatRange
 from ..render import Progress, emit, errors_as_json
 from .change_options import changing_options, confirmed, find, look, not_a_primary, primaries_of, print_lines
 from .forecast import Forecast, forecast_memory, require_room
-from .migration.mover import Mover
+from .migration.mover import Mover, Unfinished, require_writable
 from .migration.plan import Move, MoveError, rebalance, reshard, slots_of, summary
 from .survey import NodeReport, Survey
 from .view import parse_info, show_ranges, to_ranges
@@ -62,6 +62,7 @@ def carry_out(
         return
     forecasts = run(lambda: forecast_memory(moves, access))
     require_room(forecasts)
+    require_writable(moves)
     memory = [forecast.document() for forecast in forecasts]
     if not as_json or not (yes or dry_run):
         print_lines(as_json, f"{len(moves)} slot(s) to move:", *lines_of(moves, forecasts))
@@ -117,7 +118,14 @@ def reshard_command(
             if not node.line.is_primary:
                 raise not_a_primary(seen, node)
         moves = planned(lambda: reshard(givers, taker, count))
-        carry_out("reshard", seen, moves, access, yes=yes, dry_run=dry_run, as_json=as_json)
+        try:
+            carry_out("reshard", seen, moves, access, yes=yes, dry_run=dry_run, as_json=as_json)
+        except Unfinished as failure:  # The same command would move that many slots once more.
+            advice = (
+                f"move the rest with --slots {count - failure.done}, or with fewer if {taker.address} has more than "
+                f"{taker.line.slot_count + failure.done} slots by then"
+            )
+            raise Failure(failure.with_advice(advice)) from None
 
 
 async def costs_of(primaries: Sequence[NodeReport], by: str, access: Access) -> dict[int, float]:
@@ -203,7 +211,8 @@ def rebalance_command(
         costs = run(lambda: costs_of(primaries, by, access))
         carrying = [node for node in primaries if weights[node.line.id] or node.line.slots]
         moves = planned(lambda: rebalance(carrying, weights, costs, threshold))
-        empty = [str(node.address) for node in primaries if node not in carrying and not node.is_witness]
+        able = [node for node in primaries if not node.is_witness and not node.write_refusal]
+        empty = [str(node.address) for node in able if node not in carrying]
         if empty and not use_empty:
             print_lines(as_json, f"Primaries without slots get some only with --use-empty: {', '.join(empty)}")
         carry_out("rebalance", seen, moves, access, yes=yes, dry_run=dry_run, as_json=as_json)

@@ -137,6 +137,12 @@ def failover_obstacle(seen: Survey, replica: NodeReport, *, force: bool = False)
             f"an election needs {len(voters) // 2 + 1} of {len(voters)} voters, and these are down: "
             f"{', '.join(_places(lost))}. Start them, or if they are lost for good, use --takeover"
         )
+    if replica.outside_set and (force or primary in down):
+        first = "Start its primary" if primary in down else "Leave out --force"
+        return Obstacle(
+            f"it is not in the in-sync set, so it would get no votes. {first}, or promote a replica of the set. "
+            "--takeover skips the election, and loses the acknowledged writes that this replica lacks"
+        )
     if primary in down and not force:
         return Obstacle(f"its primary {primary.address} is down. Use --force, which loses the writes that it lacks")
     if not replica.linked and not force:

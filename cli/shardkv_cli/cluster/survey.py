@@ -55,6 +55,31 @@ class NodeReport:
     min_replicas: int = 0  #: its ``min-replicas-to-write``, if that is in force
     certificates: tuple[tuple[str, int], ...] = ()  #: for "server", "client" and "ca", the seconds until it expires
     certificate_problem: str = ""  #: why its peers would refuse its certificate
+    good_replicas: int | None = None  #: those that count for ``min_replicas``
+    is_full: bool = False  #: it is above its ``maxmemory``, and has no key that it may evict
+
+    @property
+    def lacks_replicas(self) -> bool:
+        """Whether it is a primary that answers writes with NOREPLICAS."""
+        return (
+            (self.own or self.line).is_primary
+            and self.good_replicas is not None
+            and self.good_replicas < self.min_replicas
+        )
+
+    @property
+    def has_disk_fault(self) -> bool:
+        """Whether it answers writes with MISCONF."""
+        return self.not_ready.startswith("it cannot write to its disk")
+
+    @property
+    def write_refusal(self) -> str:
+        """Why this primary refuses writes even while the cluster is up; empty if it does not."""
+        if self.lacks_replicas:
+            return f"it has {self.good_replicas} good replica(s), and min-replicas-to-write asks for more"
+        if self.has_disk_fault:
+            return self.not_ready
+        return "it has reached its maxmemory, and cannot evict keys" if self.is_full else ""
 
     @property
     def is_live(self) -> bool:
@@ -136,6 +161,7 @@ async def survey(address: Address, access: Access) -> Survey:
                 info = parse_info(await client.text("CLUSTER", "INFO"))
                 text = await client.text("INFO")
                 facts = parse_info(text)
+                good = int(facts["min_slaves_good_slaves"]) if "min_slaves_good_slaves" in facts else None
                 return NodeReport(
                     line,
                     place,
@@ -161,7 +187,9 @@ async def survey(address: Address, access: Access) -> Survey:
                     phase=facts.get("shardkv_phase", ""),
                     not_ready=facts.get("shardkv_not_ready", ""),
                     zone=facts.get("availability_zone", ""),
-                    min_replicas=await _min_replicas(client) if "min_slaves_good_slaves" in facts else 0,
+                    min_replicas=0 if good is None else await _min_replicas(client, good),
+                    good_replicas=good,
+                    is_full=_is_full(facts),
                     certificates=tuple((kind, int(seconds)) for kind, seconds in _EXPIRY.findall(text)),
                     certificate_problem=facts.get("tls_cert_problem", ""),
                 )
@@ -184,8 +212,20 @@ async def read_options(client: Client, *names: str) -> dict[str, str]:
     }
 
 
-async def _min_replicas(client: Client) -> int:
-    return int((await read_options(client, "min-replicas-to-write")).get("min-replicas-to-write", "0"))
+async def _min_replicas(client: Client, good: int) -> int:
+    """A node's ``min-replicas-to-write``. Without CONFIG, the least value that explains its replies."""
+    if options := await read_options(client, "min-replicas-to-write"):
+        return int(options["min-replicas-to-write"])
+    error = await client.refusal("FUNCTION", "DELETE", "")  # a write that needs no slot
+    return good + 1 if error is not None and error.code == "NOREPLICAS" else 1
+
+
+def _is_full(facts: Mapping[str, str]) -> bool:
+    used = int(facts.get("used_memory", "0")) - int(facts.get("mem_not_counted_for_evict", "0"))
+    policy = facts.get("maxmemory_policy", "")
+    has_ttls = any(re.search(r",expires=[1-9]", value) for name, value in facts.items() if name.startswith("db"))
+    may_evict = policy.startswith("allkeys") or (policy.startswith("volatile") and has_ttls)
+    return 0 < int(facts.get("maxmemory", "0")) < used and not may_evict
 
 
 def version_in(facts: Mapping[str, str]) -> str | None:

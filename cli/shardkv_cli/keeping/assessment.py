@@ -12,7 +12,9 @@ from ..cluster.survey import NodeReport, Survey
 from .model import ClusterModel, Member
 
 #: Findings of ``check`` that are no reason to wait: too few replicas or shards is what a keeper is for.
-HARMLESS = frozenset({"no-replica", "no-majority", "certificate-expiry", "uneven-replicas", "uneven-primaries", *KINDS})
+HARMLESS = frozenset(
+    {"no-replica", "no-majority", "refuses-writes", "certificate-expiry", "uneven-replicas", "uneven-primaries", *KINDS}
+)
 
 
 class Silence:
@@ -58,7 +60,10 @@ def _member(node: NodeReport, gone: bool) -> Member:
 
 def _doubts(seen: Survey, lost: Collection[str]) -> Iterator[str]:
     gone = {str(node.address) for node in seen.nodes if node.line.id in lost}
+    # Waiting does not help a primary that refuses writes until it is given a replica.
+    alone = {str(owner.address) for owner, *replicas in seen.live_shards() if len(replicas) < owner.min_replicas}
     for finding in examine(seen):
         if finding.kind in HARMLESS or (finding.nodes and gone.issuperset(finding.nodes)):
             continue
-        yield finding.text
+        if finding.kind not in ("not-ready", "durability") or not alone.issuperset(finding.nodes):
+            yield finding.text

@@ -64,7 +64,15 @@ class ClusterModel:
     @property
     def spares(self) -> list[Member]:
         """The nodes available for any role."""
-        return [member for member in self.members if member.is_spare]
+        taken = {member.id for member in self.empty_primaries}
+        return [member for member in self.members if member.is_spare and member.id not in taken]
+
+    @property
+    def empty_primaries(self) -> list[Member]:
+        """The primaries that have replicas but no slots, as that of a new shard has at first."""
+        followed = {member.primary for member in self.members if not member.gone}
+        empty = (member for member in self.members if member.primary is None and not member.slots and not member.gone)
+        return sorted((member for member in empty if member.id in followed), key=lambda member: member.id)
 
     @property
     def is_sound(self) -> bool:

@@ -9,7 +9,8 @@ The rules, in their order; the first that finds something to do decides:
 5. A shard with replicas beyond the number wanted releases one.
 6. A shard does not have two nodes on one host or in one zone, as long as a spare exists elsewhere: the spare is
    attached first, then rule 5 releases a replica.
-7. While there are fewer shards than wanted, and spares for one with its replicas, a spare gets slots.
+7. While there are fewer shards than wanted, and spares for one with its replicas, a spare gets these replicas and
+   then slots.
 8. Slots go from primaries with too much load or memory to those with little.
 
 Each rule decreases a quantity that no later rule increases, so the process terminates. No rule removes a copy before it
@@ -154,12 +155,18 @@ def _spread_replicas(model: ClusterModel, wants: Goal) -> Step | None:
 
 def _grow(model: ClusterModel, wants: Goal) -> Step | Idle | None:
     owners, spares = model.owners, model.spares
-    if not owners or len(owners) >= wants.shards or len(spares) < 1 + wants.replicas:
+    if not owners or len(owners) >= wants.shards or not (candidates := model.empty_primaries or spares):
         return None
     counts = Counter(owner.host for owner in owners)
-    newcomer = min(spares, key=lambda spare: (counts[spare.host], spare.id))
-    found = first_share(owners, newcomer, model.costs or {})
-    return None if found is None else _move(found, f"there are {len(owners)} of {wants.shards} shards", wants)
+    newcomer = min(candidates, key=lambda member: (counts[member.host], member.id))
+    others, missing = (
+        [spare for spare in spares if spare is not newcomer],
+        wants.replicas - len(model.replicas_of(newcomer)),
+    )
+    if len(others) < missing or (found := first_share(owners, newcomer, model.costs or {})) is None:
+        return None
+    why = f"there are {len(owners)} of {wants.shards} shards"
+    return Attach(_best(model, newcomer, others), newcomer, why) if missing > 0 else _move(found, why, wants)
 
 
 def _rebalance(model: ClusterModel, wants: Goal) -> Step | Idle | None:

@@ -17,7 +17,7 @@ from ...exits import Failure
 from ...render import Progress
 from ...waiting import until
 from ..survey import NodeReport
-from ..view import parse_nodes
+from ..view import key_counts, parse_info, parse_nodes
 from .atomic import groups, keys_by_slot, move_atomically, supports_atomic
 from .by_key import BATCH, MIGRATE_TIMEOUT_MS, announce_owner, migrate_keys, open_slot
 from .plan import Move
@@ -25,6 +25,32 @@ from .plan import Move
 AGREE_SECONDS = 20.0
 
 T = TypeVar("T")
+
+
+class Unfinished(Failure):
+    """A plan has failed after ``done`` slots. ``open_slot`` was being moved key by key."""
+
+    def __init__(self, reason: str, done: int, total: int, open_slot: int | None = None) -> None:
+        repair = "" if open_slot is None else f"run fix for the open slot {open_slot}, and then "
+        self.done = done
+        self._beginning = f"{reason} ({done} of {total} slots were moved: {repair}"
+        super().__init__(self.with_advice("run the same command again"))
+
+    def with_advice(self, advice: str) -> str:
+        """The message, with this advice on how to move the other slots."""
+        return f"{self._beginning}{advice})"
+
+
+def require_writable(moves: Sequence[Move]) -> None:
+    """Raises Failure if slots would go to a node that refuses writes."""
+    for target in {move.target.line.id: move.target for move in moves}.values():
+        if target.write_refusal:
+            add = f"shardkv-admin add-node NEW_HOST:PORT {target.address} --replica-of {target.address}"
+            advice = f". Wait until its replicas have synced, or run {add}" if target.lacks_replicas else ""
+            raise Failure(
+                f"{target.address} would refuse writes to its new slots: {target.write_refusal}{advice} "
+                "(nothing was changed)"
+            )
 
 
 class Mover:
@@ -36,16 +62,12 @@ class Mover:
         self._batch = batch
         self._stack = AsyncExitStack()
         self._clients: dict[str, Client] = {}
-        self._databases = 1
         self.moved = 0
         self.keys = 0
 
     async def __aenter__(self) -> Mover:
         for node in self._nodes:
             await self._connect(node)
-        reply = await next(iter(self._clients.values())).ask("CONFIG", "GET", "cluster-databases")
-        if isinstance(reply, list) and len(reply) == 2 and isinstance(reply[1], bytes):
-            self._databases = int(reply[1])
         return self
 
     async def __aexit__(self, *exc: object) -> None:
@@ -64,17 +86,18 @@ class Mover:
 
     async def carry_out(self, moves: Sequence[Move], progress: Progress, phase: str = "Slots moved") -> None:
         """Perform the moves in order. A Failure names what remains to be done."""
+        require_writable(moves)
         await self._load(moves, progress)
         done, keys = 0, await self._keys_of(moves)
+        for group in groups(moves, {}):  # one for each source and target
+            await self._again_if_closed(group[0].target, partial(self._require_commands, group))
         for group in groups(moves, keys):
             if await self._again_if_closed(group[0].target, partial(self._can_be_atomic, group)):
                 progress.update(phase, done, len(moves))
                 try:
                     moved = await self._again_if_closed(group[0].target, partial(self._move_group, group))
                 except Failure as failure:
-                    raise Failure(
-                        f"{failure.message} ({done} of {len(moves)} slots were moved: run the same command again)"
-                    ) from None
+                    raise Unfinished(failure.message, done, len(moves)) from None
                 done += len(group)
                 self.moved += len(group)
                 self.keys += moved or sum(keys.get(move.slot, 0) for move in group)  # a second try finds them gone
@@ -84,12 +107,9 @@ class Mover:
                 try:
                     await self.move(move)
                 except Failure as failure:
-                    raise Failure(
-                        f"{failure.message} ({done} of {len(moves)} slots were moved; slot {move.slot} is open: run "
-                        "the same command again, or fix)"
-                    ) from None
+                    raise Unfinished(failure.message, done, len(moves), move.slot) from None
                 done += 1
-        await self._await_agreement(moves)
+        await self.await_agreement({move.slot: move.target.line.id for move in moves})
         progress.update(phase, len(moves), len(moves))
 
     async def _again_if_closed(self, node: NodeReport, step: Callable[[], Awaitable[T]]) -> T:
@@ -100,6 +120,16 @@ class Mover:
         except Closed:
             await self._connect(node)
             return await step()
+
+    async def _require_commands(self, group: Sequence[Move]) -> None:
+        source, target = self.client(group[0].source), self.client(group[0].target)
+        if await self._can_be_atomic(group):
+            await source.require("CLUSTER MIGRATESLOTS", "SLOTSRANGE", 0, 0, "NODE", "")
+            return
+        await source.require("MIGRATE", "", 0, "", 0, 0, "KEYS")
+        await source.require("CLUSTER GETKEYSINSLOT", 0, 0)
+        for client in (source, target):
+            await client.require("CLUSTER SETSLOT", 0, "STABLE")
 
     async def _move_group(self, group: Sequence[Move]) -> int:
         return await move_atomically(group, self.client(group[0].source), self.client(group[0].target))
@@ -141,9 +171,8 @@ class Mover:
                 return False
         return True
 
-    async def _await_agreement(self, moves: Sequence[Move]) -> None:
+    async def await_agreement(self, owners: dict[int, str]) -> None:
         """Wait for all primaries to see the new owners. Any that do not in time will learn it by gossip."""
-        owners = {move.slot: move.target.line.id for move in moves}
         heads = [node for node in self._nodes if node.line.is_primary]
         with trio.move_on_after(AGREE_SECONDS):
             for node in heads:
@@ -175,12 +204,14 @@ class Mover:
     async def move_keys(self, slot: int, source: NodeReport, target: NodeReport, *, replace: bool = True) -> None:
         """Move the keys that a slot has at ``source``, of all databases. ``replace`` is as for ``migrate_keys``."""
         client = self.client(source)
-        for database in range(self._databases):
-            if self._databases > 1:
+        for database in key_counts(parse_info(await client.text("INFO", "keyspace"))):
+            if database:
                 await client.ask("SELECT", database)
             self.keys += await migrate_keys(
                 client, target.address, slot, database, self._access, self._batch, replace=replace
             )
+            if database:
+                await client.ask("SELECT", 0)
 
     async def settle(self, slot: int, owner: NodeReport, first: Sequence[Client] = ()) -> None:
         """Announce a slot's owner to all primaries, the new owner first."""

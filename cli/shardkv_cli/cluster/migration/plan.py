@@ -59,6 +59,11 @@ def drain(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, ...]:
     slots = slots_of(source)
     if slots and not others:
         raise MoveError(f"there is no other primary to take the slots of {source.address}")
+    return tuple(Move(slot, source, taker) for slot, taker in spread(slots, others).items())
+
+
+def spread(slots: Sequence[int], others: Sequence[NodeReport]) -> dict[int, NodeReport]:
+    """A new owner for each slot, so that these primaries end up as even as possible."""
     counts = {node.line.id: node.line.slot_count for node in others}
     shares = dict.fromkeys(counts, 0)
     for _ in slots:
@@ -66,7 +71,7 @@ def drain(source: NodeReport, others: Sequence[NodeReport]) -> tuple[Move, ...]:
         counts[taker] += 1
         shares[taker] += 1
     takers = (node for node in others for _ in range(shares[node.line.id]))  # each gets a contiguous range
-    return tuple(Move(slot, source, taker) for slot, taker in zip(slots, takers, strict=True))
+    return dict(zip(slots, takers, strict=True))
 
 
 def shares_of(weights: Mapping[str, float], total: int) -> dict[str, int]:

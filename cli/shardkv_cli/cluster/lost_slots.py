@@ -1,0 +1,74 @@
+"""The part of ``fix`` that finds owners for slots: for unassigned ones, and for those of shards that are lost."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from itertools import chain
+
+from ..access import Access
+from ..exits import Failure
+from .members import remove_from_cluster
+from .migration.atomic import keys_by_slot
+from .migration.mover import Mover
+from .migration.plan import spread
+from .remedies import for_lost_node, has_lost_most_voters, heirs_of
+from .survey import NodeReport, Survey, read_view, survey
+from .view import to_ranges
+
+
+def lost_primaries(seen: Survey) -> list[NodeReport]:
+    """The primaries with slots of whose shard no node answers. Raises Failure if they cannot be given up."""
+    lost = [node for node in seen.nodes if node.line.slots and node.failure is not None and not heirs_of(seen, node)]
+    ids = {node.line.id for node in lost}
+    for node in seen.nodes:
+        for line in node.view or ():
+            if ids & {line.id, line.primary} and not {"fail", "fail?", "noaddr"}.intersection(line.flags):
+                raise Failure(
+                    f"{node.address} does not count {line.address} as failed, so its slots are not given up. If it has "
+                    "just failed, wait for one node timeout (nothing was changed)"
+                )
+    if lost and has_lost_most_voters(seen):
+        raise Failure(f"most voters do not answer (nothing was changed). {for_lost_node(seen, lost[0])}")
+    return lost
+
+
+async def forget_shards(primaries: Sequence[NodeReport], seen: Survey, access: Access) -> Survey:
+    """Remove these primaries and their replicas, which leaves their slots unassigned. Returns the cluster after it."""
+    ids = {node.line.id for node in primaries}
+    for node in [*(node for node in seen.nodes if node.line.primary in ids), *primaries]:
+        await remove_from_cluster(seen, node, access)
+        seen = await survey(seen.asked, access)
+    return seen
+
+
+def takers_among(primaries: Sequence[NodeReport]) -> list[NodeReport]:
+    """The primaries that get empty slots. Raises Failure if there is none."""
+    able = [node for node in primaries if not node.write_refusal]
+    if not able:
+        raise Failure(
+            "no primary that accepts writes can take the slots: see check, or add a node (nothing was changed)"
+        )
+    return [node for node in able if node.line.slots] or [node for node in able if not node.is_witness] or able
+
+
+async def assign(mover: Mover, slots: Sequence[int], primaries: Sequence[NodeReport]) -> None:
+    """Give each unassigned slot to the primary with most of its keys, and spread the empty ones in ranges."""
+    owners: dict[int, NodeReport] = {}
+    most = dict.fromkeys(slots, 0)
+    for node in primaries:
+        for slot, count in (await keys_by_slot(mover.client(node), slots)).items():
+            if count > most[slot]:
+                most[slot], owners[slot] = count, node
+    if empty := [slot for slot in slots if slot not in owners]:
+        owners |= spread(empty, takers_among(primaries))
+    for node in primaries:
+        client, own = mover.client(node), {slot for slot, owner in owners.items() if owner is node}
+        if not own:
+            continue
+        ranges = chain.from_iterable(line.slots for line in await read_view(client))
+        # The node may not know that their last owner has dropped them.
+        if stale := own.intersection(slot for first, last in ranges for slot in range(first, last + 1)):
+            await client.ask("CLUSTER", "DELSLOTSRANGE", *chain(*to_ranges(stale)))
+        await client.ask("CLUSTER", "ADDSLOTSRANGE", *chain(*to_ranges(own)))
+        await client.call("CLUSTER", "BUMPEPOCH")
+        await mover.await_agreement(dict.fromkeys(own, node.line.id))

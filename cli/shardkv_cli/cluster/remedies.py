@@ -1,0 +1,157 @@
+"""The way out of each problem that ``check`` reports. No I/O.
+
+A remedy ends with the command to run. Words in capitals, such as NEW_HOST:PORT, are for the operator to fill in.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from .findings import Finding
+from .plan import Member
+from .risks import failover_obstacle
+from .survey import NodeReport, Survey
+from .view import SLOTS
+
+
+def remedy(finding: Finding, seen: Survey) -> str:
+    """What to do about a problem."""
+    named = [node for node in seen.nodes if str(node.address) in finding.nodes] or seen.nodes
+    # A lost node and its successor can have the same address.
+    node = min(named, key=lambda node: (node.failure is not None) != (finding.kind in ("unreachable", "failing")))
+    return REMEDIES.get(finding.kind, _for_outage)(seen, node)
+
+
+def has_lost_most_voters(seen: Survey) -> bool:
+    """Whether the cluster has a list of voters, of which no majority answers."""
+    voters = [node for node in seen.nodes if node.votes]
+    return bool(voters) and 2 * sum(node.failure is None for node in voters) <= len(voters)
+
+
+def heirs_of(seen: Survey, primary: NodeReport) -> list[NodeReport]:
+    """The replicas of a primary that answer, the best successor first."""
+    replicas = [node for node in seen.nodes if node.line.primary == primary.line.id and node.failure is None]
+    return sorted(replicas, key=lambda node: (node.outside_set, -(node.offset or 0)))
+
+
+def for_lost_node(seen: Survey, node: NodeReport) -> str:
+    """What to do about a node that does not answer, or that its peers count as failed."""
+    if node.failure is None or "handshake" in node.line.flags:
+        return f"The other nodes must reach the bus port {node.line.bus_port} of {node.address}. {_wait(seen)}"
+    start = f"Start {node.address} again. If it is lost for good"
+    if node.line.slots and (heirs := heirs_of(seen, node)):
+        option = "--takeover" if failover_obstacle(seen, heirs[0], force=True) else "--force"
+        return (
+            f"{start} and no replica takes over, give up the writes that {heirs[0].address} lacks: "
+            f"shardkv-admin failover {seen.asked} {heirs[0].address} {option}"
+        )
+    if has_lost_most_voters(seen):
+        return f"{start}, as are most voters, choose new ones: shardkv-admin voters {seen.asked} --auto --force"
+    if node.line.slots:
+        return f"{start}, as are its replicas, give up their keys: shardkv-admin fix {seen.asked} --give-up-lost-slots"
+    return f"{start}, remove it: shardkv-admin remove-node {seen.asked} {node.line.id[:8]}"
+
+
+def _wait(seen: Survey) -> str:
+    return f"To wait for that: until shardkv-admin check {seen.asked}; do sleep 1; done"
+
+
+def _redis_cli(node: NodeReport) -> str:
+    return f"redis-cli -h {node.address.host} -p {node.address.port}"
+
+
+def _fix(seen: Survey, node: NodeReport) -> str:
+    return f"Repair the slots and definitions: shardkv-admin fix {seen.asked}"
+
+
+def _for_uncovered_slots(seen: Survey, node: NodeReport) -> str:
+    """The peers of a node that has dropped slots may still count them as its own, so ``fix`` has to ask that node."""
+    dropped = (each.address for each in seen.nodes if each.own and each.own.slot_count < each.line.slot_count)
+    return f"Assign the slots: shardkv-admin fix {next(dropped, seen.asked)}"
+
+
+def _for_outage(seen: Survey, node: NodeReport) -> str:
+    """The remedy for a problem that follows from another one."""
+    if sum((each.own or each.line).slot_count for each in seen.nodes) < SLOTS:
+        return _for_uncovered_slots(seen, node)
+    return _for_disagreement(seen, node)
+
+
+def _for_disagreement(seen: Survey, node: NodeReport) -> str:
+    if lost := [each for each in seen.nodes if each.failure is not None]:  # a new node never hears of a failed one
+        return for_lost_node(seen, min(lost, key=lambda each: not each.line.slots))
+    members = {each.line.id for each in seen.nodes}
+    for each in seen.nodes:
+        known = {line.id: line for line in each.view or () if line.joined}
+        for other in seen.nodes:
+            if other.line.id not in known:
+                meeting = " ".join(Member(other.line.id, other.address, other.line.bus_port).meeting)
+                return f"Introduce {each.address} to the nodes that it does not know: {_redis_cli(each)} {meeting}"
+        for line in known.values():
+            if line.id not in members and not line.connected:
+                return f"Remove {line.address} from all nodes: shardkv-admin remove-node {each.address} {line.id[:8]}"
+    return f"The nodes settle this themselves if they can reach each other's bus ports. {_wait(seen)}"
+
+
+def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
+    for primary in seen.nodes:
+        if primary.line.id == node.line.primary and primary.failure is not None:
+            return for_lost_node(seen, primary)
+    return (
+        f"If {node.address} stays without a link, correct the password, TLS option or firewall that its log points to, "
+        f"or remove it: shardkv-admin remove-node {seen.asked} {node.address}"
+    )
+
+
+def _for_refusal(seen: Survey, node: NodeReport) -> str:
+    if node.phase in ("loading", "stopping"):
+        return f"Let {node.address} finish {node.phase}, and start it if it ends. {_wait(seen)}"
+    if node.has_disk_fault:
+        return f"Make room on the disk of {node.address}, or repair it. Then save: {_redis_cli(node)} BGSAVE"
+    if node.phase == "comparing" and node.quorum:
+        return (
+            f"Start the replicas of {node.address}. If one is lost for good, give up the writes that only it had, and "
+            f"set quorum again afterwards: shardkv-admin config {seen.asked} set durability local"
+        )
+    has_majority = 2 * sum(each.failure is None for each in seen.nodes) > len(seen.nodes)
+    if node.lacks_replicas and has_majority:
+        return (
+            f"Bring the replicas of {node.address} back, or lower min-replicas-to-write, or add a replica: "
+            f"shardkv-admin add-node NEW_HOST:PORT {seen.asked} --replica-of {node.address}"
+        )
+    if node.is_full:
+        return f"Delete keys, add a host, or raise the limit: shardkv-admin config {seen.asked} set maxmemory BYTES"
+    return _for_outage(seen, node)
+
+
+#: For each kind of problem, the remedy from the cluster and a node that the problem is about.
+REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], str]]] = {
+    "uncovered": _for_uncovered_slots,
+    "open-slot": _fix,
+    "definitions": _fix,
+    "conflict": _for_disagreement,
+    "disagreement": _for_disagreement,
+    "unreachable": for_lost_node,
+    "failing": for_lost_node,
+    "state": _for_outage,
+    "transaction": _for_outage,
+    "unlinked": _for_unlinked_replica,
+    "not-ready": _for_refusal,
+    "durability": _for_refusal,
+    "refuses-writes": _for_refusal,
+    "copying": lambda seen, node: f"The replicas catch up by themselves. {_wait(seen)}",
+    "data": lambda seen, node: f"Give the replica a full sync: shardkv-admin resync {node.address}",
+    "not-compared": lambda seen, node: (
+        "Upgrade nodes before 0.6.0, and compare again as a user who may run SYNC: "
+        f"shardkv-admin check {seen.asked} --data --timeout 60"
+    ),
+    "certificate": lambda seen, node: (
+        f"Give {node.address} a good certificate, also in its configuration file: "
+        f"{_redis_cli(node)} CONFIG SET tls-cert-file CERT_FILE tls-key-file KEY_FILE"
+    ),
+    "endpoint": lambda seen, node: (
+        f"Give {node.address} an endpoint port, also in its configuration file: "
+        f"{_redis_cli(node)} CONFIG SET endpoint-port FREE_PORT"
+    ),
+}
