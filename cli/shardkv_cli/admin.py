@@ -26,6 +26,7 @@ from .files.check_aof import check_aof
 from .files.check_rdb import check_rdb
 from .files.rdb_list import rdb
 from .keeping.down import down
+from .keeping.host_commands import add_host, remove_host
 from .keeping.up import up
 from .watch.keys import bigkeys, hotkeys
 from .watch.top import top
@@ -45,6 +46,10 @@ TASKS: dict[str, dict[click.Command, str]] = {
         top: "Watch load, memory and slow commands live.",
         bigkeys: "Find the largest keys.",
         hotkeys: "Find the most used keys.",
+    },
+    "Change hosts": {
+        add_host: "Add the nodes of a new host, or replace a host with them.",
+        remove_host: "Take all nodes of a host out of the cluster.",
     },
     "Change nodes and roles": {
         add_node: "Add an empty node as a primary or a replica.",

@@ -63,6 +63,11 @@ async def all_nodes_see(seen: Survey, access: Access, node: str, primary: str | 
 async def join(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
     """Give a node the cluster's functions and options, introduce it, wait until all know it,
     and set its role."""
+    await _introduce(seen, member, primary, access)
+    await _restore_voters(seen, access)
+
+
+async def _introduce(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
     first = next(node for node in seen.nodes if node.failure is None)
     async with connect(member.address, access) as client, connect(first.address, access) as friend:
         for warning in await match_options(client, friend, await configurations(seen, access)):
@@ -95,8 +100,11 @@ async def join(seen: Survey, member: Member, primary: NodeReport | None, access:
             await until(
                 "all nodes see the new replica", lambda: all_nodes_see(seen, access, member.id, primary.line.id)
             )
+
+
+async def _restore_voters(seen: Survey, access: Access) -> None:
     if 0 < sum(node.votes for node in seen.nodes) < FEWEST_VOTERS:  # it had shrunk below three nodes
-        grown = await survey(first.address, access)
+        grown = await survey(next(node.address for node in seen.nodes if node.failure is None), access)
         await change_voters(grown, best_voters(grown), access)
 
 
@@ -112,11 +120,13 @@ async def _nodes_without_link(seen: Survey, member: Member, access: Access) -> l
     return [place for place, is_linked in zip(places, linked, strict=True) if not is_linked]
 
 
-async def join_or_reset(seen: Survey, member: Member, primary: NodeReport | None, access: Access) -> None:
+async def join_or_reset(
+    seen: Survey, member: Member, primary: NodeReport | None, access: Access, *, may_vote: bool = True
+) -> None:
     """Like ``join``, but reset a node that the cluster cannot reach. It would otherwise join by itself once it can be
-    reached, and without its role."""
+    reached, and without its role. Unless it ``may_vote``, the voters stay as they are even if they are too few."""
     try:
-        await join(seen, member, primary, access)
+        await (join if may_vote else _introduce)(seen, member, primary, access)
     except NotMet as failure:
         try:
             await _withdraw(seen, member, access)

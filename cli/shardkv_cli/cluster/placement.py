@@ -9,7 +9,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
-from typing import NamedTuple, Protocol, TypeVar
+from functools import lru_cache
+from itertools import product
+from typing import Generic, NamedTuple, Protocol, TypeVar
 
 
 class Placed(Protocol):
@@ -65,19 +67,120 @@ def uneven_primaries(shards: Sequence[list[N]], hosts: Iterable[str]) -> Iterato
             yield host, sorted(crowded, key=lambda shard: -counts[shard[0].host])
 
 
+def next_failover(shards: Sequence[list[N]]) -> tuple[list[N], N] | None:
+    """A shard and its replica to promote, if failovers can spread the primaries more evenly over the hosts.
+
+    Say that A has two primaries and C none, but C has only a replica of B's primary. Then C takes over from B, and B
+    from A. This returns the first failover of the shortest such chain.
+    """
+    counts = Counter(shard[0].host for shard in shards)
+    copies_on: dict[str, list[tuple[list[N], N]]] = {}
+    for shard in sorted(shards, key=lambda shard: -counts[shard[0].host]):
+        for node in shard:
+            copies_on.setdefault(node.host, []).append((shard, node))
+    chains = []
+    for needy, _ in uneven_primaries(shards, copies_on):
+        paths: dict[str, list[tuple[list[N], N]]] = {needy: []}
+        for host in (queue := [needy]):
+            for shard, node in copies_on[host]:
+                if shard[0].host not in paths:
+                    paths[shard[0].host] = [*paths[host], (shard, node)]
+                    queue.append(shard[0].host)
+        chains += [path for host, path in paths.items() if counts[host] >= counts[needy] + 2]
+    return min(chains, key=len)[0] if chains else None
+
+
 def spreading_failovers(shards: Sequence[list[N]]) -> list[tuple[N, N]]:
     """The failovers that spread the primaries over the hosts, each as the replica and the primary that it replaces."""
-    planned, hosts = [list(shard) for shard in shards], {node.host for shard in shards for node in shard}
-
-    def promote_one() -> bool:
-        for host, crowded in uneven_primaries(planned, hosts):
-            for shard in crowded:
-                for at, node in enumerate(shard):
-                    if node.host == host:
-                        shard.insert(0, shard.pop(at))
-                        return True
-        return False
-
-    while promote_one():
-        pass
+    planned = [list(shard) for shard in shards]
+    while (failover := next_failover(planned)) is not None:
+        shard, replica = failover
+        shard[:] = [replica, *_without(shard, replica)]
     return [(new[0], old[0]) for new, old in zip(planned, shards, strict=True) if new[0] is not old[0]]
+
+
+def most_shards(nodes: Sequence[Placed], copies: int) -> int:
+    """How many shards with so many copies these nodes can hold, if copies share a host only for a lack of hosts."""
+    hosts = Counter(node.host for node in nodes)
+    on_one_host = -(-copies // max(1, len(hosts)))
+    return next(
+        shards
+        for shards in range(len(nodes) // copies, -1, -1)
+        if sum(min(count, shards * on_one_host) for count in hosts.values()) >= shards * copies
+    )
+
+
+class Flaws(NamedTuple):
+    """A shard's missing copies, and its pairs of copies that share a host or a zone; or a change of these numbers."""
+
+    missing: int = 0
+    host: int = 0
+    zone: int = 0
+
+    def plus(self, other: Flaws, sign: int = 1) -> Flaws:
+        return Flaws(self.missing + sign * other.missing, self.host + sign * other.host, self.zone + sign * other.zone)
+
+
+class _Place(NamedTuple):
+    host: str
+    zone: str
+
+
+def flaws(shard: Iterable[Placed], copies: int) -> Flaws:
+    """The flaws of the best ``copies`` nodes of a shard. So a further node never makes a shard worse."""
+    return _flaws(tuple(sorted((node.host, node.zone) for node in shard)), copies)
+
+
+@lru_cache(maxsize=1 << 16)
+def _flaws(places: tuple[tuple[str, str], ...], copies: int) -> Flaws:
+    best = choose_apart([_Place(*place) for place in places], copies)
+    shared = [overlap(place, best[:at]) for at, place in enumerate(best)]
+    return Flaws(copies - len(best), sum(each.host for each in shared), sum(each.zone for each in shared))
+
+
+class Improvement(NamedTuple, Generic[N]):
+    """``node`` joins the shard with the index ``joins``, for the sake of the shard ``helps``.
+
+    If those are different shards, it takes the place of the node ``frees``, which can then join the other one.
+    ``change`` is what both moves together do to the flaws of all shards.
+    """
+
+    node: N
+    joins: int
+    helps: int
+    change: Flaws
+    frees: N | None = None
+
+
+def improvements(shards: Sequence[list[N]], spares: Sequence[N], copies: int) -> Iterator[Improvement[N]]:
+    """The ways to lessen the flaws with a spare or a surplus copy. No shard falls below ``copies`` nodes by them.
+
+    For example, the spares of a new host D cannot form a shard together. But one of them can join the shard on A, B and
+    C, which frees that shard's node on A for the new shard.
+    """
+    before = [flaws(shard, copies) for shard in shards]
+
+    def change(index: int, nodes: Iterable[N]) -> Flaws:
+        return flaws(nodes, copies).plus(before[index], -1)
+
+    free = [(spare, -1, Flaws()) for spare in {spare.host: spare for spare in reversed(spares)}.values()]
+    for source, shard in enumerate(shards):
+        free += [(node, source, change(source, _without(shard, node))) for node in shard if len(shard) > copies]
+    # With fewer zones than copies every shard has flaws, and trying them all would be slow.
+    fewest = flaws({node.host: node for nodes in (spares, *shards) for node in nodes}.values(), copies)
+    needy = [index for index, found in enumerate(before) if found > (Flaws() if fewest.missing else fewest)]
+    for (node, source, loss), helped in product(free, needy):
+        rest, elsewhere = _without(shards[helped], node), Flaws() if helped == source else loss
+        if (total := elsewhere.plus(change(helped, [*rest, node]))) < Flaws():
+            yield Improvement(node, helped, helped, total)
+        if loss.host or not any(overlap(node, rest)):
+            continue
+        for between, shard in enumerate(shards):
+            for freed in shard if len(shard) >= copies and between not in (source, helped) else ():
+                exchange = elsewhere.plus(change(between, [*_without(shard, freed), node]))
+                if (total := exchange.plus(change(helped, [*rest, freed]))) < Flaws():
+                    yield Improvement(node, between, helped, total, freed)
+
+
+def _without(shard: Sequence[N], node: N) -> list[N]:
+    return [other for other in shard if other is not node]

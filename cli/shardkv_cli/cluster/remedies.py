@@ -104,6 +104,12 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
     )
 
 
+def _for_transaction(seen: Survey, node: NodeReport) -> str:
+    if any(each.failure is not None and each.line.slots for each in seen.nodes):
+        return _for_outage(seen, node)
+    return f"If a script holds the keys, end it: shardkv-admin call {seen.asked} SCRIPT KILL"
+
+
 def _for_refusal(seen: Survey, node: NodeReport) -> str:
     if node.phase in ("loading", "stopping"):
         return f"Let {node.address} finish {node.phase}, and start it if it ends. {_wait(seen)}"
@@ -135,7 +141,7 @@ REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], str]]] = {
     "unreachable": for_lost_node,
     "failing": for_lost_node,
     "state": _for_outage,
-    "transaction": _for_outage,
+    "transaction": _for_transaction,
     "unlinked": _for_unlinked_replica,
     "not-ready": _for_refusal,
     "durability": _for_refusal,

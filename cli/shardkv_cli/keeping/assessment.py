@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 
 from ..address import Address
 from ..cluster.check import examine
+from ..cluster.findings import Finding
 from ..cluster.migration.plan import slots_of
 from ..cluster.risks import KINDS
 from ..cluster.survey import NodeReport, Survey
@@ -49,21 +51,33 @@ def model_of(seen: Survey, lost: Collection[str] = (), strangers: Collection[Add
     """The cluster; ``lost`` are ids of nodes that are gone for good, ``strangers`` those that should belong to it."""
     return ClusterModel(
         tuple(_member(node, node.line.id in lost) for node in seen.nodes),
-        doubts=tuple(_doubts(seen, lost)),
+        doubts=tuple(finding.text for finding in reasons_to_wait(seen, lost)),
         strangers=tuple(sorted(strangers)),
     )
 
 
 def _member(node: NodeReport, gone: bool) -> Member:
-    return Member(node.line.id, node.address, node.line.primary, frozenset(slots_of(node)), gone, node.votes, node.zone)
+    slots, electable = frozenset(slots_of(node)), "nofailover" not in node.line.flags
+    return Member(
+        node.line.id, node.address, node.line.primary, slots, gone, node.votes, node.zone, electable=electable
+    )
 
 
-def _doubts(seen: Survey, lost: Collection[str]) -> Iterator[str]:
+def reasons_to_wait(seen: Survey, lost: Collection[str]) -> Iterator[Finding]:
+    """The findings of ``check`` that make a step unsafe, if the nodes with the ids ``lost`` are gone for good."""
+    # A node that has joined since never hears of a lost one, and may have taken its address.
+    seen = _without(seen, {node.line.id for node in seen.nodes if node.line.id in lost and not node.line.slots})
     gone = {str(node.address) for node in seen.nodes if node.line.id in lost}
     # Waiting does not help a primary that refuses writes until it is given a replica.
     alone = {str(owner.address) for owner, *replicas in seen.live_shards() if len(replicas) < owner.min_replicas}
     for finding in examine(seen):
-        if finding.kind in HARMLESS or (finding.nodes and gone.issuperset(finding.nodes)):
-            continue
-        if finding.kind not in ("not-ready", "durability") or not alone.issuperset(finding.nodes):
-            yield finding.text
+        excused = gone | alone if finding.kind in ("not-ready", "durability") else gone
+        if finding.kind not in HARMLESS and not (finding.nodes and excused.issuperset(finding.nodes)):
+            yield finding
+
+
+def _without(seen: Survey, ids: Collection[str]) -> Survey:
+    def cleaned(node: NodeReport) -> NodeReport:
+        return replace(node, view=node.view and tuple(line for line in node.view if line.id not in ids))
+
+    return Survey(seen.asked, tuple(cleaned(node) for node in seen.nodes if node.line.id not in ids))

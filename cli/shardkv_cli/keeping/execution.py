@@ -11,15 +11,16 @@ from ..address import Address
 from ..client import Client, connect
 from ..cluster.failover import promote_replica
 from ..cluster.forming import examine_one
-from ..cluster.members import attach, join, remove_from_cluster, reset
+from ..cluster.members import attach, forget_everywhere, join, remove_from_cluster, reset
 from ..cluster.migration.mover import Mover
 from ..cluster.migration.plan import Move
 from ..cluster.survey import Survey, read_view
 from ..cluster.view import SLOTS
+from ..cluster.voters import change_voters
 from ..exits import Failure
 from ..render import Progress
 from ..waiting import until
-from .model import Attach, Forget, HandOver, Join, MoveSlots, Release, Step
+from .model import Attach, Forget, HandOver, Join, MoveSlots, Release, SetVoters, Step
 
 #: Seconds allowed for re-adding a removed node, even if the keeper is being stopped.
 FINISHING_SECONDS: Final = 15.0
@@ -42,10 +43,17 @@ async def carry_out(step: Step, seen: Survey, access: Access) -> None:
                 await admit(replica.address, Survey(seen.asked, left), access)
             if finishing.cancelled_caught:
                 raise Failure(f"{replica.address} was not a spare after {FINISHING_SECONDS:g} s")
+        case Forget(member) if nodes[member.id].failure is None:
+            # It is reset first, so that the cluster still lists it if this is interrupted.
+            async with connect(member.address, access) as client:
+                await reset(client, "SOFT")
+            await forget_everywhere(seen, member.id, access)
         case Forget(member):
             await remove_from_cluster(seen, nodes[member.id], access)
         case HandOver(replica):
             await promote_replica(nodes[replica.id], access)
+        case SetVoters(voters):
+            await change_voters(seen, [nodes[voter.id] for voter in voters], access)
         case MoveSlots():
             async with Mover(seen.nodes, access) as mover:
                 await mover.carry_out(moves_of(step, seen), Progress(quiet=True))

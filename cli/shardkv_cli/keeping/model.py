@@ -22,7 +22,7 @@ class Member:
     """A node of the cluster. ``primary`` is the id that it follows; without one and without slots it is a spare.
 
     ``gone``: it has failed and been silent for longer than the limit. A spare that ``votes`` is a witness, and stays
-    one.
+    one. ``leaving``: its host is being removed. ``electable``: it may be promoted to spread the primaries.
     """
 
     id: str
@@ -32,6 +32,8 @@ class Member:
     gone: bool = False
     votes: bool = False
     zone: str = ""
+    leaving: bool = False
+    electable: bool = True
 
     @property
     def host(self) -> str:
@@ -126,7 +128,7 @@ class Join(_Change):
 
 @dataclass(frozen=True, slots=True)
 class Attach(_Change):
-    """A spare becomes a replica."""
+    """A spare, or a replica that its shard can do without, becomes a replica of a primary."""
 
     word: ClassVar = "attach"
     spare: Member
@@ -164,7 +166,7 @@ class Release(_Change):
 
 @dataclass(frozen=True, slots=True)
 class Forget(_Change):
-    """All nodes forget one that is gone."""
+    """All nodes forget one that is gone or leaving."""
 
     word: ClassVar = "forget"
     node: Member
@@ -203,7 +205,8 @@ class HandOver(_Change):
 
 @dataclass(frozen=True, slots=True)
 class MoveSlots(_Change):
-    """Slots move between primaries. Moving them to a spare creates a shard."""
+    """Slots move between primaries. Moving them to a spare creates a shard. A shard that loses its last slot
+    replicates the new owner."""
 
     word: ClassVar = "move-slots"
     slots: tuple[int, ...]
@@ -221,10 +224,29 @@ class MoveSlots(_Change):
         return f"redis-cli {place} CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {self.source.id}"
 
     def after(self, model: ClusterModel) -> ClusterModel:
-        gone = frozenset(self.slots)
-        return model.but(
-            replace(self.source, slots=self.source.slots - gone), replace(self.target, slots=self.target.slots | gone)
-        )
+        source = replace(self.source, slots=self.source.slots.difference(self.slots))
+        emptied = [] if source.slots else [source, *model.replicas_of(source)]
+        followers = (replace(member, primary=self.target.id) for member in emptied)
+        return model.but(source, replace(self.target, slots=self.target.slots.union(self.slots)), *followers)
 
 
-Step: TypeAlias = Join | Attach | Release | Forget | HandOver | MoveSlots
+@dataclass(frozen=True, slots=True)
+class SetVoters(_Change):
+    """The cluster gets a new list of voters."""
+
+    word: ClassVar = "set-voters"
+    voters: tuple[Member, ...]
+    why: str
+
+    def __str__(self) -> str:
+        return f"{', '.join(str(voter.address) for voter in self.voters)} become the voters"
+
+    def back(self, friend: Address) -> str:
+        return f"shardkv-admin voters {friend} NODE..."
+
+    def after(self, model: ClusterModel) -> ClusterModel:
+        ids = {voter.id for voter in self.voters}
+        return model.but(*(replace(member, votes=member.id in ids) for member in model.members))
+
+
+Step: TypeAlias = Join | Attach | Release | Forget | HandOver | MoveSlots | SetVoters

@@ -14,14 +14,15 @@ The rules, in their order; the first that finds something to do decides:
 8. Slots go from primaries with too much load or memory to those with little.
 
 Each rule decreases a quantity that no later rule increases, so the process terminates. No rule removes a copy before it
-is redundant.
+is redundant. ``add-host`` and ``remove-host`` plan here too, with the rules of ``host_rules.py`` in place of 2 to 8.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from typing import TypeAlias
 
 from ..cluster.migration.atomic import GROUP
 from ..cluster.placement import overlap, uneven_primaries
@@ -50,8 +51,11 @@ class Idle:
     why: str = ""
 
 
-def next_step(model: ClusterModel, wants: Goal) -> Step | Idle:
-    """The next step to take."""
+Rule: TypeAlias = Callable[[ClusterModel, Goal], Step | Idle | None]
+
+
+def next_step(model: ClusterModel, wants: Goal, rules: Sequence[Rule] = ()) -> Step | Idle:
+    """The next step to take, by the keeper's rules unless others are given."""
     if model.doubts:
         return Idle(model.doubts[0])
     for member in model.members:
@@ -59,18 +63,18 @@ def next_step(model: ClusterModel, wants: Goal) -> Step | Idle:
             return Idle(f"{member.address} is down and has the only copy of its {len(member.slots)} slots")
     for place in model.strangers:
         return Join(place, "it was started for this cluster")
-    for rule in (_repair, _forget, _spread_primaries, _release_surplus, _spread_replicas, _grow, _rebalance):
+    for rule in rules or (_repair, _forget, _spread_primaries, _release_surplus, _spread_replicas, _grow, _rebalance):
         step = rule(model, wants)
         if step is not None:
             return step
     return Idle(_missing_spares(model, wants))
 
 
-def plan(model: ClusterModel, wants: Goal) -> tuple[tuple[Step, ...], Idle]:
+def plan(model: ClusterModel, wants: Goal, rules: Sequence[Rule] = ()) -> tuple[tuple[Step, ...], Idle]:
     """All steps from this state, assuming no other changes, and the reason for stopping."""
     steps: list[Step] = []
     while len(steps) < LONGEST_PLAN:
-        step = next_step(model, wants)
+        step = next_step(model, wants, rules)
         if isinstance(step, Idle):
             return tuple(steps), step
         steps.append(step)

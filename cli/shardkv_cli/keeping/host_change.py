@@ -1,0 +1,310 @@
+"""Plans the arrival or departure of a host, and takes its steps, each when the cluster is stable."""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial, reduce
+from typing import Any, Final
+
+import trio
+
+from ..access import Access
+from ..address import Address
+from ..client import Closed, NoAnswer, Refused, all_or_first_failure, connect, each, is_loading
+from ..cluster import create
+from ..cluster.change_options import find
+from ..cluster.failover import require_electable
+from ..cluster.forecast import Forecast
+from ..cluster.forming import examine_one
+from ..cluster.members import all_nodes_see, join_or_reset, reset
+from ..cluster.migration.atomic import ENDED, jobs_of
+from ..cluster.placement import most_shards
+from ..cluster.plan import Member as NewNode
+from ..cluster.plan import PlanError
+from ..cluster.preflight import require_compatible
+from ..cluster.remedies import for_lost_node, heirs_of
+from ..cluster.survey import NodeReport, Survey, read_view, survey
+from ..cluster.voters import knows_voters
+from ..exits import Failure
+from ..render import show
+from ..waiting import TimedOut, until
+from .assessment import model_of, reasons_to_wait
+from .execution import carry_out
+from .host_checks import require_access, require_as_safe, require_fit
+from .host_note import Note, read_note, remove_note, write_note
+from .host_rules import data_nodes, goal_for, rules_for, usual_replicas
+from .model import ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Step
+from .planner import LONGEST_PLAN, Goal, Idle, Rule, next_step, plan
+
+#: After so many seconds of waiting, the user is told what for.
+_QUIET_SECONDS: Final = 10.0
+#: How long the nodes may take to see that a node has joined, or that an emptied shard replicates another.
+_GOSSIP_SECONDS: Final = 10.0
+#: How long nodes that leave still redirect clients after the last other step.
+_REDIRECT_SECONDS: Final = 2.0
+#: How often in a row a step may fail. Nodes also change roles by themselves, and refuse commands while they load.
+_ATTEMPTS: Final = 3
+
+
+@dataclass(frozen=True, slots=True)
+class HostPlan:
+    """The steps that the rules will take towards the goal if nothing else happens, and the cluster after them."""
+
+    goal: Goal
+    rules: Sequence[Rule]
+    steps: Sequence[Step]
+    after: ClusterModel
+    memory: Sequence[Forecast]
+    note: Note
+
+
+class HostChange:
+    """The nodes ``new`` join the cluster of ``address``, and those on ``old_host`` leave it.
+
+    ``wait`` is the seconds that the cluster may take to become stable before each step. All methods raise Failure.
+    """
+
+    def __init__(
+        self, address: Address, new: Sequence[Address], old_host: str | None, access: Access, wait: float
+    ) -> None:
+        self._contact, self._new, self._old_host, self._access, self._wait = address, new, old_host, access, wait
+        self._command = f"{address} adds {' '.join(map(str, sorted(new))) or '-'} removes {old_host or '-'}"
+        self._leaving: set[str] = set()
+        #: The ids of the nodes that had failed when the plan was made. A node that fails later is waited for.
+        self._failed: set[str] | None = None
+
+    # Planning
+
+    async def prepare(self, replicas: int | None) -> HostPlan:
+        """Make the plan and verify it, without changing anything."""
+        seen, note = await self._first_look()
+        joined, strangers = await self._sort_new_nodes(seen)
+        self._find_leaving(seen, joined, may_be_done=note is not None or bool(joined and not strangers))
+        staying = [node for node in seen.nodes if node.is_live and node.line.id not in self._leaving]
+        # A node that joins never hears of failed ones, so the node that knows most is asked from now on.
+        contact = max(staying or seen.nodes, key=lambda node: len(node.view or ()))
+        self._contact = contact.address
+        try:
+            seen = await self._stable()
+        except Failure as failure:
+            raise Failure(f"{failure.message} (nothing was changed)") from None
+        self._failed = self._lost(seen)
+        nodes = {node.line.id: node for node in seen.nodes} | await self._examine(strangers, contact)
+        before = self._model(seen)
+        spares = (Member(node.id, node.address, zone=node.zone) for node in strangers)
+        model = replace(before, members=(*before.members, *spares))
+        if replicas is None:
+            replicas = note.replicas if note else await self._usual_replicas(seen, model)
+        grows, shrinks = self._old_host is None, not self._new
+        try:
+            goal = goal_for(model, replicas, grows=grows, shrinks=shrinks)
+        except PlanError as error:
+            raise Failure(f"{error} (nothing was changed)") from None
+        reports = list(nodes.values())
+        rules = rules_for(moves_slots=grows or shrinks, can_vote=await self._can_vote(reports))
+        steps, _ = plan(model, goal, rules)
+        if len(steps) == LONGEST_PLAN:
+            raise Failure(f"the plan has more than {LONGEST_PLAN} steps (nothing was changed)")
+        after = reduce(lambda state, step: step.after(state), steps, model)
+        require_as_safe(before, after, goal, reports)
+        memory = await require_fit(model, steps, nodes, self._access)
+        steps = (*(Join(node.address, "it is new") for node in strangers), *steps)
+        await require_access(reports, steps, self._access)
+        return HostPlan(goal, rules, steps, after, memory, Note(replicas, contact.address, contact.line.id))
+
+    async def _first_look(self) -> tuple[Survey, Note | None]:
+        """The cluster, and the note of an interrupted run in it."""
+        note, seen = read_note(self._command), await survey(self._contact, self._access)
+        if note is not None and len(seen.nodes) == 1:  # the named node may have left already
+            with suppress(Failure):
+                other = await survey(note.contact, self._access)
+                seen = other if _lists(other, note.contact_id) else seen
+        if not any(node.line.slots for node in seen.nodes):
+            raise Failure(
+                f"{self._contact} belongs to no cluster with slots: name one of its nodes (nothing was changed)"
+            )
+        return seen, note if note is not None and _lists(seen, note.contact_id) else None
+
+    async def _sort_new_nodes(self, seen: Survey) -> tuple[set[str], list[NewNode]]:
+        """The ids of the new nodes that have joined already, and the other new nodes."""
+        joined, others = set(), []
+        for place in self._new:
+            async with connect(place, self._access) as client:
+                view = await read_view(client)
+            own = next(line.id for line in view if line.myself)
+            if len(view) > 1 and any(not line.joined or _lists(seen, line.id) for line in view):
+                with suppress(TimedOut):  # an interrupted run may just have introduced it
+                    await until(f"{place} has joined", partial(self._is_member, seen.asked, own), _GOSSIP_SECONDS)
+                    joined.add(own)
+            if own not in joined:
+                others.append(place)
+        return joined, await create.examine(others, self._access)
+
+    async def _is_member(self, asked: Address, node: str) -> bool:
+        return _lists(await survey(asked, self._access), node)
+
+    def _find_leaving(self, seen: Survey, joined: set[str], *, may_be_done: bool) -> None:
+        if self._old_host is None:
+            return
+        hosts, names = {node.host for node in seen.nodes}, {self._old_host.strip("[]")}
+        if not names & hosts:
+            with suppress(OSError, UnicodeError):
+                names = {str(entry[4][0]) for entry in socket.getaddrinfo(min(names), None)}
+        if names & {place.host for place in self._new}:
+            names.add("")  # On a host that was set up anew, the old nodes have lost their addresses to the new ones.
+        self._leaving = {node.line.id for node in seen.nodes if node.host in names} - joined
+        if not self._leaving and not may_be_done:
+            listed = ", ".join(sorted(hosts - {""}))
+            raise Failure(
+                f"{self._old_host!r} is none of the cluster's hosts, which are {listed} (nothing was changed)"
+            )
+
+    async def _examine(self, strangers: Sequence[NewNode], contact: NodeReport) -> dict[str, NodeReport]:
+        """The reports of the nodes that have yet to join, by their ids, if they can work with the cluster."""
+        if strangers:
+            members = [NewNode(contact.line.id, contact.address, contact.line.bus_port), *strangers]
+            show(*await require_compatible(members, self._access, replicas=True), err=True)
+            await create.refuse_without_login(strangers, self._access)
+        return {node.id: (await survey(node.address, self._access)).nodes[0] for node in strangers}
+
+    async def _usual_replicas(self, seen: Survey, model: ClusterModel) -> int:
+        async with connect(self._contact, self._access) as client:
+            reply: Any = await client.ask("CLUSTER", "SHARDS")  # only this tells the shard of a failed primary
+        shards = [dict(zip(shard[::2], shard[1::2], strict=True)) for shard in reply]
+        usual = usual_replicas([len(shard[b"nodes"]) for shard in shards if shard[b"slots"]])
+        # With fewer replicas than this, the loss of a host stops writes. Lost nodes may have been removed already.
+        safe, nodes = max(node.min_replicas for node in seen.nodes) + 1, data_nodes(model)
+        fits = len({node.host for node in nodes}) > safe and most_shards(nodes, safe + 1) >= len(model.owners)
+        return max(usual, safe) if self._old_host is None and safe > 1 and fits else usual
+
+    async def _can_vote(self, nodes: Sequence[NodeReport]) -> bool:
+        async def ask(node: NodeReport) -> bool:
+            async with connect(node.address, self._access) as client:
+                return await knows_voters(client)
+
+        running = [node for node in nodes if node.failure is None]
+        return any(node.votes for node in nodes) or all(all_or_first_failure(await each(running, ask)))
+
+    # The cluster's state
+
+    def _lost(self, seen: Survey) -> set[str]:
+        """The ids of the nodes that no step waits for: failed ones, and leaving ones that have been reset."""
+        failed = {node.line.id for node in seen.nodes if node.failure and {"fail", "noaddr"} & set(node.line.flags)}
+        alone = {node.line.id for node in seen.nodes if node.view is not None and len(node.view) == 1}
+        return (failed if self._failed is None else failed & (self._failed | self._leaving)) | (alone & self._leaving)
+
+    def _model(self, seen: Survey) -> ClusterModel:
+        members = model_of(seen, self._lost(seen)).members
+        return ClusterModel(tuple(replace(member, leaving=member.id in self._leaving) for member in members))
+
+    async def _stable(self) -> Survey:
+        """Wait until all nodes agree, all replicas that stay could take over, and no slot is moving."""
+        seen, obstacle = Survey(self._contact, ()), ""
+
+        async def is_stable() -> bool:
+            nonlocal seen, obstacle
+            try:
+                seen = await survey(self._contact, self._access)
+                obstacle = self._obstacle(seen) or await self._migration(seen)
+            except (Closed, NoAnswer, Refused) as failure:
+                if isinstance(failure, Refused) and not is_loading(failure.reply):
+                    raise
+                obstacle = failure.message
+            return not obstacle
+
+        with suppress(TimedOut):
+            await until("the cluster is stable", is_stable, min(self._wait, _QUIET_SECONDS))
+        if obstacle and self._wait > _QUIET_SECONDS:
+            show(f"Waiting: {obstacle}", err=True)
+            with suppress(TimedOut):
+                await until("the cluster is stable", is_stable, self._wait - _QUIET_SECONDS)
+        if obstacle:
+            raise Failure(f"the cluster is not stable after {self._wait:g} s: {obstacle}; check says what to do")
+        return seen
+
+    def _obstacle(self, seen: Survey) -> str:
+        """What the next step has to wait for, if anything. Raises Failure if waiting cannot help."""
+        lost = self._lost(seen)
+        for node in seen.nodes:
+            if node.line.slots and node.line.id in lost:
+                if not heirs_of(seen, node):
+                    raise Failure(f"no copy of the shard of {node.address} answers. {for_lost_node(seen, node)}")
+                return f"no replica has taken the place of {node.address}"
+        leaving = {str(node.address) for node in seen.nodes if node.line.id in self._leaving - lost}
+        for finding in reasons_to_wait(seen, lost):
+            if finding.kind == "open-slot":
+                raise Failure(f"{finding.text}; run shardkv-admin fix {seen.asked} first")
+            if finding.serious and not (finding.kind in ("copying", "unlinked") and leaving.issuperset(finding.nodes)):
+                return finding.text
+        for node in seen.nodes:  # A primary counts a new replica only when that has acknowledged its stream.
+            if node.lacks_replicas and sum(each.is_live for each in heirs_of(seen, node)) >= node.min_replicas:
+                return f"{node.address} refuses writes: {node.write_refusal}"
+        return ""
+
+    async def _migration(self, seen: Survey) -> str:
+        """The nodes finish the migration of an interrupted run by themselves, possibly just after the survey."""
+        for node in (node for node in seen.nodes if node.line.slots):
+            async with connect(node.address, self._access) as client:
+                jobs, view = await jobs_of(client), await read_view(client)
+            has_changed = any(line.myself and line.slots != node.line.slots for line in view)
+            if has_changed or any(job.state not in ENDED for job in jobs):
+                return f"{node.address} is moving slots"
+        return ""
+
+    # Execution
+
+    async def carry_out(self, planned: HostPlan, report: Callable[[Step], None]) -> Survey:
+        """Take steps until the goal is reached, and ``report`` each that is done. Returns the cluster afterwards."""
+        write_note(self._command, planned.note)
+        for join in (step for step in planned.steps if isinstance(step, Join)):
+            await self._admit(join.node)
+            report(join)
+        if planned.note.contact_id in self._leaving:  # the cluster's only host is replaced
+            await self._stable()
+            self._contact = planned.after.members[0].address
+        failures, quiet_since = 0, trio.current_time()
+        while True:
+            seen = await self._stable()
+            step = next_step(self._model(seen), planned.goal, planned.rules)
+            if isinstance(step, Idle):
+                remove_note(self._command)
+                return seen
+            if (
+                isinstance(step, Forget)
+                and not step.node.gone
+                and trio.current_time() < quiet_since + _REDIRECT_SECONDS
+            ):
+                await trio.sleep_until(quiet_since + _REDIRECT_SECONDS)
+                continue
+            try:
+                await self._take(step, seen)
+            except Failure:
+                if (failures := failures + 1) == _ATTEMPTS:
+                    raise
+                await trio.sleep(failures)
+                continue
+            failures, quiet_since = 0, quiet_since if isinstance(step, Forget) else trio.current_time()
+            report(step)
+
+    async def _admit(self, place: Address) -> None:
+        await examine_one(place, self._access)  # the question may have been open for a long time
+        async with connect(place, self._access) as client:
+            await reset(client, "HARD")  # If it has just been removed, its id is banned for a minute.
+        seen, node = await survey(self._contact, self._access), await examine_one(place, self._access)
+        await join_or_reset(seen, node, None, self._access, may_vote=False)
+
+    async def _take(self, step: Step, seen: Survey) -> None:
+        if isinstance(step, HandOver):
+            await require_electable(seen, find(seen, step.replica.id), self._access, force=False)
+        await carry_out(step, seen, self._access)
+        if isinstance(step, MoveSlots) and len(step.slots) == len(step.source.slots):
+            follows = partial(all_nodes_see, seen, self._access, step.source.id, step.target.id)
+            with suppress(Failure):  # It does not with cluster-allow-replica-migration no.
+                await until("the emptied primary replicates the last target", follows, _GOSSIP_SECONDS)
+
+
+def _lists(seen: Survey, node: str) -> bool:
+    return any(each.line.id == node for each in seen.nodes)

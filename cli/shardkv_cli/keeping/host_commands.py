@@ -1,0 +1,142 @@
+"""``shardkv-admin add-host`` and ``remove-host``: their options, and what they print."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import chain
+from typing import Any
+
+import click
+
+from ..access import Access, wait_option
+from ..address import Address, address_word, address_words
+from ..cluster.change_options import changing_options, confirmed, if_unfinished, print_lines
+from ..cluster.check import examine
+from ..exits import Failure, run
+from ..render import errors_as_json, finish, show
+from .host_change import HostChange, HostPlan
+from .model import Forget, Step
+
+_replicas_option = click.option(
+    "--replicas", type=click.IntRange(min=0), help="Replicas of each shard; by default as many as the cluster has."
+)
+_wait_option = wait_option(600.0, "Timeout for the nodes to agree and to sync, before each step.")
+
+
+@click.command("add-host")
+@click.argument("new", type=address_words, nargs=-1, required=True, metavar="NEW_HOST:PORT...")
+@click.argument("address", type=address_word, metavar="HOST:PORT")
+@click.option(
+    "--replace", "old_host", metavar="OLD_HOST", help="Take the place of this live or dead host; move no slot."
+)
+@_replicas_option
+@_wait_option
+@changing_options
+def add_host(
+    new: tuple[tuple[Address, ...], ...],
+    address: Address,
+    old_host: str | None,
+    replicas: int | None,
+    wait: float,
+    yes: bool,
+    dry_run: bool,
+    access: Access,
+    as_json: bool,
+) -> None:
+    """Add the running, empty nodes of a host, or of several, to the cluster of HOST:PORT.
+
+    They first restore missing copies, and then form as many shards as they can. Copies, primaries, votes and slots end
+    up spread as by create-cluster. A replica leaves its shard only when its successor is in sync. Failed nodes are
+    forgotten once every shard has its copies. If the command is interrupted, run it again.
+    """
+    if not (nodes := list(chain.from_iterable(new))):
+        raise click.UsageError("name the new nodes, and then a node of the cluster")
+    change = HostChange(address, nodes, old_host, access, wait)
+    _run("add-host", change, replicas, yes=yes, dry_run=dry_run, as_json=as_json)
+
+
+@click.command("remove-host")
+@click.argument("address", type=address_word, metavar="HOST:PORT")
+@click.argument("old_host", metavar="OLD_HOST")
+@_replicas_option
+@_wait_option
+@changing_options
+def remove_host(
+    address: Address,
+    old_host: str,
+    replicas: int | None,
+    wait: float,
+    yes: bool,
+    dry_run: bool,
+    access: Access,
+    as_json: bool,
+) -> None:
+    """Take all nodes of the live or dead OLD_HOST out of the cluster of HOST:PORT.
+
+    The cluster keeps as many shards as the other nodes can hold with all their replicas. The command is refused if the
+    keys would not fit, or if too few hosts would be left. If it is interrupted, run it again.
+    """
+    change = HostChange(address, [], old_host, access, wait)
+    _run("remove-host", change, replicas, yes=yes, dry_run=dry_run, as_json=as_json)
+
+
+def _run(verb: str, change: HostChange, replicas: int | None, *, yes: bool, dry_run: bool, as_json: bool) -> None:
+    def report(step: Step) -> None:
+        if not as_json:
+            show(f"Done: {step}", err=True)
+
+    with errors_as_json(as_json, command=verb, result="failed"):
+        planned = run(lambda: change.prepare(replicas))
+        if planned.steps and (not as_json or not (yes or dry_run)):
+            print_lines(as_json, *_lines(planned))
+        if dry_run:
+            finish(verb, "planned", as_json, "Nothing was changed (--dry-run).", **_document(planned))
+            return
+        confirmed("Continue?", yes=yes or not planned.steps)
+        with if_unfinished("to finish, run the same command again"):
+            try:
+                seen = run(lambda: change.carry_out(planned, report))
+            except Failure as failure:  # earlier steps may have changed something
+                raise Failure(failure.message.removesuffix(" (nothing was changed)")) from None
+    warnings = [finding.text for finding in examine(seen)]
+    show(*(f"Warning: {text}" for text in warnings), err=True)
+    result = "done" if planned.steps else "nothing to do"
+    line = f"{result.capitalize()}: the cluster has {_shape(planned)}."
+    if any(isinstance(step, Forget) and not step.node.gone for step in planned.steps):
+        line += " The nodes that have left are empty, and you can stop them."
+    finish(verb, result, as_json, line, **_document(planned), warnings=warnings)
+
+
+def _shape(planned: HostPlan) -> str:
+    after = planned.after
+    counts = [len(after.replicas_of(owner)) for owner in after.owners]
+    replicas = " to ".join(map(str, sorted({min(counts), max(counts)})))
+    hosts = {member.host for member in after.members if not member.gone}
+    return f"{len(counts)} shard(s) with {replicas} replica(s) each, on {len(hosts)} host(s)"
+
+
+def _lines(planned: HostPlan) -> Iterator[str]:
+    yield f"The plan, for --replicas {planned.goal.replicas}:"
+    yield from (f"{number:4}. {step} ({step.why})" for number, step in enumerate(planned.steps, 1))
+    yield f"Afterwards the cluster has {_shape(planned)}:"
+    for shard in _document(planned)["shards"]:
+        yield f"  {shard['primary']} has {shard['slots']} slots; replicas: {', '.join(shard['replicas']) or 'none'}"
+    yield from (f"  {spare.address} stays a spare" for spare in planned.after.spares)
+    yield from (f"  {forecast}" for forecast in planned.memory)
+
+
+def _document(planned: HostPlan) -> dict[str, Any]:
+    after = planned.after
+    return {
+        "replicas": planned.goal.replicas,
+        "steps": [{"step": step.word, "text": str(step), "why": step.why} for step in planned.steps],
+        "shards": [
+            {
+                "primary": str(owner.address),
+                "slots": len(owner.slots),
+                "replicas": sorted(str(replica.address) for replica in after.replicas_of(owner)),
+            }
+            for owner in sorted(after.owners, key=lambda owner: owner.address)
+        ],
+        "memory": [forecast.document() for forecast in planned.memory],
+    }

@@ -1,0 +1,58 @@
+"""What an interrupted ``add-host`` or ``remove-host`` leaves on this machine for its next run.
+
+The cluster itself shows which steps remain. But in the middle of a change, it does not show how many replicas a shard
+is meant to have, and the node that the command names may have left.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from contextlib import suppress
+from dataclasses import dataclass
+from hashlib import sha256
+from pathlib import Path
+
+from ..address import Address, parse_address
+from ..render import show
+
+
+@dataclass(frozen=True, slots=True)
+class Note:
+    """The replicas of each shard, and the address and id of a node that stays."""
+
+    replicas: int
+    contact: Address
+    contact_id: str
+
+
+def _path(command: str) -> Path:
+    """Raises RuntimeError for a user without a home directory."""
+    name = f"hosts-{sha256(os.fsencode(command)).hexdigest()[:16]}.json"
+    return Path(os.environ.get("XDG_STATE_HOME") or "~/.local/state", "shardkv", name).expanduser()
+
+
+def read_note(command: str) -> Note | None:
+    """The note of an unfinished run of this command, if there is a valid one."""
+    try:
+        fields = json.loads(_path(command).read_bytes())
+        return Note(max(0, int(fields["replicas"])), parse_address(str(fields["contact"])), str(fields["id"]))
+    except (OSError, RuntimeError, ValueError, KeyError, TypeError):
+        return None
+
+
+def write_note(command: str, note: Note) -> None:
+    """Save a note, or else tell the user what the next run would need."""
+    fields = {"command": command, "replicas": note.replicas, "contact": str(note.contact), "id": note.contact_id}
+    try:
+        path = _path(command)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.with_suffix(".new").write_text(json.dumps(fields))
+        path.with_suffix(".new").replace(path)
+    except (OSError, RuntimeError) as error:
+        show(f"Warning: {error}. If this is interrupted, run it again with --replicas {note.replicas}.", err=True)
+
+
+def remove_note(command: str) -> None:
+    with suppress(OSError, RuntimeError):
+        _path(command).unlink()
