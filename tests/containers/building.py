@@ -72,8 +72,8 @@ def _images() -> None:
 
 def installation_commands() -> tuple[str, str]:
     """The manual's commands for systemd: the one that needs the network, and the others."""
-    first, _, others = blocks("docs/containers.md", "text", "## systemd")[0].partition("\n")
-    return first, others
+    first, *others = blocks("docs/deploying.md", "text", "## Starting the nodes")[0].splitlines()[:3]
+    return first, "\n".join([*others, blocks("docs/containers.md", "text", "## systemd")[0]])
 
 
 def _host() -> None:

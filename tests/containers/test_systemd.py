@@ -1,4 +1,4 @@
-"""The units under systemd do what docs/containers.md, docs/operating.md and docs/upgrading.md say."""
+"""The units under systemd do what docs/containers.md, docs/deploying.md and docs/upgrading.md say."""
 
 from __future__ import annotations
 
@@ -15,15 +15,14 @@ from typing import Final
 
 import pytest
 
-from tests.containers.building import installation_commands
 from tests.containers.hosts import UNIT, Host
 from tests.containers.tools import PATIENCE
 from tests.support.certificates import Authority
-from tests.support.launched import CREATE, INSTALL_UNIT
+from tests.support.launched import INSTALL
 from tests.support.manual import blocks
 from tests.support.namespaces import Network
 from tests.support.processes import wait_for
-from tests.support.production import APP, HEADING, PAGE
+from tests.support.production import APP, CREATE, CREATE_ONE_SHARD, HEADING, PAGE
 from tests.support.wire import Client
 
 SIDES: Final = ("left", "right", "third")
@@ -142,9 +141,7 @@ def test_three_hosts_with_a_gigabyte_restart_in_turn_under_writes(network: Netwo
     tls = authority.client()
     tls.check_hostname = False  # as redis-cli
     hosts = [Host(network, side, tmp_path) for side in SIDES]
-    commands = re.sub(
-        r"10\.0\.0\.(\d)", lambda found: hosts[int(found[1]) - 1].address, blocks(PAGE, "text", HEADING)[0]
-    )
+    commands = re.sub(r"10\.0\.0\.(\d)", lambda found: hosts[int(found[1]) - 1].address, CREATE_ONE_SHARD)
     *settings, create, add_user, check = commands.splitlines()
 
     def admin(command: str) -> str:
@@ -209,9 +206,9 @@ def test_three_launchers_keep_every_write_through_restarts_a_crash_and_a_reboot(
     tls.check_hostname = False  # as redis-cli
     hosts = [Host(network, side, tmp_path) for side in SIDES]
     addresses = [host.address for host in hosts]
-    *settings, create, _ = CREATE.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").splitlines()
-    *_, add_user, check = blocks(PAGE, "text", HEADING)[0].replace("10.0.0.1", addresses[0]).splitlines()
-    install = ["cd /source", *installation_commands()[1].splitlines()[:3], INSTALL_FILES, INSTALL_UNIT]
+    commands = CREATE.replace("10.0.0.{1,2,3}", "{" + ",".join(addresses) + "}").replace("10.0.0.1", addresses[0])
+    *settings, create, add_user, check, _ = commands.splitlines()
+    install = ["cd /source", "cp -r /srv/files /etc/shardkv", *INSTALL.splitlines()[1:]]
 
     def admin(command: str) -> str:
         return hosts[0].shell("\n".join(["cd /etc/shardkv", *settings, command]))

@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import argparse
 import itertools
+import json
 import logging
 import random
 import signal
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, nullcontext, suppress
 from functools import partial
@@ -28,8 +30,7 @@ from redis.crc import key_slot
 from tests.support import redis_tools
 from tests.support.launched import Launched, LaunchedHost
 from tests.support.namespaces import Containers, why_not
-from tests.support.processes import wait_for
-from tests.support.production import APP, application_rules
+from tests.support.production import APP
 from tests.support.wire import Client
 from tests.support.writers import Writer
 
@@ -44,7 +45,8 @@ PLANNED_PAUSE: Final = 0.5
 class Probe:
     """Appends numbers to one list. It keeps a connection to every node that it has tried, as cluster clients do."""
 
-    def __init__(self, cluster: Launched, key: str) -> None:
+    def __init__(self, cluster: Launched, key: str, refusals: list[bytes]) -> None:
+        self._refusals = refusals
         self._cluster, self._key, self._place = cluster, key, cluster.seed
         self._links: dict[str, Client] = {}
         self._turns = itertools.count()
@@ -64,6 +66,8 @@ class Probe:
             self._place = reply.split()[2].decode()
         elif reply.startswith(b":"):
             yield numbers[0]
+        else:
+            self._refusals.append(reply)
 
 
 class Life:
@@ -78,12 +82,14 @@ class Life:
         self.writers: dict[str, Writer] = {}
         self.stops: list[tuple[float, float]] = []  #: when each planned stop of this step began and ended
         self.keys = 0
+        self.dice = random.Random(f"{given.seed}/{replicas}")
+        self.refusals: list[bytes] = []  #: the errors that the probes have got, except for redirections
 
-    def add_host(self, nodes: int = 0) -> LaunchedHost:
+    def add_host(self) -> LaunchedHost:
         number = len(self.numbers)
         lines = f"cluster-node-timeout {self.given.timeout * 1000}\navailability-zone zone{number}\n"
         lines += f"min-replicas-to-write {self.cluster.replicas - 1}\nmaxmemory 400mb\nrepl-backlog-size 16mb\n"
-        host = self.cluster.add_host(self.network.address(number), lines, self.network.within(number), nodes)
+        host = self.cluster.add_host(self.network.address(number), lines, self.network.within(number))
         self.numbers[host] = number
         return host
 
@@ -97,6 +103,32 @@ class Life:
 
     def change(self, verb: str, *words: object) -> None:
         self.cluster.admin(verb, self.cluster.seed, *words, "--yes")
+
+    def change_hosts(self, *words: str, leaving: LaunchedHost | None = None) -> None:
+        """Run add-host or remove-host, kill it at a random moment, and run it again."""
+        cluster, command = self.cluster, self.cluster.admin_words(*words, "--yes")
+        steps = json.loads(cluster.admin(*words, "--dry-run", "--json"))["steps"]
+        self.refusals.clear()
+        with cluster.begin(*command) as first:
+            done, said = self.dice.randrange(1, len(steps) - 1), ""
+            while said.count("Done: ") < done:
+                line = first.stdout.readline()
+                assert line, said
+                said += line
+            time.sleep(self.dice.uniform(0, 0.3))
+        print(f"{words[0]} was killed after {done} of {len(steps)} steps", flush=True)
+        cluster.run(*command)
+        if leaving is not None:
+            leaving.kill()
+            cluster.hosts.remove(leaving)
+        assert not self.refusals, Counter(self.refusals)
+        said = cluster.admin("check", cluster.seed, "--data")
+        assert "warning" not in said, said
+        assert [cluster.primaries_on(host) for host in cluster.hosts] == [1] * len(cluster.hosts)
+
+    def take_place_of(self, old: LaunchedHost) -> None:
+        self.cluster.start(new := self.add_host())
+        self.change_hosts("add-host", *new.nodes, self.cluster.seed, "--replace", old.ip, leaving=old)
 
     def stop(self, host: LaunchedHost) -> None:
         """Stop a host as planned, and wait until the others have counted it as failed."""
@@ -134,10 +166,9 @@ class Life:
         cluster = self.cluster
         cluster.start(*[self.add_host() for _ in range(3)])
         cluster.create()
-        cluster.admin("config", cluster.seed, "setuser", *application_rules())
         self.fill()
         for key in (f"probe{tag}" for tag in TAGS):
-            self.writers[key] = Writer(nullcontext, Probe(cluster, key).write, pause=0.02)
+            self.writers[key] = Writer(nullcontext, Probe(cluster, key, self.refusals).write, pause=0.02)
         for key in (f"redis-py{tag}" for tag in TAGS[::2]):
             self.writers[key] = Writer(partial(self.client, 3), partial(append, key), pause=0.25)
         for writer in self.writers.values():
@@ -173,40 +204,26 @@ class Life:
         self.cluster.run("shardkv-admin", "down", "--dir", host.folder)
         self.cluster.start(host)
 
-    def replace(self) -> None:
-        cluster = self.cluster
-        self.stop(cluster.hosts[-1])
-        old, new = cluster.hosts.pop(), self.add_host()
-        cluster.start(new)
-        for fresh, gone in zip(new.nodes, old.nodes, strict=True):
-            cluster.admin("add-node", fresh, cluster.seed, "--replica", "--yes")
-            self.change("remove-node", gone)
-
     def grow(self) -> None:
-        """Add a fourth shard on hosts of its own. The first rebalance is interrupted."""
-        cluster = self.cluster
-        cluster.start(*(added := [self.add_host(nodes=1) for _ in range(cluster.replicas + 1)]))
-        primary, *replicas = (host.nodes[0] for host in added)
-        cluster.admin("add-node", primary, cluster.seed, "--yes")
-        for replica in replicas:
-            cluster.admin("add-node", replica, cluster.seed, "--replica-of", primary, "--yes")
-        cluster.wait_until_healthy()
-        words = cluster.admin_words("rebalance", cluster.seed, "--use-empty", "--yes")
-        with cluster.begin(*words) as first, cluster.connect(primary) as target:
-            wait_for(lambda: target.must("DBSIZE"), 120, "the first keys have moved")
-            first.send_signal(signal.SIGINT)
-            first.communicate(timeout=120)
-        cluster.wait_until_healthy()
-        cluster.run(*words)
+        self.cluster.start(new := self.add_host())
+        self.change_hosts("add-host", *new.nodes, self.cluster.seed)
+
+    def replace(self) -> None:
+        self.take_place_of(self.cluster.hosts[1])
+
+    def lose(self) -> None:
+        """Replace a host that has died."""
+        (old := self.cluster.hosts[1]).kill()
+        for writer in 2 * list(self.writers.values()):  # the first acknowledgement may have been on its way
+            writer.goes_on()
+        self.take_place_of(old)
 
     def backup(self) -> None:
         self.change("backup", "saved", "--timeout", 60)
 
     def shrink(self) -> None:
-        for host in self.cluster.hosts[3:]:
-            self.change("remove-node", host.nodes[0])
-            host.stop()
-            self.cluster.hosts.remove(host)
+        old = self.cluster.hosts[0]
+        self.change_hosts("remove-host", self.cluster.seed, old.ip, leaving=old)
 
     def restore(self) -> None:
         with self.client() as client:
@@ -275,9 +292,9 @@ class Life:
         return [f"{step.__name__} with {cluster.replicas} replica(s): {text}" for text, holds in wrong.items() if holds]
 
 
-STEPS: Final = "reboot,kill,cut,spread,launcher,replace,grow,backup,shrink,restore,rotate,power,compare"
+STEPS: Final = "reboot,kill,cut,spread,launcher,grow,replace,lose,backup,shrink,restore,rotate,power,compare"
 #: The node timeouts for which a failure may pause writes. Any other step must take less than one.
-FAILURES: Final = {"kill": 3, "cut": 3, "power": 15}
+FAILURES: Final = {"kill": 3, "cut": 3, "lose": 3, "power": 15}
 
 
 def main() -> None:
@@ -287,7 +304,9 @@ def main() -> None:
     parser.add_argument("--timeout", type=int, default=4, help="cluster-node-timeout in seconds")
     parser.add_argument("--only", default=STEPS, help="default: %(default)s")
     parser.add_argument("--keep", type=Path, help="a new folder that keeps the nodes' files")
+    parser.add_argument("--seed", type=int, default=random.randrange(10**6), help="of the moments of the kills")
     given, faults = parser.parse_args(), []
+    print(f"--seed {given.seed}", flush=True)
     if reason := why_not():
         sys.exit(f"This run {reason}")
     logging.getLogger("redis").setLevel(logging.CRITICAL)  # it reports every node that is down

@@ -1,4 +1,4 @@
-"""The three shards on three hosts of docs/operating.md: one launcher on each host, in the production configuration.
+"""The three shards on three hosts of docs/deploying.md: one launcher on each host, in the production configuration.
 
 The commands are the page's own. Only addresses, ports, paths and passwords are replaced.
 """
@@ -10,6 +10,7 @@ import re
 import shlex
 import shutil
 import signal
+import ssl
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -25,10 +26,10 @@ from .certificates import Authority
 from .manual import blocks
 from .ports import free_run_of_ports
 from .processes import wait_for
-from .production import configuration
+from .production import CREATE, PAGE, configuration
 from .wire import Client
 
-LAUNCH, CREATE, INSTALL_UNIT = blocks("docs/operating.md", "text", "## Three shards on three hosts")[:3]
+INSTALL, LAUNCH = blocks(PAGE, "text", "## Starting the nodes")[:2]
 _TLS: Final = shlex.split(re.findall(r"^tls=\((.*)\)$", CREATE, re.MULTILINE)[0])
 _BIN: Final = Path(sys.executable).parent
 
@@ -47,6 +48,8 @@ class LaunchedHost:
         """Write the file with the cluster's current secrets, and run the launcher. Does not wait for the nodes."""
         cluster, file = self.cluster, self.folder / "node.conf"
         text = configuration(cluster.folder, cluster.password, cluster.secret)
+        if (cluster.folder / f"{self.ip}.crt").exists():
+            text = text.replace("/node.", f"/{self.ip}.")
         for offset, port in enumerate((7000, 6379, 9121)):
             text = text.replace(f"port {port}\n", f"port {cluster.port + 3 * offset}\n")
         file.touch(0o600)
@@ -126,14 +129,28 @@ class Launched:
 
     @property
     def environment(self) -> dict[str, str]:
-        return os.environ | {"PATH": f"{_BIN}{os.pathsep}{os.environ['PATH']}", "REDISCLI_AUTH": self.password}
+        path = f"{_BIN}{os.pathsep}{os.environ['PATH']}"
+        return os.environ | {"PATH": path, "XDG_STATE_HOME": str(self.folder), "REDISCLI_AUTH": self.password}
 
-    def create(self) -> str:
-        """Run the page's second block in bash, and return what it prints. The hosts' addresses must end in 1, 2, 3."""
+    def localized(self, code: str) -> str:
+        """A block of the page for this cluster. The hosts' addresses must end in 1, 2, 3 and so on."""
         meanings = {"10.0.0.": self.hosts[0].ip[:-1], "7000": self.port, "7002": self.port + self.replicas}
         meanings |= {"change-me": self.password, "--replicas 2": f"--replicas {self.replicas}"}
-        script = re.sub("|".join(map(re.escape, meanings)), lambda found: str(meanings[found[0]]), CREATE)
-        return self.run("bash", "-ec", script, answers="y\n")
+        return re.sub("|".join(map(re.escape, meanings)), lambda found: str(meanings[found[0]]), code)
+
+    def follow(self, code: str) -> str:
+        """Run a block of the page in bash, answer its question with yes, and return what it prints."""
+        return self.run("bash", "-ec", f"tls=({shlex.join(_TLS)})\n{self.localized(code)}", answers="y\n")
+
+    def create(self) -> str:
+        return self.follow(CREATE)
+
+    def follow_certificates(self) -> None:
+        """Replace the certificates with those of the page, of which each host has its own."""
+        self.follow(blocks(PAGE, "text", "## Certificates")[0])
+        self.context = ssl.create_default_context(cafile=self.folder / "ca.crt")
+        self.context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
+        self.context.load_cert_chain(self.folder / "client.crt", self.folder / "client.key")
 
     def run(self, *words: object, answers: str = "") -> str:
         """Run a command that must succeed, and return what it prints, in one line."""

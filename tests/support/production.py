@@ -1,4 +1,4 @@
-"""The production configuration of docs/configuring.md, from that page's text: TLS, a user, quorum, the AOF, maxmemory.
+"""The production configuration of docs/deploying.md, from that page's text: TLS, a user, quorum, the AOF, maxmemory.
 
     with Production() as cluster, cluster.client() as client:   # the application's user, on an endpoint port
         cluster.primary().kill()
@@ -33,14 +33,19 @@ from .replication import link_is_up
 from .wire import Client, Word
 from .wire_replies import Reply
 
-PAGE: Final = "docs/configuring.md"
-HEADING: Final = "## A production configuration"
+PAGE: Final = "docs/deploying.md"
+HEADING: Final = "## The configuration"
+CREATE: Final = blocks(PAGE, "text", "## Creating the cluster")[0]
+#: The same commands of shardkv-admin, for one node on each host.
+CREATE_ONE_SHARD: Final = CREATE.partition("redis-cli")[0].replace(
+    "10.0.0.{1,2,3}:{7000..7002}", "10.0.0.1:7000 10.0.0.2:7000 10.0.0.3:7000"
+)
 #: The name and password of the application's user.
 APP: Final = ("app", "app-secret")
 #: A machine that runs tests may be too busy for the manual's node timeout.
 _PATIENT: Final[dict[str, OptionValue]] = {"cluster_node_timeout": 4000, "repl_diskless_sync_delay": 0}
 _ADDRESSES: Final = tuple(f"127.0.0.{number}" for number in range(1, 10))
-_ASKING: Final = {"create-cluster", "add-node", "remove-node", "rebalance", "failover", "import", "voters"}
+_ASKING: Final = {"create-cluster", "add-host", "add-node", "remove-node", "rebalance", "failover", "import", "voters"}
 
 
 def configuration(folder: Path | str, password: str = "first-password", secret: str = "first-secret") -> str:
@@ -132,7 +137,7 @@ class Production:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def form(self) -> None:
-        self.follow(blocks(PAGE, "text", HEADING)[0])
+        self.follow(CREATE_ONE_SHARD)
 
     def add_host(self, number: int | None = None, port: int = 7000) -> Host:
         """A further node, which is not started yet: the manual's 10.0.0.NUMBER:PORT."""
@@ -160,7 +165,7 @@ class Production:
     # ---- the operator
 
     def run_admin(self, verb: str, *words: object, **variables: str) -> subprocess.CompletedProcess[str]:
-        tls = shlex.split(re.findall(r"^tls=\((.*)\)$", blocks(PAGE, "text", HEADING)[0], re.MULTILINE)[0])
+        tls = shlex.split(re.findall(r"^tls=\((.*)\)$", CREATE, re.MULTILINE)[0])
         variables |= {"REDISCLI_AUTH": self.password, "XDG_STATE_HOME": str(self.folder)}
         return run_admin(verb, *tls, *words, folder=self.folder, **variables)
 
@@ -226,7 +231,7 @@ class Production:
 
 def application_rules() -> list[str]:
     """The arguments of ACL SETUSER for the application's user, to give another server the same."""
-    return shlex.split(re.findall(r" setuser (.*)$", blocks(PAGE, "text", HEADING)[0], re.MULTILINE)[0])
+    return shlex.split(re.findall(r" setuser (.*)$", CREATE, re.MULTILINE)[0])
 
 
 @contextmanager

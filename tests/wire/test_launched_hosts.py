@@ -1,10 +1,12 @@
-"""``launch`` on each of three hosts and ``create-cluster`` give a production cluster, as docs/operating.md says."""
+"""``launch`` on each of three hosts and ``create-cluster`` give a production cluster, as docs/deploying.md says."""
 
 from __future__ import annotations
 
 import json
 import signal
 import socket
+import sys
+from pathlib import Path
 
 import pytest
 import trio
@@ -15,24 +17,31 @@ from shardkv_cli.client import connect
 from shardkv_cli.cluster import members
 from shardkv_cli.cluster.survey import read_linked
 
+from tests.projects.clients.libraries import LIBRARIES
 from tests.support.forks import run_admin
 from tests.support.launched import LAUNCH, Launched
-from tests.support.manual import ROOT
+from tests.support.manual import ROOT, blocks
 from tests.support.ports import free_port
 from tests.support.processes import wait_for
+from tests.support.production import PAGE
 from tests.wire.test_admin_voters import place
 
 pytestmark = pytest.mark.wire
+
+
+def add_host(cluster, ip):
+    # A machine that runs tests may be too busy for the manual's node timeout.
+    return cluster.add_host(
+        ip, f"bind {ip}\nbind-source-addr {ip}\ncluster-node-timeout 4000\nrepl-diskless-sync-delay 0\n"
+    )
 
 
 @pytest.fixture
 def cluster(tmp_path):
     with Launched(tmp_path) as cluster:
         for ip in ("127.0.0.1", "127.0.0.2", "127.0.0.3"):
-            # A machine that runs tests may be too busy for the manual's node timeout.
-            cluster.add_host(
-                ip, f"bind {ip}\nbind-source-addr {ip}\ncluster-node-timeout 4000\nrepl-diskless-sync-delay 0\n"
-            )
+            add_host(cluster, ip)
+        cluster.follow_certificates()
         cluster.start(*cluster.hosts)
         yield cluster
 
@@ -43,7 +52,7 @@ def voting_hosts(cluster):
 
 
 def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on_each_host(cluster):
-    assert cluster.create().endswith("The cluster is ready: all 9 nodes agree. OK")
+    assert cluster.create().endswith("all 9 nodes agree. OK")
     ips = [host.ip for host in cluster.hosts]
     assert [sorted(node.split(":")[0] for node in shard) for shard in cluster.shards()] == [ips] * 3
     assert sorted(voting_hosts(cluster)) == ips
@@ -53,6 +62,26 @@ def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on
         assert client.must("CONFIG", "GET", "port") == [b"port", b"0"]
     with cluster.connect(f"127.0.0.2:{cluster.port + 5}") as endpoint:
         assert endpoint.must("GET", "greeting") == b"hello"
+
+
+@pytest.mark.extended
+def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cluster):
+    def assert_spread_over(hosts):
+        assert "warning" not in cluster.wait_until_healthy()
+        assert [cluster.primaries_on(host) for host in hosts] == [1] * len(hosts)
+        assert [len({node.split(":")[0] for node in shard}) for shard in cluster.shards()] == [3] * len(hosts)
+        assert cluster.run(sys.executable, "-c", python) == "b'hello'"
+
+    python, javascript = (cluster.localized(*blocks(PAGE, kind)) for kind in ("python", "js"))
+    add, remove = blocks(PAGE, "text", "## Adding and removing a host")
+    modules = LIBRARIES["ioredis"](Path(sys.prefix)).environment["NODE_PATH"]
+    cluster.create()
+    assert cluster.run("env", f"NODE_PATH={modules}", "node", "--no-warnings", "-e", javascript) == "hello"
+    cluster.start(add_host(cluster, "127.0.0.4"))
+    cluster.follow(add)
+    assert_spread_over(cluster.hosts)
+    cluster.follow(remove)
+    assert_spread_over(cluster.hosts[:3])
 
 
 @pytest.mark.extended

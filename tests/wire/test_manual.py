@@ -28,6 +28,8 @@ PORTS = re.compile(r"\b700(\d)\b")
 #: Most pages start a cluster, which takes seconds. What persistence.md shows has tests of its own.
 MARKS = {"README.md": (), "docs/persistence.md": pytest.mark.long}
 SHELL_PAGES = [pytest.param(page, marks=MARKS.get(page, pytest.mark.extended)) for page in PAGES if blocks(page, "sh")]
+#: The client of deploying.md needs that page's cluster, so test_launched_hosts.py runs it.
+PYTHON_PAGES = [page for page in PAGES if page != "docs/deploying.md"]
 
 
 def run(words: list[str], code: str, folder: Path) -> str:
@@ -70,7 +72,7 @@ def test_the_shell_commands_of_a_page_work(page: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("page", "number"), [(page, at) for page in PAGES for at in range(len(blocks(page, "python")))]
+    ("page", "number"), [(page, at) for page in PYTHON_PAGES for at in range(len(blocks(page, "python")))]
 )
 def test_the_python_of_a_page_runs(page: str, number: int, tmp_path: Path) -> None:
     run([sys.executable, "-c"], blocks(page, "python")[number], tmp_path)

@@ -132,7 +132,11 @@ def test_a_lost_primary_is_replaced_by_a_reused_host():
         new.start()
         lost.kill()
         wait_for(lambda: any(host.ask("ROLE")[0] == b"master" for host in cluster.running() if host is not new), 60)
-        places = {"10.0.0.3:7000": lost.place, "10.0.0.1:7000": cluster.running()[0].place}
+        places = {
+            "10.0.0.5:{7000..7002}": new.place,
+            "10.0.0.3": lost.host,
+            "10.0.0.1:7000": cluster.running()[0].place,
+        }
         cluster.follow("\n".join(steps("docs/operating.md", "## Replacing a host")), places)
         assert "warning" not in cluster.admin("check", new.place)
         for host in cluster.running():
@@ -163,12 +167,13 @@ def test_one_shard_grows_into_three():
         for port in (7001, 7002):
             for number in (1, 2, 3):
                 cluster.add_host(number, port).start()
-        cluster.follow("\n".join(steps("docs/operating.md", "## From one shard to three")))
+        added = {"10.0.0.{1,2,3}:{7001,7002}": " ".join(host.place for host in cluster.hosts[3:])}
+        cluster.follow("\n".join(steps("docs/operating.md", "## From one shard to three")), added)
         cluster.wait_until_healthy()
         report = cluster.admin("check", cluster.hosts[0].place)
         assert "3 primaries with 2 replica(s) each" in report
         assert "warning" not in report
-        assert len(cluster.hosts[0].ask("CLUSTER", "SLOTS")) == 3
+        assert len(cluster.hosts[0].ask("CLUSTER", "SHARDS")) == 3
 
 
 @pytest.mark.long
