@@ -57,8 +57,8 @@ def _wait(seen: Survey) -> str:
     return f"To wait for that: until shardkv-admin check {seen.asked}; do sleep 1; done"
 
 
-def _redis_cli(node: NodeReport) -> str:
-    return f"redis-cli -h {node.address.host} -p {node.address.port}"
+def _redis_cli(node: NodeReport, port: int = 0) -> str:
+    return f"redis-cli -h {node.address.host} -p {port or node.address.port}"
 
 
 def _fix(seen: Survey, node: NodeReport) -> str:
@@ -107,7 +107,7 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
 def _for_transaction(seen: Survey, node: NodeReport) -> str:
     if any(each.failure is not None and each.line.slots for each in seen.nodes):
         return _for_outage(seen, node)
-    return f"If a script holds the keys, end it: shardkv-admin call {seen.asked} SCRIPT KILL"
+    return f"If a script holds the keys, end it: {_redis_cli(node, node.endpoint_port)} SCRIPT KILL"
 
 
 def _for_refusal(seen: Survey, node: NodeReport) -> str:
