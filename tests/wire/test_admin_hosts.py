@@ -94,6 +94,7 @@ def test_a_dead_host_is_replaced_unless_the_plan_does_not_fit(hosts):
         client.must("ACL", "SETUSER", "default", "+@all")
     assert_sound(seed, 1, 3)
     hosts.nodes[1][0].kill()
+    assert "the failed nodes" in refusal("remove-host", *hosts.places(2), "127.0.0.3")
     assert admin(*replace)["replicas"] == 2
     assert_sound(*hosts.places(4), 1, 3)
     assert admin(*replace)["result"] == "nothing to do"

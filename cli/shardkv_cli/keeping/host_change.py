@@ -33,7 +33,7 @@ from ..render import show
 from ..waiting import TimedOut, until
 from .assessment import model_of, reasons_to_wait
 from .execution import carry_out
-from .host_checks import require_access, require_as_safe, require_fit
+from .host_checks import require_access, require_as_safe, require_fit, require_others_up
 from .host_note import Note, read_note, remove_note, write_note
 from .host_rules import data_nodes, goal_for, rules_for, usual_replicas
 from .model import ClusterModel, Forget, HandOver, Join, Member, MoveSlots, Step
@@ -99,6 +99,8 @@ class HostChange:
         if replicas is None:
             replicas = note.replicas if note else await self._usual_replicas(seen, model)
         grows, shrinks = self._old_host is None, not self._new
+        if shrinks:
+            require_others_up(model)
         try:
             goal = goal_for(model, replicas, grows=grows, shrinks=shrinks)
         except PlanError as error:

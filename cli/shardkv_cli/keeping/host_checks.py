@@ -46,6 +46,13 @@ async def require_access(nodes: Sequence[NodeReport], steps: Sequence[Step], acc
     all_or_first_failure(await each([node for node in nodes if node.failure is None], ask))
 
 
+def require_others_up(model: ClusterModel) -> None:
+    """A running host does not leave while nodes of others are down, because the plan would give up those too."""
+    down = [str(member.address) for member in model.members if member.gone and not member.leaving]
+    if down and any(member.leaving and not member.gone for member in model.members):
+        raise Failure(f"first start, replace or remove the failed nodes: {', '.join(down)} (nothing was changed)")
+
+
 def require_as_safe(before: ClusterModel, after: ClusterModel, wants: Goal, nodes: Sequence[NodeReport]) -> None:
     """The cluster keeps its copies, accepts writes, and survives the loss of a host if it did so before.
 
