@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import shlex
 import subprocess
 from datetime import UTC, datetime
+from itertools import chain
 
 import pytest
 from shardkv_cli.cluster.remedies import REMEDIES
@@ -108,8 +110,10 @@ def test_problems_of_slots_and_members_go(create):
     assert_cured(first, "open-slot")
     ask(first, "FUNCTION", "LOAD", LIBRARY)
     assert_cured(first, "definitions")
-    ask(third, "CLUSTER", "RESET")
-    ask(third, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    [own] = (line.slots for line in parse_nodes(ask(third, "CLUSTER", "NODES").decode()) if line.myself)
+    ask(first, "CLUSTER", "BUMPEPOCH")  # so that it keeps slot 0
+    with third.client() as client:
+        client.pipeline([("CLUSTER", "RESET"), ("CLUSTER", "ADDSLOTSRANGE", 0, 0, *chain(*own))])
     assert_cured(first, "conflict disagreement")
 
 
@@ -151,12 +155,13 @@ def test_problems_of_replicas_go(create, cluster_nodes):
     ask(primary, "CONFIG", "SET", "min-replicas-to-write", 2)
     assert_cured(primary, "refuses-writes", meanings={"NEW_HOST:PORT": place(new)})
 
-    ask(primary, "MSET", *(word for number in range(100) for word in (f"{{key}}{number}", 1)))
+    for number in range(40):
+        ask(primary, "SET", number, os.urandom(500_000))
     ask(primary, "CONFIG", "SET", "rdb-key-save-delay", 1_000_000)
     ask(replica, "CLUSTER", "RESYNC")
     command = printed(primary, "copying")
     ask(primary, "CONFIG", "SET", "rdb-key-save-delay", 0)
-    ask(primary, "FLUSHALL")  # ends the slow snapshot
+    ask(primary, "CLIENT", "KILL", "TYPE", "replica")  # the slow snapshot ends at its next write
     run(command)
 
 

@@ -107,7 +107,8 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
 def _for_transaction(seen: Survey, node: NodeReport) -> str:
     if any(each.failure is not None and each.line.slots for each in seen.nodes):
         return _for_outage(seen, node)
-    return f"If a script holds the keys, end it: {_redis_cli(node, node.endpoint_port)} SCRIPT KILL"
+    first = seen.nodes[0]  # any node passes the command on
+    return f"If a script holds the keys, end it: {_redis_cli(first, first.endpoint_port)} SCRIPT KILL"
 
 
 def _for_refusal(seen: Survey, node: NodeReport) -> str:
