@@ -14,6 +14,8 @@ PATIENCE: Final = 60.0
 #: The pause between two polls. The first pauses are shorter, because most waits end at once.
 POLL_SECONDS: Final = 0.1
 _FIRST_POLL_SECONDS: Final = 0.02
+#: After a slow poll, busy nodes are left alone for as long as it took, up to this.
+_LONGEST_REST_SECONDS: Final = 1.0
 
 
 class TimedOut(Failure):
@@ -22,9 +24,11 @@ class TimedOut(Failure):
 
 async def until(what: str, condition: Callable[[], Awaitable[bool]], seconds: float = PATIENCE) -> None:
     """Waits until ``condition`` holds, which ``what`` puts into words. Raises TimedOut after ``seconds``."""
-    began = trio.current_time()
+    began = polled = trio.current_time()
     while not await condition():
         waited = trio.current_time() - began
         if waited > seconds:
             raise TimedOut(f"timed out after {seconds:g} s waiting until {what}")
-        await trio.sleep(min(max(_FIRST_POLL_SECONDS, waited / 4), POLL_SECONDS))
+        rest = min(trio.current_time() - polled, _LONGEST_REST_SECONDS)
+        await trio.sleep(max(_FIRST_POLL_SECONDS, min(waited / 4, POLL_SECONDS), rest))
+        polled = trio.current_time()

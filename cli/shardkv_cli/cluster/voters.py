@@ -34,7 +34,7 @@ async def set_voters(places: Sequence[Address], ids: Sequence[str], access: Acce
 
     async with connect(places[0], access) as client:
         await client.ask("CLUSTER", "SETVOTERS", *(["FORCE"] if force else []), *ids)
-    known, deadline = None, 0.0
+    known, deadline = None, trio.current_time() + STEP_SECONDS
     while (answers := await each(places, voters_at)) != [frozenset(ids)] * len(places):
         if isinstance(answers[0], frozenset) and answers[0] != known:
             known, deadline = answers[0], trio.current_time() + STEP_SECONDS

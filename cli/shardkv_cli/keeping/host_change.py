@@ -13,7 +13,7 @@ import trio
 
 from ..access import Access
 from ..address import Address
-from ..client import Closed, NoAnswer, Refused, all_or_first_failure, connect, each, is_loading
+from ..client import Closed, NoAnswer, Refused, Unreachable, all_or_first_failure, connect, each, is_loading
 from ..cluster import create
 from ..cluster.change_options import find
 from ..cluster.failover import require_electable
@@ -81,7 +81,7 @@ class HostChange:
     async def prepare(self, replicas: int | None) -> HostPlan:
         """Make the plan and verify it, without changing anything."""
         seen, note = await self._first_look()
-        joined, strangers = await self._sort_new_nodes(seen)
+        joined, strangers = await self._sort_new_nodes(self._new, seen)
         self._find_leaving(seen, joined, may_be_done=note is not None or bool(joined and not strangers))
         staying = [node for node in seen.nodes if node.is_live and node.line.id not in self._leaving]
         # A node that joins never hears of failed ones, so the node that knows most is asked from now on.
@@ -130,10 +130,10 @@ class HostChange:
             )
         return seen, note if note is not None and _lists(seen, note.contact_id) else None
 
-    async def _sort_new_nodes(self, seen: Survey) -> tuple[set[str], list[NewNode]]:
+    async def _sort_new_nodes(self, places: Sequence[Address], seen: Survey) -> tuple[set[str], list[NewNode]]:
         """The ids of the new nodes that have joined already, and the other new nodes."""
         joined, others = set(), []
-        for place in self._new:
+        for place in places:
             async with connect(place, self._access) as client:
                 view = await read_view(client)
             own = next(line.id for line in view if line.myself)
@@ -211,7 +211,7 @@ class HostChange:
             try:
                 seen = await survey(self._contact, self._access)
                 obstacle = self._obstacle(seen) or await self._migration(seen)
-            except (Closed, NoAnswer, Refused) as failure:
+            except (Closed, NoAnswer, Refused, Unreachable) as failure:
                 if isinstance(failure, Refused) and not is_loading(failure.reply):
                     raise
                 obstacle = failure.message
@@ -292,11 +292,18 @@ class HostChange:
             report(step)
 
     async def _admit(self, place: Address) -> None:
-        await examine_one(place, self._access)  # the question may have been open for a long time
-        async with connect(place, self._access) as client:
-            await reset(client, "HARD")  # If it has just been removed, its id is banned for a minute.
-        seen, node = await survey(self._contact, self._access), await examine_one(place, self._access)
-        await join_or_reset(seen, node, None, self._access, may_vote=False)
+        for _ in range(_ATTEMPTS - 1):
+            with suppress(Closed, NoAnswer, Unreachable):
+                return await self._join(place)
+        return await self._join(place)
+
+    async def _join(self, place: Address) -> None:
+        seen = await survey(self._contact, self._access)
+        joined, _ = await self._sort_new_nodes([place], seen)  # also verifies that the node is still empty
+        if not joined:
+            async with connect(place, self._access) as client:
+                await reset(client, "HARD")  # If it has just been removed, its id is banned for a minute.
+            await join_or_reset(seen, await examine_one(place, self._access), None, self._access, may_vote=False)
 
     async def _take(self, step: Step, seen: Survey) -> None:
         if isinstance(step, HandOver):
