@@ -208,5 +208,7 @@ def test_check_says_that_a_node_of_an_earlier_release_is_not_compared():
         assert plain["ok"]
         (warning,) = (each for each in plain["warnings"] if each["kind"] == "not-compared")
         assert f"{address(old)} is too old to be compared" in warning["text"]
-        assert whole["problems"] == [warning]
+        (problem,) = whole["problems"]
+        assert problem.pop("remedy").startswith("Upgrade nodes before 0.6.0")
+        assert problem == warning
         assert "CRITICAL" not in old.log
