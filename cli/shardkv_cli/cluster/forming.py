@@ -15,7 +15,7 @@ from ..client import Client, Closed, NoAnswer, Refused, all_or_first_failure, co
 from ..exits import Failure
 from ..render import Progress
 from ..waiting import POLL_SECONDS, TimedOut, until
-from .plan import ClusterPlan, Member, Step
+from .plan import FEW_NODES, ClusterPlan, Member, Step
 from .preflight import NETWORK_ADVICE
 from .survey import read_linked, read_view
 from .view import BUS_OFFSET, Signature, keys_in, parse_info, signature
@@ -35,18 +35,33 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
     ``wait`` bounds, in seconds, how long the nodes may take to meet, and to agree. Raises Failure.
     """
     members = design.members
-    await send("Slots and epochs", design.claims(), access, progress)
-    await send("Introductions", design.meetings(), access, progress)
+    if design.begins_with_voters:
+        voters = design.voters
+        await send("Epochs", design.epochs(), access, progress)
+        await _meet(voters, design.meetings(voters), access, wait, progress)
+        await set_voters([voter.address for voter in voters], [voter.id for voter in voters], access, force=True)
+        await _meet(members, design.meetings_with_voters(), access, wait, progress)
+        await send("Replicas attached", design.attachments(), access, progress)
+        await send("Slots", design.slots(), access, progress)
+    else:
+        await send("Slots and epochs", design.claims(), access, progress)
+        await _meet(members, design.meetings(), access, wait, progress)
+        await send("Replicas attached", design.attachments(), access, progress)
+    await poll_members("Nodes that agree", members, access, wait, progress, sees_plan(design))
+    if design.voters and not design.begins_with_voters:
+        await _give_voters(design, access, wait)
+
+
+async def _meet(
+    members: Sequence[Member], steps: Sequence[Step], access: Access, wait: float, progress: Progress
+) -> None:
+    await send("Introductions", steps, access, progress)
     try:
-        if access.password:
-            await invite(members[0].address, members[1:], access)
-        await poll_members("Nodes that have joined", members, access, wait, progress, knows_all(design))
+        if access.password:  # Versions before 0.4.0 cannot prove it, and cannot vote either.
+            await invite(members[0].address, [each for each in members[1:] if not each.can_vote], access)
+        await poll_members("Nodes that have joined", members, access, wait, progress, knows_all(members))
     except Failure as failure:
         raise NotMet(failure.message) from None
-    await send("Replicas attached", design.attachments(), access, progress)
-    await poll_members("Nodes that agree", members, access, wait, progress, sees_plan(design))
-    if design.voters:
-        await _give_voters(design, access, wait)
 
 
 async def _give_voters(design: ClusterPlan, access: Access, wait: float) -> None:
@@ -117,12 +132,12 @@ async def send(phase: str, steps: Sequence[Step], access: Access, progress: Prog
 Judge = Callable[[Client], Awaitable[str | None]]
 
 
-def knows_all(design: ClusterPlan) -> Judge:
+def knows_all(members: Sequence[Member]) -> Judge:
     """A node knows every member, and has a link to it."""
 
     async def judge(client: Client) -> str | None:
         linked = await read_linked(client)
-        missing = [f"{each.address} (bus port {each.bus_port})" for each in design.members if each.id not in linked]
+        missing = [f"{each.address} (bus port {each.bus_port})" for each in members if each.id not in linked]
         return f"has no link to {', '.join(missing)}: {NETWORK_ADVICE}" if missing else None
 
     return judge
@@ -183,8 +198,13 @@ async def poll_members(
 
     async def are_ready() -> bool:
         # Ready nodes are not rechecked: nothing else changes a cluster during its creation.
-        all_or_first_failure(await each(list(missing), look))
-        return not missing
+        # In a large cluster, asking all the others again and again would take the CPU time that they need.
+        while asked := list(missing)[:FEW_NODES]:
+            all_or_first_failure(await each(asked, look))
+            if any(member in missing for member in asked):
+                await trio.sleep(POLL_SECONDS * (len(members) // FEW_NODES))
+                return False
+        return True
 
     try:
         await until("all nodes are ready", are_ready, wait)

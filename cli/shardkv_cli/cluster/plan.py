@@ -23,7 +23,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
-from itertools import chain, zip_longest
+from itertools import chain, cycle, zip_longest
 from typing import TypeVar
 
 from shardkv.cluster.voters.records import VOTERS_MAX
@@ -36,6 +36,8 @@ from .view import BUS_OFFSET, SLOTS
 FEWEST_PRIMARIES = 3
 FEWEST_VOTERS = 3
 MOST_VOTERS = 5
+#: Up to this many nodes meet before they have voters.
+FEW_NODES = 12
 T = TypeVar("T")
 
 
@@ -121,7 +123,13 @@ class ClusterPlan:
     @property
     def forces_voters(self) -> bool:
         """Whether the primaries are too many to elect the voters. A new cluster has no earlier decision to protect."""
-        return len(self.primaries) > VOTERS_MAX
+        return len(self.primaries) > VOTERS_MAX or self.begins_with_voters
+
+    @property
+    def begins_with_voters(self) -> bool:
+        """Whether the voters meet first, and the slots come last. Until a cluster has its voters, all its nodes ping
+        each other, which can overload the hosts of a large one."""
+        return len(self.members) > FEW_NODES and not self.met and bool(self.voters)
 
     @property
     def conflicts(self) -> tuple[tuple[Member, Member], ...]:
@@ -134,20 +142,31 @@ class ClusterPlan:
         )
 
     def claims(self) -> tuple[Step, ...]:
-        """Gives slots to the primaries, and every node a unique epoch to avoid collisions."""
-        slots = [
+        """Gives slots to the primaries, and every node an epoch."""
+        return self.slots() + self.epochs()
+
+    def slots(self) -> tuple[Step, ...]:
+        """Gives slots to the primaries."""
+        return tuple(
             Step(primary.member, ("CLUSTER", "ADDSLOTSRANGE", str(primary.first), str(primary.last)))
             for primary in self.primaries
-        ]
-        epochs = [
-            Step(member, ("CLUSTER", "SET-CONFIG-EPOCH", str(number))) for number, member in enumerate(self.members, 1)
-        ]
-        return tuple(slots if self.met else slots + epochs)  # only a lone node accepts an epoch
+        )
 
-    def meetings(self) -> tuple[Step, ...]:
-        """Introduces every other node to the first; gossip does the rest."""
-        first, *others = self.members
+    def epochs(self) -> tuple[Step, ...]:
+        """Gives every node a unique epoch to avoid collisions. Only a lone node accepts one."""
+        lone = () if self.met else self.members
+        return tuple(Step(each, ("CLUSTER", "SET-CONFIG-EPOCH", str(number))) for number, each in enumerate(lone, 1))
+
+    def meetings(self, members: Sequence[Member] = ()) -> tuple[Step, ...]:
+        """Introduces these nodes, or else all, to the first of them; gossip does the rest."""
+        first, *others = members or self.members
         return () if self.met else tuple(Step(member, first.meeting) for member in others)
+
+    def meetings_with_voters(self) -> tuple[Step, ...]:
+        """Introduces each node that is no voter to one of the voters."""
+        voters = self.voters
+        others = (member for member in self.members if member not in voters)
+        return tuple(Step(member, voter.meeting) for member, voter in zip(others, cycle(voters)))
 
     def attachments(self) -> tuple[Step, ...]:
         """Attaches the replicas to their primaries, once all nodes know each other."""
@@ -162,6 +181,9 @@ class ClusterPlan:
         """All commands, in the order in which they are sent."""
         force = ("FORCE",) if self.forces_voters else ()
         voting = Step(self.members[0], ("CLUSTER", "SETVOTERS", *force, *(voter.id for voter in self.voters)))
+        if self.begins_with_voters:
+            first = self.epochs() + self.meetings(self.voters) + (Step(self.voters[0], voting.words),)
+            return first + self.meetings_with_voters() + self.attachments() + self.slots()
         return self.claims() + self.meetings() + self.attachments() + ((voting,) if self.voters else ())
 
 
