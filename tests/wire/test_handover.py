@@ -15,6 +15,7 @@ from shardkv.keyspace.slots import key_slot
 from tests.support.processes import wait_for
 from tests.support.wire import Client
 from tests.support.writers import Writer
+from tests.wire.test_admin_remedies import assert_cured
 from tests.wire.test_migration_changes import ask, begin, finish, hidden_keys, sides, state
 from tests.wire.test_migration_failovers import says
 
@@ -117,8 +118,9 @@ def test_slots_in_doubt_are_refused_until_the_target_answers_or_is_forgotten(pai
         with pytest.raises(ReplyError, match="can lose writes"):
             ask(source, f"CLUSTER SETSLOT {SLOT} STABLE")
         if end == "forget":
-            ask(source, f"CLUSTER FORGET {target_id}")
             target.kill()
+            wait_for(lambda: ",fail " in ask(source, "CLUSTER NODES"), 30)
+            assert_cured(source, "in-doubt")
         else:
             target.resume()
         wait_for(lambda: worker("GET", "b") == b"1", 30)

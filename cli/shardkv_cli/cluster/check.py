@@ -39,6 +39,7 @@ def examine(seen: Survey) -> list[Finding]:
         *unhealthy(seen),
         *disagreements(seen),
         *open_slots(seen),
+        *slots_in_doubt(seen),
         *unlinked(seen),
         *not_ready(seen),
         *stuck_transactions(seen),
@@ -111,6 +112,14 @@ def open_slots(seen: Survey) -> Iterator[Finding]:
             if moves:
                 slots = show_ranges(to_ranges(slot for slot, _ in moves))
                 yield Finding("open-slot", f"{node.address} has open slots, {word}: {slots}", (str(node.address),))
+
+
+def slots_in_doubt(seen: Survey) -> Iterator[Finding]:
+    """Slots that their owner refuses, because the target of their migration may have taken them."""
+    for node in seen.nodes:
+        if slots := ", ".join(slots for slots, _ in node.doubts):
+            text = f"{node.address} refuses slots {slots} until it learns whether their new owner has taken them"
+            yield Finding("in-doubt", text, (str(node.address),))
 
 
 def unlinked(seen: Survey) -> Iterator[Finding]:

@@ -104,6 +104,14 @@ def _for_unlinked_replica(seen: Survey, node: NodeReport) -> str:
     )
 
 
+def _for_slots_in_doubt(seen: Survey, node: NodeReport) -> str:
+    targets = {target for _, target in node.doubts}
+    for target in seen.nodes:
+        if target.line.id in targets:
+            return f"Removing the new owner's shard loses any writes that it has taken. {for_lost_node(seen, target)}"
+    return _for_outage(seen, node)
+
+
 def _for_transaction(seen: Survey, node: NodeReport) -> str:
     if any(each.failure is not None and each.line.slots for each in seen.nodes):
         return _for_outage(seen, node)
@@ -136,6 +144,7 @@ def _for_refusal(seen: Survey, node: NodeReport) -> str:
 REMEDIES: Final[dict[str, Callable[[Survey, NodeReport], str]]] = {
     "uncovered": _for_uncovered_slots,
     "open-slot": _fix,
+    "in-doubt": _for_slots_in_doubt,
     "definitions": _fix,
     "conflict": _for_disagreement,
     "disagreement": _for_disagreement,

@@ -57,6 +57,7 @@ class NodeReport:
     certificate_problem: str = ""  #: why its peers would refuse its certificate
     good_replicas: int | None = None  #: those that count for ``min_replicas``
     is_full: bool = False  #: it is above its ``maxmemory``, and has no key that it may evict
+    doubts: tuple[tuple[str, str], ...] = ()  #: ranges of slots that it has offered, each with its silent target's id
 
     @property
     def lacks_replicas(self) -> bool:
@@ -190,6 +191,7 @@ async def survey(address: Address, access: Access) -> Survey:
                     min_replicas=0 if good is None else await _min_replicas(client, good),
                     good_replicas=good,
                     is_full=_is_full(facts),
+                    doubts=tuple(re.findall(r"([\d-]+)=(\w+)", info.get("cluster_slots_in_doubt", ""))),
                     certificates=tuple((kind, int(seconds)) for kind, seconds in _EXPIRY.findall(text)),
                     certificate_problem=facts.get("tls_cert_problem", ""),
                 )
