@@ -59,6 +59,8 @@ TABLES: Final = {
     "steady": "resident memory of the production configuration during half an hour; only on request",
     "stalls": "client latency during mass deletion and expiry",
     "rest": "CPU time of a node and of a cluster that no client uses",
+    "many-nodes": "CPU time of idle nodes, PUBLISH and CLUSTER SLOTS among 9 to 48 nodes, beside Redis 8.8",
+    "hundred-nodes": "96 nodes in the production configuration form, take writes for ten minutes, and lose a host",
     "vectors": "vector sets: CPU time of VADD and VSIM, and recall",
     "modules": "the built-in modules beside Redis Stack (SHARDKV_REDIS_STACK): CPU time and memory",
     "retention": "time series: memory and waits during ten million TS.ADD with a retention period",

@@ -1,11 +1,11 @@
-"""A cluster of the last release, in the production configuration, is upgraded under writes."""
+"""A cluster of a recent release, in the production configuration, is upgraded under writes."""
 
 from __future__ import annotations
 
 import pytest
 
 from shardkv import __version__
-from tests.released.released import SeventhReleasedNode
+from tests.released.released import EighthReleasedNode, SeventhReleasedNode
 from tests.support.production import Production
 from tests.support.writers import Writer
 from tests.wire.test_who_answers import answer, info
@@ -19,16 +19,17 @@ def push(client, numbers):
 
 
 @pytest.mark.parametrize("order", [(2, 1, 0), pytest.param((0, 1, 2), marks=pytest.mark.long)], ids=str)
-def test_quorum_durability_holds_through_a_rolling_upgrade(order):
+@pytest.mark.parametrize("release", [EighthReleasedNode, pytest.param(SeventhReleasedNode, marks=pytest.mark.long)])
+def test_quorum_durability_holds_through_a_rolling_upgrade(release, order):
     cluster = Production()
     new_programs = [host.program for host in cluster.hosts]
     for host in cluster.hosts:
-        host.program = (*SeventhReleasedNode.command(), str(host.conf))
+        host.program = (*release.command(), str(host.conf))
     with cluster:
         with Writer(cluster.client, push, pause=0.01) as writer:
             for number in order:
                 host = cluster.hosts[number]
-                assert info(host, "server")["shardkv_version"] == SeventhReleasedNode.version
+                assert info(host, "server")["shardkv_version"] == release.version
                 assert host.terminate(60) == 0
                 writer.goes_on()
                 host.program = new_programs[number]

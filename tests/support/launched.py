@@ -51,7 +51,7 @@ class LaunchedHost:
         if (cluster.folder / f"{self.ip}.crt").exists():
             text = text.replace("/node.", f"/{self.ip}.")
         for offset, port in enumerate((7000, 6379, 9121)):
-            text = text.replace(f"port {port}\n", f"port {cluster.port + 3 * offset}\n")
+            text = text.replace(f"port {port}\n", f"port {cluster.port + cluster.most_nodes * offset}\n")
         file.touch(0o600)
         file.write_text(text + self._lines)
         line = re.sub("/etc/shardkv|/var/lib/shardkv", str(self.folder), LAUNCH)
@@ -87,8 +87,9 @@ class LaunchedHost:
 class Launched:
     """The hosts and the operator's tools. At the end of a ``with`` block all processes are killed."""
 
-    def __init__(self, folder: Path, replicas: int = 2) -> None:
-        self.folder, self.replicas, self.port = folder, replicas, free_run_of_ports(9)
+    def __init__(self, folder: Path, replicas: int = 2, most_nodes: int = 3) -> None:
+        self.folder, self.replicas, self.most_nodes = folder, replicas, most_nodes
+        self.port = free_run_of_ports(3 * most_nodes)
         self.password, self.secret = "first-password", "first-secret"
         self.hosts: list[LaunchedHost] = []
         self._authorities: list[Authority] = []

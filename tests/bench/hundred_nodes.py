@@ -1,0 +1,99 @@
+"""96 nodes in the production configuration form on one machine, take light writes, and lose one of their three hosts."""
+
+from __future__ import annotations
+
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import count
+from pathlib import Path
+from typing import Final
+
+from shardkv.keyspace.slots import key_slot
+from tests.support.launched import Launched
+from tests.support.wire import Client
+
+from .figures import Figure
+from .measure import Plan
+
+NODES_PER_HOST: Final = 32
+_PATIENCE: Final = 300
+
+
+class Writes:
+    """Appends numbers to one list in each shard, and remembers those that were acknowledged."""
+
+    def __init__(self, cluster: Launched) -> None:
+        self._cluster, self._numbers = cluster, count()
+        self._clients: dict[str, Client] = {}
+        self.acknowledged: dict[str, set[int]] = {}
+        self.errors = 0
+
+    def _ask(self, place: str, *words: object) -> object:
+        try:
+            if place not in self._clients:
+                host, port = place.split(":")
+                self._clients[place] = Client(host, int(port), tls=self._cluster.context, timeout=60)
+                self._clients[place]("AUTH", self._cluster.password)
+            return self._clients[place](*words)
+        except (OSError, EOFError):
+            with suppress(KeyError):
+                self._clients.pop(place).close()
+            return None
+
+    def owners(self) -> dict[str, str]:
+        """Return a key of each shard, with the address of its primary."""
+        found = {}
+        for first, last, (host, port, *_), *_ in self._ask(self._cluster.hosts[0].nodes[-1], "CLUSTER", "SLOTS") or ():
+            key = next(key for key in map(str, count()) if first <= key_slot(key.encode()) <= last)
+            found[key] = f"{host.decode()}:{port}"
+        return found
+
+    def write_to_all(self) -> bool:
+        """Return whether every shard has acknowledged a write."""
+        errors, owners = self.errors, self.owners()
+        for (key, place), number in zip(owners.items(), self._numbers, strict=False):
+            if isinstance(self._ask(place, "RPUSH", key, number), int):
+                self.acknowledged.setdefault(key, set()).add(number)
+            else:
+                self.errors += 1
+        return bool(owners) and self.errors == errors
+
+    def seconds_until_served(self, since: float) -> float:
+        while not self.write_to_all():
+            assert time.monotonic() < since + _PATIENCE, "some shards take no writes"
+            time.sleep(0.5)
+        return time.monotonic() - since
+
+    def count_lost(self) -> int:
+        owners = self.owners()
+        kept = {key: set(map(int, self._ask(owners[key], "LRANGE", key, 0, -1))) for key in self.acknowledged}
+        return sum(len(numbers - kept[key]) for key, numbers in self.acknowledged.items())
+
+
+def _failovers(folder: Path) -> int:
+    return sum(log.read_text().count("Failover election won") for log in folder.glob("*/*/node.log"))
+
+
+def figures(plan: Plan) -> Iterator[Figure]:
+    nodes = plan.size(NODES_PER_HOST, 5)
+    with tempfile.TemporaryDirectory() as folder, Launched(Path(folder), most_nodes=nodes) as cluster:
+        for ip in ("127.0.0.1", "127.0.0.2", "127.0.0.3"):
+            cluster.start(cluster.add_host(ip, f"bind {ip}\nbind-source-addr {ip}\n", nodes=nodes))
+        began, writes = time.monotonic(), Writes(cluster)
+        places = [place for host in cluster.hosts for place in host.nodes]
+        cluster.admin("create-cluster", *places, "--replicas", 2, "--yes", "--timeout", 30, "--wait", _PATIENCE)
+        yield Figure(f"create-cluster of {len(places)} nodes", "s", writes.seconds_until_served(began), most=120)
+        failovers, errors, until = _failovers(cluster.folder), writes.errors, time.monotonic() + plan.size(600, 2)
+        yield Figure("failovers meanwhile", "", failovers)
+        while time.monotonic() < until:
+            writes.write_to_all()
+            time.sleep(1)
+        yield Figure("under light writes: failovers", "", _failovers(cluster.folder) - failovers, most=0)
+        yield Figure("under light writes: errors", "", writes.errors - errors, most=0)
+        began = time.monotonic()
+        cluster.hosts[-1].kill()
+        yield Figure("loss of a host: until all shards serve", "s", writes.seconds_until_served(began))
+        yield Figure("acknowledged writes", "", sum(map(len, writes.acknowledged.values())))
+        yield Figure("acknowledged writes that are lost", "", writes.count_lost(), most=0)
