@@ -104,7 +104,7 @@ class InProcess:
 
 
 def __getattr__(name: str) -> Any:
-    """Earlier releases had the clients here, also as ``InProcessRedis`` and ``InProcessAsyncRedis``."""
+    """Versions before 0.4.0 had the clients here, also as ``InProcessRedis`` and ``InProcessAsyncRedis``."""
     public = name.removeprefix("InProcess")
     if public in ("Redis", "AsyncRedis", "Connection", "AsyncConnection", "client", "async_client"):
         return getattr(shardkv, public)

@@ -5,12 +5,12 @@ majorities differently.
 
 If a cluster has a password but no ``cluster-auth-secret``, the handshake shows whether a peer shares a password with
 this node (``Credential``). This node ignores an unknown peer that does not, so that peer learns no node ID. A node of
-an earlier release cannot prove a password. It can join only if an authenticated client sends CLUSTER MEET with its
+a version before 0.4.0 cannot prove a password. It can join only if an authenticated client sends CLUSTER MEET with its
 address to a member.
 
 A node that is already a member needs no proof. Passwords differ for a while when they are changed node by node, and
-earlier releases cannot give a proof at all. A member is recognized by its ID, which only the cluster and its clients
-can read. As long as a member gives a proof at its own address, no link without a proof may use its ID.
+versions before 0.4.0 cannot give a proof at all. A member is recognized by its ID, which only the cluster and its
+clients can read. As long as a member gives a proof at its own address, no link without a proof may use its ID.
 """
 
 from __future__ import annotations

@@ -158,4 +158,4 @@ def own_names(subscriber: Subscriber, kind: ChannelKind) -> dict[bytes, None]:
     return subscriber.patterns if kind is ChannelKind.PATTERN else subscriber.shard_channels
 
 
-Way = ChannelKind  #: its name in earlier releases
+Way = ChannelKind  #: its name before 0.5.0 (9e05262b)

@@ -49,7 +49,7 @@ class Question(NamedTuple):
     keys_max: int  #: a replica with many more keys than its primary stops after this many
 
     def replicated(self) -> list[bytes]:
-        """The request in the stream. Redis and earlier releases ignore an ACK from their primary without an error."""
+        """The request in the stream. Redis and shardkv before 0.6.0 silently ignore an ACK from their primary."""
         return [b"REPLCONF", b"ACK", b"0", FIELD, msgpack.packb([self.name, self.topic.value, *self[2:]])]
 
     @classmethod

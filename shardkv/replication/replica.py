@@ -60,7 +60,7 @@ MARK_SIZE: Final = 40
 ANNOUNCED_VERSION: Final = b"9.0.0"
 #: Announced to a shardkv primary: Redis's format for field expiry is supported too.
 READS: Final = b"rdb-12"
-#: Announces support for Redis 8.8's data and commands, which earlier releases lack.
+#: Announces support for Redis 8.8's data and commands, which versions before 0.1.0 (06737c1) lack.
 READS_EXTENDED: Final = b"rdb-14"
 #: Precedes the id of the cluster node that the replica means to follow. Another one may have its address now.
 FOLLOWS: Final = b"follows-"

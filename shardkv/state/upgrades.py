@@ -1,4 +1,4 @@
-"""During a rolling upgrade, keeps data from being created that a replica of an earlier release would drop."""
+"""During a rolling upgrade, keeps data from being created that a replica older than 0.1.0 (06737c1) would drop."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from .context import Context
 
 
-#: The only module, and the only type of a module, that earlier releases have.
+#: The only module, and the only type of a module, that versions before 0.1.0 (06737c1) have.
 RELEASED_MODULE: Final = "vectorset"
 
 

@@ -1,4 +1,4 @@
-"""96 nodes in the production configuration form on one machine, take light writes, and lose one of their three hosts."""
+"""96 nodes in the production configuration form on one machine, take light writes, and lose one of three hosts."""
 
 from __future__ import annotations
 

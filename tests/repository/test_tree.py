@@ -35,6 +35,7 @@ OF_ONE_MACHINE = re.compile(r"(?<![\w.$}])/([w]ork|[r]oot|[h]ome/[a-z]+|[U]sers/
 SILENCED = re.compile(r"# (type: ignor[e]|noq[a])(\[[^]]*\]|: [A-Z0-9, ]+)?\s*$")
 # C leaves the fields of such a variable undefined.
 BARE_STRUCT = re.compile(r"^\s+cdef (Request|Turn) \w+(, \w+)*$")
+UNDATED = re.compile(r"\b(earlier|older|previous)[\s#:]+(release|version)", re.IGNORECASE)
 REGISTRY = re.compile(r"\b([p]ypi|[p]ythonhosted|[n]pmjs|[d]ebian)[.](org|com|net)\b", re.IGNORECASE)
 
 
@@ -193,3 +194,7 @@ def test_the_patterns_find_what_they_forbid() -> None:
     assert BARE_STRUCT.search("    cdef Request other")
     assert UNFINISHED.search("# TO" + "DO later")
     assert REGISTRY.search("https://py" + "pi.org/simple")
+
+
+def test_code_for_old_releases_names_the_first_version_that_does_not_need_it():
+    _nothing([str(path) for path, _ in modules(*PACKAGES) if UNDATED.search((ROOT / path).read_text())])

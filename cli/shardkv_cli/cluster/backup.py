@@ -236,7 +236,7 @@ def layout(seen: Survey) -> list[dict[str, object]]:
 
 
 def saved_slots(folder: Path) -> dict[str, frozenset[int]]:
-    """The slots whose keys count, by the name of the snapshot. Backups by redis-cli or earlier releases list none.
+    """The slots whose keys count, by the name of the snapshot. Backups by redis-cli or versions before 0.4.0 list none.
     Raises Failure."""
     try:
         return {

@@ -73,7 +73,9 @@ def _request(verb: str, arguments: Sequence[str]) -> list[bytes]:
 async def _require_shared(client: Client) -> Shared:
     shared = await shared_of(client)
     if shared is None:
-        raise Failure(f"{client.address} refuses CLUSTER SHARED: it runs an earlier release, or this user lacks rights")
+        raise Failure(
+            f"{client.address} refuses CLUSTER SHARED: it runs a version before 0.5.0, or this user lacks rights"
+        )
     return shared
 
 
@@ -105,7 +107,7 @@ async def _change(address: Address, request: Sequence[bytes], access: Access) ->
                 return "cannot be reached, and takes the change over when it returns"
             shared = await shared_of(reached)
             if shared is None:
-                return "runs an earlier release, and takes the change over once it is upgraded"
+                return "runs a version before 0.5.0, and takes the change over once it is upgraded"
             return "" if shared.digest == digest else "does not have the change yet; see the nodes' logs"
 
         client, clients = await stack.enter_async_context(connect(address, access)), await each(others, reach)

@@ -64,7 +64,7 @@ def _texts(reply: Any) -> list[str]:
 
 
 async def shared_of(client: Client) -> Shared | None:
-    """None for an earlier release, or a user who may not ask."""
+    """None for a version before 0.5.0, or a user who may not ask."""
     reply: Any = await client.call("CLUSTER", "SHARED")
     if not isinstance(reply, list):
         return None

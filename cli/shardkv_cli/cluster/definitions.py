@@ -28,7 +28,7 @@ class Comparison:
 
     shards: dict[Address, Definitions] = field(default_factory=dict)
     denied: dict[Address, str] = field(default_factory=dict)  #: the error of each that does not show them to this user
-    silent: list[Address] = field(default_factory=list)  #: all that have not told them, or run an earlier release
+    silent: list[Address] = field(default_factory=list)  #: all that have not told them, or run a version before 0.4.0
 
     def changes(self) -> dict[Address, Entries]:
         """What each shard has to take over."""

@@ -97,7 +97,7 @@ async def examine_one(address: Address, access: Access) -> Member:
 
 
 async def invite(first: Address, members: Sequence[Member], access: Access) -> None:
-    """Has the first node meet those whose own MEET it does not accept: earlier releases cannot prove a password."""
+    """Has the first node meet those whose MEET it refuses: versions before 0.4.0 cannot prove a password."""
     deadline = trio.current_time() + INVITE_AFTER
     async with connect(first, access) as client:
         while True:

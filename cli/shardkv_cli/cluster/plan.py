@@ -345,4 +345,4 @@ def improve(here: int, copies: list[list[Member]], cost: Callable[[int], int]) -
     return False
 
 
-Plan = ClusterPlan  #: its name in earlier releases
+Plan = ClusterPlan  #: its name before 0.5.0 (9e05262b)

@@ -79,7 +79,7 @@ async def match_options(new: Client, member: Client, told: Mapping[Address, Conf
     missing = {name: value for name, value in wanted.items() if own.options.get(name, value) != value}
     if int(missing.get("cluster-databases", "0")) < int(own.options.get("cluster-databases", "0")):
         missing.pop("cluster-databases", None)  # it cannot be lowered
-    if own.shared is None:  # Redis or an earlier release
+    if own.shared is None:  # Redis or a version before 0.5.0
         missing = {name: missing[name] for name in missing if is_endpoint_option(name) and is_single_endpoint(wanted)}
     if missing and not await _configure(new, missing):
         return [_unsaved([new.address], missing)]

@@ -49,7 +49,7 @@ class NodeReport:
     quorum: bool = False  #: it has ``durability quorum``
     outside_set: bool = False
     phase: str = ""
-    not_ready: str = ""  #: why it does not answer as its role requires; earlier releases do not say
+    not_ready: str = ""  #: why it does not answer as its role requires; versions before 0.5.0 (9e05262b) do not say
     standby: bool = False
     zone: str = ""  #: its ``availability-zone``
     min_replicas: int = 0  #: its ``min-replicas-to-write``, if that is in force
@@ -267,7 +267,7 @@ async def read_linked(client: Client) -> set[str]:
 
 
 async def read_voters(client: Client) -> frozenset[str]:
-    """The ids on a node's voter list. Redis and earlier releases have none."""
+    """The ids on a node's voter list. Redis and shardkv before 0.5.0 have none."""
     if "cluster_voters:" not in await client.text("CLUSTER", "INFO"):
         return frozenset()
     reply = await client.ask("CLUSTER", "VOTERS")

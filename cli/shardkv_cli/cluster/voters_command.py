@@ -39,7 +39,7 @@ def voters(
     """Show or set the voters of the cluster of HOST:PORT, whose majority decides on failovers.
 
     Until a cluster is given voters, its primaries with slots vote. A NODE is HOST:PORT or an id; a voter without slots
-    or a primary is a witness. Nodes of earlier releases cannot join a cluster that has voters.
+    or a primary is a witness. Nodes of versions before 0.5.0 cannot join a cluster that has voters.
     """
     if nodes and auto:
         raise click.UsageError("give either nodes or --auto")

@@ -30,7 +30,8 @@ from ..cluster.view import parse_node
 NODE_CONF: Final = "node.conf"
 NODES_CONF: Final = "nodes.conf"
 LAUNCH_CONF: Final = "launch.conf"
-#: Where earlier releases kept the options of ``up``, as a command line. They also had a launch.conf for each node.
+#: Where versions before 0.5.0 (9e05262b) kept the options of ``up``, as a command line. They also had a launch.conf
+#: for each node.
 _OPTIONS_FILE: Final = "node-options"
 _HEAD: Final = "# This node's own options. Those of launch.conf and of the command line override them.\n"
 _LAUNCH_HEAD: Final = "# Written anew by each launch.\n"

@@ -206,4 +206,4 @@ def names_of(step: Step) -> list[Name]:
     return [(database, words[at]) for at in command.key_positions(words)]
 
 
-Way = Treatment  #: its name in earlier releases
+Way = Treatment  #: its name before 0.5.0 (9e05262b)

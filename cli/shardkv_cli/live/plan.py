@@ -92,4 +92,4 @@ async def _contents(target: Servers, access: Access, highest: int) -> _Contents:
     return found
 
 
-Plan = ImportPlan  #: its name in earlier releases
+Plan = ImportPlan  #: its name before 0.5.0 (9e05262b)

@@ -138,7 +138,7 @@ class DefinitionSync:
             return {}, True, False
         own = definitions_of(self._engine.context)
         if earlier and self._state[0] is _Role.SHARD:
-            # An earlier release spells the same index differently, which is no reason to build it again.
+            # A version before 0.4.0 spells the same index differently, which is no reason to build it again.
             theirs = shards[-1].entries
             theirs |= {n: e for n, e in own.entries.items() if n[0] is Kind.INDEX and n in theirs and e.requests}
         if not self._joining:

@@ -136,7 +136,7 @@ class NodesFile:
             self._jobs.put(None)
             thread.join()
             if self._journal.exists and self._asked:
-                self._store(self._asked, self._view)  # earlier releases read only nodes.conf
+                self._store(self._asked, self._view)  # versions before 0.1.0 (06737c1) read only nodes.conf
             close(read_end)
             close(write_end)
 

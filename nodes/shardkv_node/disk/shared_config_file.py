@@ -37,7 +37,7 @@ def read_shared(nodes_conf: Path, log: Callable[[str, str], None] = lambda level
     try:
         packed = path.read_bytes()
         entries = unpack(packed)
-        writer = json.loads(packed).get("node")  # earlier releases name none
+        writer = json.loads(packed).get("node")  # versions before 0.5.0 (9e05262b) name none
         members = nodes_conf.read_bytes() if nodes_conf.exists() else b""
     except (FileNotFoundError, NotADirectoryError):
         return {}

@@ -75,7 +75,7 @@ class Header:
     """The key with which other nodes sign the connections that they relay to the sender. It is empty if the sender has
     no endpoint port (``front.py``)."""
     position: Position | None = None
-    """How many of its shard's writes the sender has. Earlier releases do not send it."""
+    """How many of its shard's writes the sender has. Versions before 0.5.0 do not send it."""
     shared: bytes | None = None
     """The digest of the cluster-wide options and users that the sender has stored. It is None if the sender's release
     has none."""
@@ -83,7 +83,7 @@ class Header:
     """Whether other nodes can log in to the sender with the cluster's secret."""
     replica_port: int = 0
     process: int = 0
-    """A random number that the sender has drawn at its start (``clones.py``). Earlier releases do not send it."""
+    """A random number that the sender has drawn at its start (``clones.py``). Versions before 0.7.0 do not send it."""
     hint: bytes | None = None
     """The value against which the sender's next busy hint is checked (``busy.py``). It is None if the sender's release
     knows no such hints."""

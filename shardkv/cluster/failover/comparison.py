@@ -198,8 +198,8 @@ def _has_more(core: Core, peer: Peer) -> bool:
     if unknown and noted is not None and noted.names(peer.id) and not noted.names(core.view.myself):
         return bool(peer.announced.keys)  # there is nothing to compare, and only that copy was in sync
     if not core.data.loading and core.data.keys and not mine.offset:
-        return False  # a backup, or the AOF of an earlier release
-    if peer.announced.position is None:  # an earlier release, whose offset also counts pings
+        return False  # a backup, or the AOF of a version before 0.5.0
+    if peer.announced.position is None:  # a version before 0.5.0, whose offset also counts pings
         return bool(peer.announced.keys) and peer.announced.offset > max(core.data.offset, mine.offset)
     return bool(peer.announced.keys or core.data.keys) and peer.announced.position.is_ahead_of(mine)
 

@@ -1,8 +1,8 @@
 """A primary hands its slots over when it is about to stop (SHUTDOWN FAILOVER), or when its disk refuses writes.
 
 It asks one replica to begin an ordinary manual failover, which loses no write, and keeps running meanwhile: it has to
-report its final offset, and perhaps to vote. The request is a flag in a ping, which earlier releases ignore. A replica
-that cannot take over ignores it too, so each gets a short turn.
+report its final offset, and perhaps to vote. The request is a flag in a ping, which versions before 0.5.0 ignore. A
+replica that cannot take over ignores it too, so each gets a short turn.
 
 A replica that is about to stop sends the same flag to its primary, if it is in the in-sync set and its shard has a
 standby (``quorum/selection.py``). It keeps acknowledging until the standby has taken its place.

@@ -58,7 +58,7 @@ class SlotState:
         return packed
 
     def replicated(self) -> list[bytes]:
-        """The request that sets it. Redis and earlier releases ignore an ACK from their primary without an error."""
+        """The request that sets it. Redis and shardkv before 0.5.0 silently ignore an ACK from their primary."""
         return [b"REPLCONF", b"ACK", b"0", FIELD, self.packed()]
 
     @classmethod

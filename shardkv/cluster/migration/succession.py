@@ -9,7 +9,7 @@ like any other reply, so every replica that can be elected knows of a redirectio
 Until every electable replica has the latest state, the primary sets the flag UNSETTLED in its header. Other nodes must
 then not treat the slots that it does not claim as released, because its successor might claim them.
 
-Primaries of earlier releases write no such state. Their replicas copy the migrating and importing slots from the
+Primaries of versions before 0.5.0 write no such state. Their replicas copy the migrating and importing slots from the
 header.
 """
 
@@ -175,7 +175,8 @@ def learn_moves(core: Core, sender: Node, header: Header) -> None:
         migrating = {slot: heirs.get(there, there) for slot, there in view.migrating.items()}
         importing = {slot: heirs.get(there, there) for slot, there in view.importing.items()}
     elif sender.id == view.me.primary and (state is None or header.position is None or not _applies(core, state)):
-        core.succession.state = state if header.position is not None else None  # an earlier release will not replace it
+        # A version before 0.5.0 sends no position, and will not replace the state.
+        core.succession.state = state if header.position is not None else None
         # A slot that it has given away stays migrating here until the new owner claims it.
         unclaimed = core.peers[sender.id].unclaimed
         migrating = {slot: there for slot, there in view.migrating.items() if unclaimed >> slot & 1}

@@ -10,7 +10,7 @@ SETVOTERS reaches the wanted list in steps of one voter:
 4. It adds or removes one voter, as version (*e*, 1). Majorities of the two lists intersect.
 
 The first list is the primaries with slots, who vote without one too. It is made only if all nodes know voter lists,
-because an earlier release would count its own majority; afterwards none is admitted (``admission.py``).
+because a version before 0.5.0 would count its own majority; afterwards none is admitted (``admission.py``).
 """
 
 from __future__ import annotations

@@ -146,7 +146,7 @@ class Planner:
         return first_of(command.name.removeprefix("b").upper().encode(), keys, timeout, _nothing(session))
 
     def move(self, session: Session, command: Command, words: list[bytes]) -> Plan | None:
-        """The plan for a move of one element across slots, if a shard runs an earlier release."""
+        """The plan for a move of one element across slots, if a shard runs a version before 0.4.0."""
         name = command.name
         if command.reach is not Reach.MOVE or name.endswith("movem") or not self._ctx.config.cluster_proxy_cross_slot:
             return None
@@ -169,7 +169,7 @@ class Planner:
         self, session: Session, queue: list[tuple[Command, list[bytes]]], watched: list[NodeId]
     ) -> Plan | None:
         """The plan for EXEC. It is forwarded whole if its keys have one slot and only that slot's owner has watches.
-        With ``cluster-proxy-cross-slot`` any other gets here only if a shard runs an earlier release, and is split."""
+        With ``cluster-proxy-cross-slot`` any other gets here only if a shard is older than 0.4.0, and is split."""
         slots = {key_slot(words[position]) for command, words in queue for position in command.key_positions(words)}
         requests = [self._self_contained(command, words) for command, words in queue]
         if len(slots) <= 1 and not session.watching:

@@ -153,7 +153,7 @@ class Proxying:
     def _forward_instead(
         self, session: Session, command: Command, words: list[bytes], refusal: ReplyError | None, done: Done
     ) -> None:
-        """A shard runs an earlier release: treat a request as that release does."""
+        """A shard runs a version before 0.4.0: treat a request as that version does."""
         ctx, plan = self._ctx, None
         limited = session.user is not None and not session.user.unrestricted
         way = way_of(ctx.sharding, ctx.scripts.store, session, command, words, served=False, spanning=False)

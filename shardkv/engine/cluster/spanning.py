@@ -189,7 +189,7 @@ class Spanning:
         return NO_REPLY
 
     def wait_plan(self, session: Session, words: Words, refusal: ReplyError) -> Plan:
-        """WAIT and WAITAOF on the shards that a client has written to. ``refusal`` is for an earlier release."""
+        """WAIT and WAITAOF on the shards that a client has written to. ``refusal`` is for a version before 0.4.0."""
         assert self._ctx.sharding.cluster is not None
         view = self._ctx.sharding.cluster.view
         slots = {view.owners[slot]: slot for slot in session.written_to.values()}

@@ -23,7 +23,7 @@ _FOLDERS: Final = {
 }
 #: Redis Stack's configuration file also loads these.
 _SKIPPED: Final = {
-    "rediscompat": "it only helps Redis Stack to read files of earlier versions",
+    "rediscompat": "it only helps Redis Stack to read its own older files",
     "redisgears": "triggers and functions (TFUNCTION, TFCALL) are not available",
 }
 _RENAMED: Final = {"maxexpansions": "maxprefixexpansions", "chunktype": "encoding", "searchthreads": "threads"}

@@ -2,7 +2,7 @@
 the records of the transactions that it coordinates.
 
 Each change is an *entry*. Entries reach the AOF and the replicas in one MULTI with the effects of the steps, and a
-snapshot has the entries that rebuild the ledger. Redis and earlier releases ignore both forms.
+snapshot has the entries that rebuild the ledger. Redis and shardkv before 0.4.0 ignore both forms.
 """
 
 from __future__ import annotations

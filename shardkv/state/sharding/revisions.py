@@ -21,7 +21,7 @@ _EXISTS: Final = ((b"", b""),)
 
 
 def replicated(packed: bytes) -> list[bytes]:
-    """The request that sets revisions. Redis and earlier releases ignore an ACK from their primary without an error."""
+    """The request that sets revisions. Redis and shardkv before 0.4.0 silently ignore an ACK from their primary."""
     return [b"REPLCONF", b"ACK", b"0", FIELD, packed]
 
 

@@ -88,7 +88,7 @@ def delete(ctx: Context, words: list[bytes]) -> Steps[Reply]:
         replicate_outcome(ctx, path)
     elif (
         count and root in _CLEARED.values() and not ctx.applying_stream
-    ):  # earlier releases and Redis Stack keep such a key
+    ):  # versions before 0.4.0 and Redis Stack keep such a key
         ctx.delete(key, "json.del")
         ctx.replicate(b"JSON.DEL", key, b"$")
     elif count and root:

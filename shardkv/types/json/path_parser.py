@@ -49,7 +49,7 @@ class Parsed(NamedTuple):
     """A compiled path."""
 
     expression: Operand  #: a query, unless the path is a projection
-    is_extended: bool  #: Redis before 8.10 and earlier releases refuse it, or could find other matches
+    is_extended: bool  #: Redis before 8.10 and shardkv before 0.4.0 refuse it, or could find other matches
 
 
 def parse_path(text: bytes, *, earlier: bool = False) -> Steps[Parsed]:

@@ -53,7 +53,7 @@ def _calculate(ctx: Context, words: list[bytes], operation: Callable[[float, flo
         if isinstance(result, int) and not -INT64 <= result < INT64:
             if not ctx.applying_stream:
                 raise ReplyError("ERR numeric overflow")
-            result = (result + INT64) % (2 * INT64) - INT64  # on earlier releases and Redis Stack it wraps around
+            result = (result + INT64) % (2 * INT64) - INT64  # on versions before 0.4.0 and Redis Stack it wraps around
         elif not math.isfinite(result):
             raise ReplyError("ERR result is not a number")
         text = dumps(result)

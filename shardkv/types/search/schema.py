@@ -118,7 +118,7 @@ class Schema:
         )
 
     def words(self) -> list[bytes]:
-        """The FT.CREATE request for this schema, without its synonyms. Earlier releases and Redis misread it if a
+        """The FT.CREATE request for this schema, without its synonyms. Versions before 0.4.0 and Redis misread it if a
         field is named like an option of the one before: see ``definition_requests``."""
         words = [b"FT.CREATE", self.name, b"ON", b"JSON" if self.on_json else b"HASH"]
         words += [b"PREFIX", b"%d" % len(self.prefixes), *self.prefixes, *self.flags()]

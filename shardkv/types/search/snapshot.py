@@ -3,8 +3,8 @@
 Version 23 has no place for INDEXALL, EPSILON or SVS-VAMANA. An index with one of them gets a flag of ours and is
 followed by its FT.CREATE request; Redis cannot load such a file.
 
-Earlier releases read the fields back through FT.CREATE, so they are written in an order that it can express. If that is
-not their own, their positions are in bits of their flags that other readers ignore.
+Versions before 0.4.0 read the fields back through FT.CREATE, so they are written in an order that it can express. If
+that is not their own, their positions are in bits of their flags that other readers ignore.
 """
 
 from __future__ import annotations

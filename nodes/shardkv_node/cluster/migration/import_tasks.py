@@ -157,6 +157,6 @@ class SlotImports:
             except JobFault as fault:
                 if "no slots are being imported" not in str(fault):
                     raise
-                # Earlier releases lack EXPORT, and name the migration themselves.
+                # Versions before 0.1.0 (06737c1) lack EXPORT, and name the migration themselves.
                 ends = [b"%d" % end for both in ranges_of(task.slots) for end in both]
                 await source.ask([b"CLUSTER", b"MIGRATESLOTS", b"SLOTSRANGE", *ends, b"NODE", me])

@@ -3,7 +3,7 @@
 This module parses the commands; ``shardkv_node.cluster.migration.jobs`` does the work. SYNCSLOTS is internal:
 
 - ``BEGIN name source slots...`` empties the slots and starts accepting their keys.
-- ``LOAD db batch ...`` transfers the existing keys, many in each payload. Earlier releases lack it.
+- ``LOAD db batch ...`` transfers the existing keys, many in each payload. Versions before 0.1.0 (06737c1) lack it.
 - ``RESTORE db key ttl payload ...`` and ``DEL db key ...`` transfer single keys.
 - ``APPLY db writes`` passes on writes to transferred keys, packed with msgpack. Versions before 0.7.0 lack it.
 - ``FUNCTIONS definitions`` brings the source's function libraries. Versions before 0.8.0 lack it.

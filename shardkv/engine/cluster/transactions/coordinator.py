@@ -136,7 +136,7 @@ class Transaction:
         self.scripts_started = 0
         self._earlier_attempts = 0  #: in the recovery of a script, the attempts that its record had counted
         self._is_counted = False  #: the record counts this recovery too
-        self.varies_seeds = True  #: each script gets its own random seed; False for records of earlier releases
+        self.varies_seeds = True  #: each script gets its own random seed; False for records of versions before 0.5.0
         self.wants_to_write = False
         #: The databases and keys that KEYS or SCAN has found since the last write other than their deletion.
         self.listed: set[tuple[int, bytes]] = set()

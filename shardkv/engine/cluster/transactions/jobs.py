@@ -127,7 +127,7 @@ class Job:
                 outcome = yield from self._run_transaction(transaction, keys, detours, in_order or takes_script_lock)
                 if outcome.kind != End.OUTDATED or not takes_script_lock:
                     return outcome
-                can_use_script_lock = False  # Perhaps only the script lock's shard runs an earlier release.
+                can_use_script_lock = False  # Perhaps only the script lock's shard runs a version before 0.4.0.
                 continue
             except Restart as restart:
                 reply, at_once, silent, in_order = restart.reply, restart.at_once, restart.silent, True

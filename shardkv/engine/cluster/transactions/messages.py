@@ -27,7 +27,7 @@ KEYS_MAX: Final = 1_000_000
 #: The most bytes of a transaction's arguments, and of the values that one command copies between shards.
 BYTES_MAX: Final = 64 * 1024 * 1024
 
-#: A shard does not log the replies of steps from this number on. Earlier releases do, which is harmless.
+#: A shard does not log the replies of steps from this number on. Versions before 0.5.0 do, which is harmless.
 UNLOGGED_STEPS: Final = 1 << 40
 
 #: A step has a name, a database, whether its reply is RESP3, words, and further data. The name is that of a command, or

@@ -2,7 +2,7 @@
 
 A replica of the first release with transactions must be able to finish the transaction of a newer primary. That release
 expects exactly the fields of ``_POSITIONAL``, in this order, and ignores named fields. So every other field is stored
-by name. It needs a default, because it is missing from records that an earlier release has written or passed on.
+by name. It needs a default, because it is missing from records that a version before 0.5.0 has written or passed on.
 """
 
 from __future__ import annotations

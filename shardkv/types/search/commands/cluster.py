@@ -107,7 +107,7 @@ def _requests(ctx: Context) -> list[list[bytes]]:
 
 @_between_nodes("_FT.DEFINITIONS", READS, 1, lambda words: ("ft.info", "ft.syndump", "ft.dictdump"))
 def definitions(ctx: Context, words: list[bytes]) -> Reply:
-    """Returns the requests that recreate this node's search definitions, for imports and earlier releases."""
+    """Returns the requests that recreate this node's search definitions, for imports and versions before 0.4.0."""
     return packb(_requests(ctx))
 
 

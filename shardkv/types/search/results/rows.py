@@ -34,7 +34,7 @@ class Row(NamedTuple):
     payload: bytes | None
     explanation: Any
     fields: dict[bytes, Any]
-    doc: int = 0  #: sent only for WITHRAWIDS, which nodes of earlier versions do not ask for
+    doc: int = 0  #: sent only for WITHRAWIDS, which nodes of versions before 0.1.0 (06737c1) do not ask for
 
 
 #: Some results by column, in the order of the fields of Row.
