@@ -35,5 +35,19 @@ Requests that arrive together may share one transaction (``groups``).
 A transaction that stays on one node and never waits leaves no trace in the ledger (``state/sharding/ledger.py``). A
 script that is expected to do so does not even take locks, unless it turns out to need them (``scripts``).
 
+The modules use these further terms:
+
+- A *job* is a request across shards at its coordinator, and its *token* identifies it. Each attempt is a transaction.
+- An *input* is a value that a recovery must see again, such as a reading of the clock.
+- A *claim* asks for locks on a shard, and a *hold* is the locks that a transaction has there. The *ledger* has the
+  holds and the records of unfinished transactions.
+- A *notice* is a node's later answer to a message that it has queued. The *ticket* says which claim it answers.
+- A *detour* is the node at which a key is locked after it has left a migrating slot.
+- The text of a *confined* script shows that it uses only its declared keys.
+- A script that has always kept to one slot runs *alone*, which is without locks, and notes its calls in a *journal*. It
+  *strays* if it needs a transaction after all.
+- A *waiter* is a blocked client of a transaction, as the owner of its keys sees it.
+- A *freeze* is a transaction that only locks all shards, for a backup.
+
 Nothing here does I/O. ``machine`` takes requests, ``messages`` and the time, and sends through ``host.Peers``.
 """
