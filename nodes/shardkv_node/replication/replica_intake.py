@@ -75,7 +75,8 @@ class Intake:
 
     def _new_loader(self, size: int | None) -> RdbLoader:
         config = self._engine.config
-        database = self._database_aside if self._builds_aside else self._engine.keys.databases.open
+        aside = partial(_database_aside, self._engine, self._aside)
+        database = aside if self._builds_aside else self._engine.keys.databases.open
         return RdbLoader(
             config,
             database_finder(config.databases, database),
@@ -87,15 +88,6 @@ class Intake:
 
     def _new_proof(self, size: int | None, *, checked: bool) -> RdbProof:
         return RdbProof(self._engine.config, len(self._engine.keys.databases), size, checked=checked)
-
-    def _database_aside(self, index: int) -> Database:
-        if index not in self._aside:
-            keys = self._engine.keys
-            own = keys.databases.open(index)
-            database = self._aside[index] = Database(index, own.served, sparse=not own.is_dense)
-            database.freeing = own.freeing
-            keys.memory.adopt(database)
-        return self._aside[index]
 
     def _begin_loading(self) -> None:
         self._is_loading = True
@@ -219,6 +211,15 @@ class Intake:
         self._engine.readiness.loading_aside = False
         if self._is_loading:
             self._engine.end_loading()
+
+
+def _database_aside(engine: Engine, aside: dict[int, Database], index: int) -> Database:
+    if index not in aside:
+        own = engine.keys.databases.open(index)
+        database = aside[index] = Database(index, own.served, sparse=not own.is_dense)
+        database.freeing = own.freeing
+        engine.keys.memory.adopt(database)
+    return aside[index]
 
 
 def _sync_and_close(descriptor: int) -> None:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import weakref
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Final, TypeAlias
 
 from ...config.redaction import redact
@@ -54,7 +56,8 @@ class RdbLoader:
         remembered_max: int = 0,
     ) -> None:
         self._config = config
-        take = None if load_keys is None else self._take
+        # A node does not collect old cycles, so the reader must not keep its owner alive.
+        take = None if load_keys is None else partial(RdbLoader._take, weakref.proxy(self))
         self.reader = RdbReader(config, size, keep=config.rdbchecksum, take=take, keep_importing=keep_importing)
         self._database = database
         self._current: Database | None = None

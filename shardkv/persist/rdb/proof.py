@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import weakref
+from functools import partial
 from typing import TYPE_CHECKING
 
 from ...extensions import is_compiled
@@ -25,7 +27,8 @@ class RdbProof:
     def __init__(self, config: Config, databases: int, size: int | None = None, *, checked: bool = False) -> None:
         self._config = config
         self._databases = databases
-        self.reader = RdbReader(config, size, keep=checked, take=None if check_keys is None else self._take)
+        take = None if check_keys is None else partial(RdbProof._take, weakref.proxy(self))  # as in ``RdbLoader``
+        self.reader = RdbReader(config, size, keep=checked, take=take)
         self.libraries: list[bytes] = []  #: sources of functions
         self.module_data: list[ModuleAux] = []
         self.has_skipped = False  #: it had no checksum after all, so its streams are not proven
