@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cache
+from inspect import Parameter, signature
 from itertools import groupby
 from typing import Any, Final, TypeAlias
 
@@ -36,6 +37,24 @@ def make_caller(body: Body, grammar: Sequence[Arg], name_words: int, arity: int)
     source = _Source(grammar, name_words, abs(arity))
     lines = (*source.matching, *source.converting)
     return _factory(lines, tuple(source.arguments), len(source.converters))(body, *source.converters)
+
+
+def check_options(name: str, body: Body, grammar: Sequence[Arg]) -> None:
+    """Raise TypeError if a command's function cannot take the options that it declares."""
+    if not (options := list(filter(_is_option, grammar))):
+        return
+    parameters = signature(body).parameters
+    for option in options:
+        keyword = _keyword(option)
+        if keyword not in parameters:
+            if all(each.kind is not Parameter.VAR_KEYWORD for each in parameters.values()):
+                raise TypeError(f"{name} declares an option for which its function has no parameter {keyword!r}")
+        elif option.optional and parameters[keyword].default is Parameter.empty:
+            raise TypeError(f"The parameter {keyword!r} of {name} needs a default, because its option may be left out")
+
+
+def _keyword(option: Arg) -> str:
+    return option.name.replace("-", "_").replace(" ", "_")
 
 
 @cache
@@ -121,7 +140,7 @@ class _Source:
         self.matching += ["while at < end:", " token = words[at].upper()"]
         required = []
         for option in options:
-            keyword = repr(option.name.replace("-", "_").replace(" ", "_"))
+            keyword = repr(_keyword(option))
             for token, arg in _alternatives(option).items():
                 self.matching.append(f" if token == {token!r}:")
                 self.matching += [f"  {line}" for line in (*self._option(option, arg, keyword), "continue")]

@@ -17,7 +17,7 @@ from ..observation.durations import Durations
 from .docstrings import docstring_of
 from .flags import SHOWN_FLAGS, AtIndex, Doc, Flags, KeyNum, KeySpec, KeyUse, Range
 from .grammar import Arg, arity_of, key_specs_of, syntax_of
-from .parsing import Body, make_caller
+from .parsing import Body, check_options, make_caller
 from .reach import UNROUTED, Reach, default_reach
 
 F = TypeVar("F", bound=Body)
@@ -310,6 +310,8 @@ def make_command(
 def register(name: str, body: Body, grammar: tuple[Arg, ...] = (), **details: Any) -> Command:
     """The non-decorator form of ``command``."""
     made = make_command(name, body, grammar, **details)
+    if not made.raw:
+        check_options(name, body, grammar)
     assert made.name not in TABLE, f"{made.name} is declared twice"
     TABLE[made.name] = made
     if made.parent is not None:

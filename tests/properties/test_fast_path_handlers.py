@@ -1,4 +1,4 @@
-"""Every compiled handler answers an ordinary request itself: one that always declined would pass all comparisons."""
+"""Every compiled handler answers an ordinary request itself, and as its Python command does."""
 
 import sys
 
@@ -34,12 +34,22 @@ def test_every_path_has_a_request_here():
 
 
 @pytest.mark.parametrize("words", REQUESTS, ids=lambda words: " ".join(map(str, words[:2])))
-def test_the_path_answers_without_the_python_function(words):
-    kv = FastPathClient()
+def test_the_handler_answers_by_itself_and_as_the_python_function_does(words):
+    assert not calls_the_python_function(filled(FastPathClient(), words), words)
+    assert outcome(FastPathClient(), words) == outcome(EngineClient(), words)
+
+
+def filled(kv, words):
     if words[:2] == ["OBJECT", "FREQ"]:
         kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
     fill(kv, large=any(str(word).startswith("large-") for word in words))
-    assert not calls_the_python_function(kv, words)
+    return kv
+
+
+def outcome(kv, words):
+    """The reply to a request, and the data that it leaves."""
+    reply, other = filled(kv, words).raw(*words), kv.other()
+    return reply, {word: (other.raw("DUMP", word), other("PTTL", word)) for word in words[1:]}
 
 
 @pytest.mark.parametrize(
