@@ -160,11 +160,11 @@ sim: setup ## simulated clusters; NODES=1000 SEED=7 choose one
 	$(if $(SEED),SEED=$(SEED) )$(if $(NODES),NODES=$(NODES) )$(PYTEST) tests/sim $(ARGS)
 
 .PHONY: model
-model: setup ## check the rules of quorum durability exhaustively with spin (minutes)
+model: setup ## check the rules of quorum, leases and the handover of slots exhaustively with spin (minutes)
 	$(PYTEST) -s -m long tests/model $(ARGS)
 
 .PHONY: outages
-outages: setup ## every fault of one host at every event of a simulated cluster (minutes)
+outages: setup ## every fault of one host in each story of a simulated cluster (minutes)
 	$(BIN)/python -m tests.sim.outages $(ARGS)
 
 .PHONY: compat
@@ -203,6 +203,10 @@ bench: servers $(VENV)/.group-bench ## CPU time, memory and latency beside Redis
 .PHONY: projects
 projects: servers ## the test suites of public projects, and client libraries through failovers, beside Redis (downloads; minutes)
 	$(BIN)/python -m tests.projects $(ARGS)
+
+.PHONY: search-libraries
+search-libraries: setup $(VENV)/.group-search-libraries ## redis-om, RedisVL, LangChain and LangGraph on the search module (downloads)
+	$(PYTEST) tests/types/search/libraries.py $(ARGS)
 
 .PHONY: shape
 shape: setup ## list the longest modules and functions (never fails)

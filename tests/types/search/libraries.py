@@ -1,9 +1,6 @@
 """redis-om, RedisVL, langchain-redis and langgraph-checkpoint-redis in process, on a node and on a cluster.
 
-They are large and not among the test dependencies, so this file runs only when it is named:
-
-    pip install redis-om redisvl langchain-redis langgraph langgraph-checkpoint-redis
-    pytest tests/types/search/libraries.py
+They are large and not among the test dependencies, so only ``make search-libraries`` runs this file.
 """
 
 # The libraries are not installed where types are checked.
