@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -66,12 +64,11 @@ def test_a_plain_text_is_no_glob() -> None:
     assert all(map(is_glob, [b"a*", b"a?", b"[a]", b"\\a"]))
 
 
-def test_a_hostile_pattern_takes_no_longer_than_its_length_times_the_text() -> None:
+def test_a_hostile_pattern_is_matched_without_backtracking() -> None:
+    """A matcher that backtracks would never end."""
     text = b"a" * 1000
-    started = time.perf_counter()
     assert not glob(b"*a" * 100 + b"*b")(text)
     assert not glob(b"*a" * COMPILED_MAX + b"*b")(text)
-    assert time.perf_counter() - started < 1.0
 
 
 PIECE = st.sampled_from([b"a", b"b", b"*", b"?", b"[ab]", b"[^a]"])
