@@ -157,7 +157,8 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
         is_doubted = peer.pings.unanswered_since or peer.failure.reports or core.view.nodes[entry.id].flags & FAILING
         if not is_doubted and not core.watching.by_voters and peer.pings.pong_received < answered <= now:
             peer.pings.pong_received = answered
-        if not peer.links.is_up:
+        # A link on which the peer has never answered may lead to whoever has its old address, even to this node.
+        if not peer.links.is_up or peer.arrivals.last_on_outbound < peer.links.dialled_at:
             node = core.view.nodes[entry.id]
             if (node.flags & (FAILING | NOADDR) or _moved(core, peer)) and not entry.flags & NOADDR:
                 _relocate(core, node, peer, entry)
