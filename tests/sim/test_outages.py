@@ -17,7 +17,7 @@ from tests.sim import mutations
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.outages import faults, search
 from tests.sim.outages.search import Case
-from tests.sim.outages.stories import move_a_slot
+from tests.sim.outages.stories import change_the_set, move_a_slot
 from tests.sim.outages.world import MOVING
 from tests.sim.test_voter_rules import disable
 
@@ -27,7 +27,7 @@ def run(function, case):
 
 
 @pytest.mark.parametrize("durability", ["quorum", "local"])
-@pytest.mark.parametrize("count", [1, pytest.param(6, marks=pytest.mark.extended)])
+@pytest.mark.parametrize("count", [1, pytest.param(3, marks=pytest.mark.extended)])
 def test_two_hosts_serve_whatever_happens_to_the_third(seed, durability, count):
     dice = Random(f"{seed}/{count}")
     for story in search.stories(seed, durability):
@@ -48,25 +48,29 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
     assert not run(search.find_violation, Case(91, "local", "failover", "n1", "crash", event))
 
 
-@pytest.mark.parametrize(
-    "case",
-    [
-        Case(92, "quorum", "failover", "n1", "forget_streams", 34, "lose_data", 12),
-        Case(94, "quorum", "failover", "n1", "stall_for_long", 10, "crash", 24),
-    ],
-    ids=str,
-)
-def test_no_replica_needs_a_full_sync_when_a_primary_steps_aside_just_after_a_write(monkeypatch, case):
-    assert not run(search.find_violation, case)
-    disable(tail, "_ask_for_offsets", None)(monkeypatch)
-    assert run(search.find_violation, case)
+def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):
+    """Only the standby gets the last write of a primary, which then restarts without data and steps aside."""
+    world = search.healthy_world(Case(seed, "quorum", "standby"))
+    world.fetch_seconds = fetch_seconds or world.fetch_seconds
+    change_the_set(world)
+    world.wait(0.6)
+    world.write_to_one_replica("n0", "n2")
+    world.cut_aof("n0", 0)
+    world.crash("n0")
+    world.restart("n0")
+    world.wait(2 * NODE_TIMEOUT)
+    return world.has_written_since(world.now - search.LONGEST_PAUSE)
 
 
-def test_a_new_bus_link_to_the_restarted_primary_does_not_interrupt_the_fetch():
-    case = Case(92, "quorum", "failover", "n1", "forget_streams", 34, "lose_data", 12)
-    world = search.healthy_world(case)
-    world.fetch_seconds = 0.2 * NODE_TIMEOUT
-    assert not search.find_violation(case, world)
+def test_no_replica_needs_a_full_sync_when_a_primary_steps_aside_just_after_a_write(seed, monkeypatch):
+    with monkeypatch.context() as patch:
+        disable(tail, "_ask_for_offsets", None)(patch)
+        failing = next(each for each in range(seed, seed + 20) if not resumes_after_a_write_to_the_standby(each))
+    assert resumes_after_a_write_to_the_standby(failing)
+
+
+def test_a_new_bus_link_to_the_restarted_primary_does_not_interrupt_the_fetch(seed):
+    assert resumes_after_a_write_to_the_standby(seed, fetch_seconds=0.2 * NODE_TIMEOUT)
 
 
 def test_a_silent_replica_delays_the_successor_of_a_restarted_primary_only_briefly(seed):

@@ -121,17 +121,24 @@ class OutageWorld(MigratingWorld):
             super()._carry_out(host, life, operation, slow)
 
     def _reply(self, host, reply):
-        if reply.operation.key == MOVING:
-            reply.ballot = (0, "")  # The ballots of two shards cannot be compared.
-        elif not host.settings.quorum and reply.operation.reads:  # A primary serves reads while it hands over.
-            reply.ballot = self.latest.get(reply.operation.key, (0, (0, "")))[1]
-        elif not host.settings.quorum:
-            reply.ballot = (host.machine.view.me.config_epoch, "")
-        if not host.settings.quorum and self.now + host.skew >= leased_until(host.machine._core):
+        key = reply.operation.key
+        if key == MOVING or not host.settings.quorum:
+            reply.ballot = (0, "")  # Only the leaders of one shard have ballots that can be compared.
+        if not (host.settings.quorum or key == MOVING or reply.operation.reads) and self._has_successor(host, key):
+            self.overlaps.append(f"{host.name} has acknowledged a write while its successor serves")
+        if not host.settings.quorum and not self._has_lease(host):
             self.overlaps.append(f"{host.name} has replied without a lease")
         super()._reply(host, reply)
         if host.name in self.healthy and not reply.operation.reads:
             self.safe_writes.append(reply.operation)
+
+    def _has_lease(self, host):
+        return self.now + host.skew < leased_until(host.machine._core)
+
+    def _has_successor(self, host, key):
+        epoch = host.machine.view.me.config_epoch
+        later = (self.hosts[name] for name in self.up() if self.view(name).me.config_epoch > epoch)
+        return any(other.machine.view.me.slots >> key & 1 and self._has_lease(other) for other in later)
 
     def write_to_one_replica(self, name, replica):
         self.ask(name, self.keys[self.shard_of(name)], next(self._values))
