@@ -61,6 +61,7 @@ class Bus:
         ``after_messages`` is called when the messages of one read have been delivered.
         """
         self.limits = limits or BusLimits()
+        self.unreachable: frozenset[str] = frozenset()  #: the nodes that DEBUG PARTITION has cut off
         self._deliver = deliver
         self._after_messages = after_messages
         self._log = log
@@ -113,7 +114,7 @@ class Bus:
     def send(self, number: LinkId, message: Message) -> None:
         """Queues a message. Dropped if the link isn't there; a link whose queue would overflow is closed."""
         link = self._links.get(number)
-        if link is None or not link.ready:
+        if link is None or not link.ready or link.node in self.unreachable:
             return
         if message is not self._packed[0]:
             self._classify(message)

@@ -112,7 +112,6 @@ class ClusterNode:
         self._progress_needed = trio.Event()
         self.redial: Callable[[], None] = lambda: None  #: replaces the link to the primary
         self._names = NameServers(lambda places: self.driver.submit(Resolved(places)), log)
-        self._unreachable: frozenset[NodeId] = frozenset()
         self._relay_key = secrets.token_bytes(KEY_SIZE)
         self.endpoint = EndpointPort(
             engine, reactor, tls, log, self._relay_key, self._relay_key_of, self._has_lost_alone, self._reconfigure
@@ -300,7 +299,7 @@ class ClusterNode:
     # ---- effects
 
     def _deliver(self, event: Any) -> None:
-        if self._unreachable and isinstance(event, Received) and event.message.header.sender in self._unreachable:
+        if isinstance(event, Received) and event.message.header.sender in self.bus.unreachable:
             return
         message = event.message if isinstance(event, Received) else None
         if message is not None and (needs_current_offset(message) or self._is_outdated_by(message.header)):
@@ -322,7 +321,7 @@ class ClusterNode:
 
     def _take_hint(self, data: bytes) -> None:
         hint = read_hint(data)
-        if hint.node not in self._unreachable:
+        if hint.node not in self.bus.unreachable:
             self.driver.submit(hint)
 
     def _is_outdated_by(self, header: Header) -> bool:
@@ -512,7 +511,7 @@ class ClusterNode:
 
     def part_from(self, nodes: frozenset[NodeId]) -> frozenset[tuple[str, int]]:
         """Drop the bus messages of these nodes (DEBUG PARTITION) and return their addresses."""
-        self._unreachable = nodes
+        self.bus.unreachable = nodes
         parted = [self.machine.view.nodes[node] for node in nodes if node in self.machine.view.nodes]
         return frozenset(map(self._following.address_of, parted))
 
