@@ -27,7 +27,7 @@ def paint(engine: Engine, view: ClusterView, jobs: Sequence[object] = ()) -> Non
         copies_in_sync=1,
     )
     migrations = SimpleNamespace(slot_migrations=lambda: list(jobs))
-    port = SimpleNamespace(machine=machine, migrations=migrations, links_exceeded=lambda: 0, links=list)
+    port = SimpleNamespace(machine=machine, migrations=migrations, links_exceeded=lambda: 0, link_totals=lambda: (0, 0))
     engine.sharding.cluster = cast(Any, port)
 
 
