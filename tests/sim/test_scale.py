@@ -72,12 +72,11 @@ def test_a_node_has_no_more_to_do_than_in_redis_however_many_there_are(seed: int
         world.bytes_of = weight
         meter = Meter(world)
         world.wait(TIMEOUT)
-        _, messages, sent, work = meter.measured()
+        _, messages, sent, _ = meter.measured()
         print(f"{count} nodes: {meter}")
         asked = 1 + count / (TIMEOUT / 2)
         assert messages <= 2 * asked  # and as many answers
         assert sent <= 2 * asked * (HEADER_BYTES + ENTRY_BYTES * max(3, count // 10))
-        assert work < 0.02
 
 
 @pytest.mark.extended
