@@ -4,3 +4,8 @@ Other parts of the cluster are elsewhere. ``state.sharding`` knows which slots a
 has the CLUSTER commands, and ``engine.cluster`` forwards requests. ``shardkv_node.cluster`` has the sockets of the bus,
 the file nodes.conf, and atomic slot migration.
 """
+
+from ..moved import keep_old_paths
+
+# These modules had other paths before 0.8.0.
+keep_old_paths(__name__, "migration", {"slot_state": "slot_state", "migration_tasks": "tasks"})

@@ -1,0 +1,36 @@
+"""Keeps the import paths of modules that have moved into a folder of their package."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Mapping
+from importlib import import_module
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+
+class _OldPaths:
+    """A finder and loader for ``sys.meta_path``. An old path gives the same module object as the new one."""
+
+    def __init__(self) -> None:
+        self.new_paths: dict[str, str] = {}
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        loader: Any = self  # Inheriting from ``importlib.abc.Loader`` would slow down the start of a node.
+        return ModuleSpec(name, loader) if name in self.new_paths else None
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = import_module(self.new_paths[module.__name__])
+
+
+_OLD_PATHS = _OldPaths()
+sys.meta_path.append(_OLD_PATHS)
+
+
+def keep_old_paths(package: str, folder: str, names: Mapping[str, str]) -> None:
+    """Let each ``package.old`` import ``package.folder.new``. ``names`` maps the old names to the new ones."""
+    _OLD_PATHS.new_paths |= {f"{package}.{old}": f"{package}.{folder}.{new}" for old, new in names.items()}

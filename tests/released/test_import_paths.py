@@ -1,0 +1,14 @@
+"""Modules that have moved can be imported by their released paths."""
+
+from importlib import import_module
+
+from shardkv import moved
+
+
+def test_an_old_path_gives_the_same_module():
+    for package in ("shardkv", "shardkv.commands", "shardkv.engine", "shardkv_node"):
+        import_module(f"{package}.cluster")
+    paths = moved._OLD_PATHS.new_paths
+    assert paths["shardkv.cluster.slot_state"] == "shardkv.cluster.migration.slot_state"
+    for old, new in paths.items():
+        assert import_module(old) is import_module(new)
