@@ -64,7 +64,8 @@ class MigratingWorld(DurableWorld):
 
     def __init__(self, count: int, seed: int, **settings: Any) -> None:
         self.progress = 0
-        self.deaf: set[tuple[str, str]] = set()  #: senders and receivers whose pings and pongs are lost
+        self.deaf: set[tuple[str, str]] = set()  #: senders and receivers whose ``unheard`` messages are lost
+        self.unheard = Ping | Pong
         self._tasks: list[tuple[Task, Callable[[], bool], float]] = []
         self._in_transit: set[tuple[str, int]] = set()  #: the nodes and slots whose writes wait
         self._imports: dict[tuple[str, int], Import] = {}  #: by target and slot
@@ -143,8 +144,8 @@ class MigratingWorld(DurableWorld):
 
     def _send(self, host: Host, send: Send) -> None:
         link = host.links.get(send.link)
-        is_ping = isinstance(send.message, Ping | Pong)
-        if not (is_ping and link is not None and (host.name, link.other(host.name)[0]) in self.deaf):
+        is_unheard = isinstance(send.message, self.unheard)
+        if not (is_unheard and link is not None and (host.name, link.other(host.name)[0]) in self.deaf):
             super()._send(host, send)
 
     def heal(self) -> None:

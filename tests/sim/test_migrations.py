@@ -13,6 +13,7 @@ from random import Random
 
 import pytest
 
+from shardkv.cluster.bus.messages import SyncRequest
 from shardkv.cluster.nodes import SLOTS
 from shardkv.cluster.orders import BumpEpoch, Failover, SetSlotStable
 from tests.sim import mutations
@@ -152,6 +153,7 @@ def test_a_copy_goes_by_its_own_data_until_it_has_that_of_its_new_primary(seed: 
 def the_sources_replica_hears_no_header(seed: int) -> list[str]:
     history = History(seed, atomic=False)
     history.world.deaf = {SOURCES}
+    history.world.unheard |= SyncRequest
     history.migrate_until(LAST_KEY_GONE)
     history.world.wait(0.03)
     history.world.crash("n0", "n1", "n4")
@@ -183,6 +185,7 @@ def the_reply_of_the_target_is_lost(seed: int) -> list[str]:
     history.migrate_until(TAKING)
     history.world.cut(TARGETS, SOURCES)
     history.world.deaf = {("n0", other) for other in ("n2", "n3", "n5")}
+    history.world.unheard |= SyncRequest
     for _ in range(3):
         history.world.start(history.world.client("n1", SLOT, next(history.values)))
         history.world.wait(0.15)
