@@ -84,6 +84,7 @@ class Life:
         self.keys = 0
         self.dice = random.Random(f"{given.seed}/{replicas}")
         self.refusals: list[bytes] = []  #: the errors that the probes have got, except for redirections
+        self.errors: Counter[bytes] = Counter()  #: those during the add-host or remove-host of this step
 
     def add_host(self) -> LaunchedHost:
         number = len(self.numbers)
@@ -121,7 +122,7 @@ class Life:
         if leaving is not None:
             leaving.kill()
             cluster.hosts.remove(leaving)
-        assert not self.refusals, Counter(self.refusals)
+        self.errors = Counter(self.refusals)
         said = cluster.admin("check", cluster.seed, "--data")
         assert "warning" not in said, said
         assert [cluster.primaries_on(host) for host in cluster.hosts] == [1] * len(cluster.hosts)
@@ -261,6 +262,7 @@ class Life:
     def take(self, step: Callable[[], None], timeouts: float) -> list[str]:
         """Take a step that may pause writes for so many node timeouts, print its line, and return what went wrong."""
         cluster, began, self.stops = self.cluster, time.monotonic(), []
+        self.errors.clear()
         step()
         began = began if step != self.create else time.monotonic()
         said = cluster.wait_until_healthy()
@@ -287,6 +289,7 @@ class Life:
             f"writes paused for {pause:.2f} s": pause > timeouts * self.given.timeout,
             f"a planned stop paused writes for over {PLANNED_PAUSE} s": max(planned, default=0) > PLANNED_PAUSE,
             f"check says: {said[said.find('warning') :]}": "warning: losing" in said,
+            f"clients got errors: {dict(self.errors)}": self.errors,
             f"the shards are {shards}": not apart,
         }
         return [f"{step.__name__} with {cluster.replicas} replica(s): {text}" for text, holds in wrong.items() if holds]
