@@ -144,6 +144,18 @@ def test_a_replica_can_take_over_as_soon_as_its_primary_counts_it(seed):
     world.until(lambda: world.serving(0) == ["n3"], 30, "the replica serves")
 
 
+def test_writes_wait_for_a_while_if_the_only_replica_drops_out_as_it_joins(seed):
+    world = without_replica(seed)
+    world.reconfigure("n0", min_replicas=1)
+    world.restart("n3")
+    acks = world.stores["n0"].quorum_acks
+    world.until(lambda: acks.order.copies, 30, "the replica is joining", 0.001)
+    world.crash("n3")
+    world.until(lambda: not acks.order.copies, 5, "it has dropped out", 0.01)
+    assert acks.order.gathering
+    world.until(lambda: not acks.order.gathering, 3, "the wait ends")
+
+
 def test_a_replica_outside_the_set_says_why_it_does_not_take_over(seed):
     world = without_replica(seed)
     world.crash("n0")

@@ -126,9 +126,11 @@ def _decide(core: Core, serial: int) -> AwaitCopies:
     awaited = copies or ()
     missing = len(awaited) - sum(state.copy in awaited for state in usable(core, awaited))
     lacks = len(awaited) - missing < needed
+    # Without this, the replies that wait would be sent although too few replicas have their writes.
+    too_few = len(awaited) < needed <= len(replies.order.copies or ())
     if not lacks:
         replies.lacking_since = inf
-    elif missing:
+    elif missing or too_few:
         replies.lacking_since = min(replies.lacking_since, core.now)
     refuse_at, gathered_at = max(replies.refuse_at, replies.asking_until), replies.lacking_since + GATHERING
     replies.due = min(
@@ -137,8 +139,6 @@ def _decide(core: Core, serial: int) -> AwaitCopies:
         if moment > core.now or moment == inf
     )
 
-    # Without this, the replies that wait would be sent although too few replicas have their writes.
-    too_few = len(awaited) < needed <= len(replies.order.copies or ())
     if reason and (core.now >= refuse_at or phase in (Phase.LOADING, Phase.COMPARING)):
         # Only a node that is about to lead keeps replies through a refusal. One that compares may lack writes.
         waits = core.now < replies.patient_until and phase in (Phase.AWAITING_LEASE, Phase.AWAITING_LEADERSHIP)
