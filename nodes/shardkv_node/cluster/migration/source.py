@@ -46,7 +46,7 @@ _FEW_KEYS: Final = 200
 _ROUNDS_MAX: Final = 100
 #: The timeout in seconds for locks, for the replicas of either side, and for the target to serve.
 _WAIT_SECONDS: Final = 30.0
-#: For how many seconds a target that takes no writes is asked again, and how often.
+#: For how many seconds beyond the node timeout a target that takes no writes is asked again, and how often.
 _ACCEPT_SECONDS: Final = 5.0
 _ACCEPT_PAUSE_SECONDS: Final = 0.05
 #: The target gets a second more to answer for so many bytes, since it loads a large key in one step.
@@ -199,8 +199,9 @@ class Export:
 
     async def _await_acceptance(self) -> int:
         """Return the target's number for an offer, or 0 from a version before 0.8.0. A target that takes no writes may
-        just have started, so it is asked again for a while."""
-        target, until = self._target, trio.current_time() + _ACCEPT_SECONDS
+        just have started, or wait for its predecessor's lease to end, so it is asked again for a while."""
+        seconds = self._node.machine.settings.node_timeout + _ACCEPT_SECONDS
+        target, until = self._target, trio.current_time() + seconds
         while not await target.accepts([*SYNCSLOTS, b"ACCEPT"]):
             refusal = str(target.last_reply)
             if refusal == "ERR syntax error":
