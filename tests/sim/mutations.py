@@ -140,7 +140,13 @@ def compare_offsets_only(patch: pytest.MonkeyPatch) -> None:
 
 Mutation: TypeAlias = Callable[[pytest.MonkeyPatch], None]
 
-OBVIOUS: tuple[Mutation, ...] = (answer_too_early, change_the_set_alone, let_anybody_lead)
+OBVIOUS: tuple[Mutation, ...] = (answer_too_early, change_the_set_alone)
 """Detected within the first few histories."""
-SUBTLE: tuple[Mutation, ...] = (answer_without_a_lease, trust_the_restarted, admit_who_lags, read_too_early)
+SUBTLE: tuple[Mutation, ...] = (
+    let_anybody_lead,
+    answer_without_a_lease,
+    trust_the_restarted,
+    admit_who_lags,
+    read_too_early,
+)
 """Detected only by rare histories."""

@@ -135,8 +135,9 @@ def test_skewed_clocks_do_no_harm(cluster: Cluster) -> None:
 
 
 @pytest.mark.extended
-def test_a_hundred_nodes_with_a_tenth_of_all_messages_lost(seed: int) -> None:
-    count, timeout = int(os.environ.get("NODES", "100")), 15.0
+@pytest.mark.parametrize("size", [40, pytest.param(100, marks=pytest.mark.long)])
+def test_many_nodes_with_a_tenth_of_all_messages_lost(seed: int, size: int) -> None:
+    count, timeout = int(os.environ.get("NODES", size)), 15.0
     world = Cluster(count, seed, node_timeout=timeout)
     world.form()
     world.loss = 0.1
