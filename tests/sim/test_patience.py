@@ -53,6 +53,17 @@ def test_a_primary_that_stalls_and_is_then_cut_off_gives_up_its_clients(seed):
     assert not world.serving(0)
 
 
+def test_a_stall_as_a_replica_gives_a_new_primary_no_time_to_ask_for_its_lease(seed):
+    world = OutageWorld(seed, quorum=False)
+    world.freeze("n1", 0.35 * NODE_TIMEOUT)
+    world.wait(0.36 * NODE_TIMEOUT)
+    world.crash("n0")
+    world.order("n1", Failover(force=True))
+    world.until(lambda: world.view("n1").me.slots, 1, "it is elected", 0.01)
+    assert world.view("n1").state == "fail"
+    world.until(lambda: world.serving(0) == ["n1"], 2 * NODE_TIMEOUT, "the old lease has ended")
+
+
 def test_clients_wait_for_two_busy_replicas(seed):
     world = OutageWorld(seed, quorum=True)
     for name in ("n1", "n2"):

@@ -59,6 +59,8 @@ def _may_renew_late(core: Core) -> bool:
     do not show that."""
     if core.settings.quorum:
         return bool(core.leadership.recorded)
+    if core.standing.phase in (Phase.FOLLOWING, Phase.CAMPAIGNING):
+        return False  # Even if it has just been elected, it has no lease to renew.
     is_shown = core.view.voter_list.ids or all(peer.announced.is_since_0_8 for peer in core.peers.values())
     return core.view.me.owns_slots and bool(is_shown)
 
