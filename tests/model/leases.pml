@@ -62,12 +62,14 @@ init {
   atomic { run node_steps(0); run node_steps(1); run node_steps(2); run node_steps(3); run node_steps(4) }
 end:
   do
-  /* voters/changes.py: most voters have recorded the list, and no lease rests on an earlier one. */
+  /* voters/changes.py: most voters have recorded the list, and the leader has too, or else a node timeout has passed,
+     in which the promises of its earlier voters have ended. */
   :: d_step {
        knowing = 0;
        for (k : 0 .. 4) { knowing = knowing | (list[k] == newest -> BIT(k) : 0) }
        if
-       :: newest < 2 && (FORCE || (MOST(knowing, voters[newest]) && (list[0] == newest || !BY_VOTERS(0)))) -> newest++
+       :: newest < 2 && (FORCE || (MOST(knowing, voters[newest]) && (list[0] == newest || !MOST(held[0], VOTERS(0))))) ->
+          newest++
        :: else
        fi }
   :: d_step { replaced = replaced || HAS_LEASE(1); assert(!(replaced && HAS_LEASE(0))) }
