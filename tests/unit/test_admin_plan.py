@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
+from itertools import groupby
 
 import pytest
 from hypothesis import given
@@ -37,6 +39,12 @@ def allowed_by_hosts(hosts: list[str], count: int, replicas: int) -> bool:
 
 def shape(made: ClusterPlan) -> list[tuple[str, int, int, list[str]]]:
     return [(p.member.id, p.first, p.last, [replica.id for replica in p.replicas]) for p in made.primaries]
+
+
+def test_a_large_cluster_gets_its_voters_first_and_its_slots_last():
+    made = plan([replace(each, can_vote=True) for each in members_on(*["10.0.0.1", "10.0.0.2", "10.0.0.3"] * 6)], 2)
+    runs = [(word, len(list(steps))) for word, steps in groupby(step.words[1] for step in made.steps)]
+    assert runs[1:] == [("MEET", 2), ("SETVOTERS", 1), ("MEET", 15), ("REPLICATE", 12), ("ADDSLOTSRANGE", 6)]
 
 
 def test_three_nodes_share_the_slots_as_redis_cli_cuts_them() -> None:
