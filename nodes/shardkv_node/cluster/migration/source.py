@@ -299,9 +299,16 @@ class Export:
         with trio.fail_after(machine.settings.handover_timeout), self._awaiting_reply:
             await self._target.ask([*SYNCSLOTS, b"TAKE", *arguments])
             self._node.order(GiveSlots(offer))
-        if machine.view.my_shard_primary.slots & offer.slots:
+        if self._has_kept(offer):
             raise JobFault(_WITHDRAWN)
         self._is_taken = True
+
+    def _has_kept(self, offer: Offer) -> bool:
+        """Whether the slots are still in the source's shard. A source that has given away its last slots may already
+        replicate the target."""
+        view = self._node.machine.view
+        primary = view.my_shard_primary
+        return bool(primary.slots & offer.slots) and primary is not view.taker_of(offer)
 
     async def _await_serving(self) -> None:
         """A target that has got its first slots may still need a lease. The slots are its own whatever it answers."""
@@ -317,6 +324,6 @@ class Export:
         assert self._offer is not None
         while machine.stage_of(self._offer) is not Stage.OVER:  # noqa: ASYNC110  # no event reports a new view
             await trio.sleep(_POLL_SECONDS)
-        if self._is_taken or not machine.view.my_shard_primary.slots & self.job.slots:
+        if self._is_taken or not self._has_kept(self._offer):
             self.job.enter("success")
             self.job.log("notice", f"Slot migration {self.job.name} to {self.job.target} succeeded")
