@@ -52,10 +52,11 @@ DIRECTIVES: Final = {
 FLAGS: Final = ["-ffp-contract=off", "-fsigned-char", "-pipe", "-w"]
 #: These modules spend their time in Python's runtime, so -O1 is as fast for them, and compiles a quarter sooner.
 LIGHTLY_OPTIMIZED: Final = (
-    *(f"shardkv.engine.fast_path.{name}" for name in ("geo", "objects", "pubsub", "scans", "scripts", "server")),
-    "shardkv.engine.fast_path.forwarding",
+    *(
+        f"shardkv.engine.fast_path.handlers.{name}"
+        for name in ("forwarding", "geo", "objects", "pubsub", "scans", "scripts", "server", "streams.")
+    ),
     *(f"shardkv.types.search.{name}.kernels" for name in ("aggregate", "results", "tables")),
-    "shardkv.engine.fast_path.streams.",
     "shardkv.keyspace.table.lookups",
     "shardkv.resp.info_kernels",
     "shardkv.types.timeseries.shortcut_kernels",

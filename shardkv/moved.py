@@ -28,7 +28,7 @@ class _OldPaths:
 
 
 _OLD_PATHS = _OldPaths()
-sys.meta_path.append(_OLD_PATHS)
+sys.meta_path.insert(0, _OLD_PATHS)  # Otherwise a module of a moved package would be loaded a second time.
 
 
 def keep_old_paths(package: str, folder: str, names: Mapping[str, str]) -> None:

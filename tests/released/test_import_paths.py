@@ -8,6 +8,8 @@ from shardkv import moved
 def test_an_old_path_gives_the_same_module():
     for package in ("shardkv", "shardkv.commands", "shardkv.engine", "shardkv_node"):
         import_module(f"{package}.cluster")
+    for package in ("shardkv.engine.fast_path", "shardkv.values"):
+        import_module(package)
     paths = moved._OLD_PATHS.new_paths
     assert paths["shardkv.cluster.slot_state"] == "shardkv.cluster.migration.slot_state"
     for old, new in paths.items():

@@ -7,6 +7,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, Final
 
 from ...extensions import is_compiled
+from ...moved import keep_old_paths
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -48,11 +49,16 @@ HANDLERS: Final = (
     "built_in.json",
     "built_in.timeseries",
 )
+# These modules had other paths before 0.8.0.
+keep_old_paths(
+    __name__, "handlers", {name: name for name in (*HANDLERS, "elements", "streams", "streams.entries", "built_in")}
+)
 
 
 def import_handlers() -> list[ModuleType]:
     """Import the modules of ``HANDLERS`` that are compiled."""
-    return [import_module(f".{name}", __package__) for name in HANDLERS if is_compiled(f".{name}", __package__)]
+    paths = (f"{__name__}.handlers.{name}" for name in HANDLERS)
+    return [import_module(path) for path in paths if is_compiled(path)]
 
 
 def make_fast_path(engine: Engine, host: Any, stopwatch: Callable[[], float] | None = None) -> FastPath | None:
