@@ -20,8 +20,8 @@ from ..values.hashes import HashValue
 from ..values.hyperloglog import is_sketch, registers_of
 from ..values.lists import ListValue
 from ..values.sets import SetValue
-from ..values.stream_ids import format_id
 from ..values.streams import StreamValue
+from ..values.streams.ids import format_id
 from ..values.zsets import ZSetValue
 from .size_estimate import STRINGS
 from .table import Value

@@ -35,7 +35,7 @@ cdef CompactEncoding copy_of(int kind, const uint8_t *start):
 
 
 def texts_size(texts):
-    """The compiled version of ``stream_nodes.texts_size``."""
+    """The compiled version of ``streams.nodes.texts_size``."""
     cdef Encoded encoded
     cdef Py_ssize_t size = 0
     cdef bytes text

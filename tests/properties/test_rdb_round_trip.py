@@ -26,9 +26,9 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.sets import SetValue
 from shardkv.values.stored import encoding
-from shardkv.values.stream_groups import UNKNOWN, Group
-from shardkv.values.stream_ids import make_id
 from shardkv.values.streams import StreamValue
+from shardkv.values.streams.groups import UNKNOWN, Group
+from shardkv.values.streams.ids import make_id
 from shardkv.values.zsets import ZSetValue
 
 NOW = 4_000_000_000_000  # far ahead of any clock: a real node that is given such hashes expires no field

@@ -36,10 +36,10 @@ from shardkv.values.hashes import HashValue
 from shardkv.values.lists import ListValue
 from shardkv.values.packs import Collection, IntSet, Pack
 from shardkv.values.sets import SetValue
-from shardkv.values.stream_groups import Group
-from shardkv.values.stream_listpacks import read_node
-from shardkv.values.stream_nodes import Buffer
 from shardkv.values.streams import StreamValue
+from shardkv.values.streams.groups import Group
+from shardkv.values.streams.listpacks import read_node
+from shardkv.values.streams.nodes import Buffer
 from shardkv.values.zsets import ZSetValue
 from tests.support.engine_client import EngineClient
 

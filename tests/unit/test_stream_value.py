@@ -6,10 +6,10 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
-from shardkv.values.stream_groups import Group
-from shardkv.values.stream_ids import MAX_ID, format_id, make_id, radix_nodes
-from shardkv.values.stream_nodes import integer_size, text_size
 from shardkv.values.streams import StreamValue
+from shardkv.values.streams.groups import Group
+from shardkv.values.streams.ids import MAX_ID, format_id, make_id, radix_nodes
+from shardkv.values.streams.nodes import integer_size, text_size
 
 PAIR = st.tuples(st.sampled_from([b"f", b"g"]), st.sampled_from([b"", b"v", b"17", b"-3", b"x" * 70]))
 WORDS = st.lists(PAIR, min_size=1, max_size=3).map(lambda pairs: [word for pair in pairs for word in pair])

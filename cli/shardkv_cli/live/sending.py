@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from shardkv.keyspace.slots import key_slot
-from shardkv.values.stream_producers import content_id
+from shardkv.values.streams.producers import content_id
 
 from ..exits import Failure
 from .changes import Change, Name, Step

@@ -11,8 +11,8 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
 from ...state.context import Context
-from ...values.stream_groups import NO_CONSUMER, Consumer, Delivery, Group
-from ...values.stream_ids import format_id
+from ...values.streams.groups import NO_CONSUMER, Consumer, Delivery, Group
+from ...values.streams.ids import format_id
 from .ids import group_of, notice, parse_id, parse_start, propagate_only
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)

@@ -10,7 +10,7 @@ from ...declaration.spec import command
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int_or
 from ...state.context import Context
-from ...values.stream_references import References, delete_entry
+from ...values.streams.references import References, delete_entry
 from .ids import find_stream, parse_id, read_stream
 from .trimming import CHOICES, REFERENCES
 

@@ -15,8 +15,8 @@ from ...keyspace.lazy_free import SMALL
 from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
-from ...values.stream_groups import UNKNOWN, Group
 from ...values.streams import StreamValue
+from ...values.streams.groups import UNKNOWN, Group
 from .ids import find_stream, no_group, notice, parse_id, wrong_subcommand
 
 _INSERT: Final = key("key", KeyUse.RW | KeyUse.INSERT)

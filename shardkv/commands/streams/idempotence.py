@@ -12,8 +12,8 @@ from ...resp.numbers import parse_int
 from ...resp.replies import OK, Simple
 from ...state.context import Context
 from ...state.upgrades import require_current_replicas
-from ...values.stream_producers import MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
+from ...values.streams.producers import MAX_DURATION, MAX_SIZE, Producers
 from .ids import find_stream, parse_id
 
 #: Grammar of XADD's option.

@@ -9,9 +9,9 @@ from typing import Any, Final
 from ...errors import NotAnInteger, ReplyError
 from ...resp.numbers import parse_int
 from ...state.context import Context
-from ...values.stream_groups import Consumer, Group
-from ...values.stream_ids import format_id
 from ...values.streams import StreamValue
+from ...values.streams.groups import Consumer, Group
+from ...values.streams.ids import format_id
 from .claims import replicate_claim
 from .reply_limit import Entry, ReplyLimit
 

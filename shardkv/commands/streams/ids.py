@@ -9,9 +9,9 @@ from typing import Any, Final
 from ...errors import ReplyError, WrongSubcommand
 from ...resp.numbers import INT64_MIN
 from ...state.context import Context
-from ...values.stream_groups import Group
-from ...values.stream_ids import MAX_ID, SEQ_MASK, format_id, make_id
 from ...values.streams import StreamValue
+from ...values.streams.groups import Group
+from ...values.streams.ids import MAX_ID, SEQ_MASK, format_id, make_id
 
 INVALID_ID: Final = "ERR Invalid stream ID specified as stream command argument"
 _LONGEST: Final = 127

@@ -11,9 +11,9 @@ from ...declaration.spec import command, container
 from ...errors import ReplyError
 from ...resp.numbers import parse_int
 from ...state.context import Context
-from ...values.stream_groups import UNKNOWN, Consumer, Group
-from ...values.stream_ids import format_id
 from ...values.streams import StreamValue
+from ...values.streams.groups import UNKNOWN, Consumer, Group
+from ...values.streams.ids import format_id
 from .idempotence import current_producers
 from .ids import entry_replies, no_group, read_stream, wrong_subcommand
 

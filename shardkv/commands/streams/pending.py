@@ -11,8 +11,8 @@ from ...errors import SyntaxFault
 from ...resp.numbers import parse_int
 from ...resp.replies import NullArray
 from ...state.context import Context
-from ...values.stream_groups import NO_CONSUMER, Group
-from ...values.stream_ids import format_id
+from ...values.streams.groups import NO_CONSUMER, Group
+from ...values.streams.ids import format_id
 from .ids import group_of, parse_end, parse_id, parse_start, read_stream
 
 _UPDATE: Final = key("key", KeyUse.RW | KeyUse.UPDATE)

@@ -14,9 +14,9 @@ from ...errors import NotAnInteger, ReplyError, SyntaxFault, WrongType
 from ...resp.numbers import INT64_MAX, parse_int, parse_int_or
 from ...resp.replies import Named, NullArray
 from ...state.context import Context
-from ...values.stream_groups import Consumer, Group
-from ...values.stream_ids import MAX_ID, format_id
 from ...values.streams import StreamValue
+from ...values.streams.groups import Consumer, Group
+from ...values.streams.ids import MAX_ID, format_id
 from .claims import consumer_of, replicate_claim, replicate_position
 from .idle_claims import claim_idle, next_look, parse_least_idle
 from .ids import entry_replies, no_group, parse_id, propagate_only, read_stream

@@ -11,8 +11,8 @@ from ...errors import ReplyError
 from ...resp.numbers import parse_int, parse_int_or
 from ...state.context import Context
 from ...state.upgrades import require_current_replicas
-from ...values.stream_groups import MAX_DELIVERIES
-from ...values.stream_producers import DEFAULT_LIMITS
+from ...values.streams.groups import MAX_DELIVERIES
+from ...values.streams.producers import DEFAULT_LIMITS
 from .deleting import IDS
 from .idempotence import own_producers
 from .ids import group_of, parse_id

@@ -7,7 +7,7 @@ from itertools import islice, takewhile
 from typing import Final, TypeAlias
 
 from ...resp.numbers import INT64_MAX
-from ...values.stream_ids import format_id
+from ...values.streams.ids import format_id
 
 Entry: TypeAlias = tuple[int, list[bytes]]
 

@@ -16,10 +16,10 @@ from ...resp.numbers import parse_int
 from ...resp.replies import OK, NullArray, Simple
 from ...state.context import Context
 from ...state.upgrades import require_current_replicas
-from ...values.stream_ids import MAX_ID, format_id
-from ...values.stream_nodes import ENTRY_BYTES_MAX
-from ...values.stream_producers import content_id
 from ...values.streams import StreamValue
+from ...values.streams.ids import MAX_ID, format_id
+from ...values.streams.nodes import ENTRY_BYTES_MAX
+from ...values.streams.producers import content_id
 from ..server.digest import digests, mix
 from .idempotence import IDMP, current_producers, own_producers
 from .ids import entry_replies, find_stream, notice, parse_end, parse_id, parse_start, read_stream

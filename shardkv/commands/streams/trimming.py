@@ -8,9 +8,9 @@ from ...declaration.grammar import Arg, block, flag, integer, maybe, one_of, val
 from ...errors import ReplyError, SyntaxFault
 from ...resp.numbers import parse_int
 from ...state.context import Context
-from ...values.stream_ids import MAX_ID, format_id
-from ...values.stream_references import References, trim
 from ...values.streams import StreamValue
+from ...values.streams.ids import MAX_ID, format_id
+from ...values.streams.references import References, trim
 from .ids import parse_id, parse_new_id
 
 if TYPE_CHECKING:

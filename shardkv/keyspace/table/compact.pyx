@@ -15,7 +15,8 @@ from libc.math cimport INFINITY
 from libc.stdint cimport INT64_MAX, uint8_t, uintptr_t
 from libc.string cimport memcpy, memmove, memset
 
-from ...values import stream_nodes, streams
+from ...values import streams
+from ...values.streams import nodes as stream_nodes
 from ...values.compact_buckets cimport CompactBuckets
 from ...values.fields cimport (
     DictField, IntField, ListField, ObjectField, borrow_list, dict_field, field_dict, field_get, field_int, field_list,

@@ -14,10 +14,10 @@ from ...values.arrays import ArrayValue
 from ...values.hashes import HashValue
 from ...values.lists import ListValue
 from ...values.sets import SetValue
-from ...values.stream_groups import Group
-from ...values.stream_ids import format_id
-from ...values.stream_producers import Producers
 from ...values.streams import StreamValue
+from ...values.streams.groups import Group
+from ...values.streams.ids import format_id
+from ...values.streams.producers import Producers
 from ...values.strings import string_bytes
 from ...values.zsets import ZSetValue
 from ..rdb.packing import Packing

@@ -25,7 +25,7 @@ from ...values.pack_format cimport *
 from ...values.pack_kernels cimport is_valid
 from ...values.packs import LONGEST_MAX, ROWS_MAX
 from ...values.quicklist import node_limits
-from ...values.stream_nodes import Node
+from ...values.streams.nodes import Node
 from ...values.streams import StreamValue
 from .opcodes import VERSION_WRITTEN
 from .primitives import crc64

@@ -180,7 +180,7 @@ cdef bint pass_over(uint8_t **at, int64_t count) noexcept:
 
 
 def find_last_id(first, bytes blob not None):
-    """The ``last`` of the node that ``stream_listpacks.read_node`` would make. None if it might refuse the listpack."""
+    """The ``last`` of the node that ``streams.listpacks.read_node`` would make. None if it might refuse the listpack."""
     cdef uint8_t *at = <uint8_t *>PyBytes_AS_STRING(blob)
     cdef uint64_t first_ms = first >> 64, first_sequence = first & 0xFFFFFFFFFFFFFFFF
     cdef uint64_t last_ms = first_ms, last_sequence = first_sequence, ms, sequence

@@ -33,7 +33,7 @@ from ...values.pack_format cimport (
 )
 from ...values.packs import Collection
 from ...values.sets import SetValue
-from ...values.stream_nodes import Node
+from ...values.streams.nodes import Node
 from ...values.streams import StreamValue
 from ...values.zsets import ZSetValue
 from . import list_codec, stream_codec

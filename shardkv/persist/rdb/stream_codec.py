@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from ...values import listpack
 from ...values.corruption import Malformed
-from ...values.stream_groups import UNKNOWN, Consumer, Group
-from ...values.stream_ids import SEQ_BITS, SEQ_MASK, as_signed
-from ...values.stream_listpacks import kept_node, read_node
-from ...values.stream_nodes import Node
-from ...values.stream_producers import DEFAULT_LIMITS, MAX_DURATION, MAX_SIZE, Producers
 from ...values.streams import StreamValue
+from ...values.streams.groups import UNKNOWN, Consumer, Group
+from ...values.streams.ids import SEQ_BITS, SEQ_MASK, as_signed
+from ...values.streams.listpacks import kept_node, read_node
+from ...values.streams.nodes import Node
+from ...values.streams.producers import DEFAULT_LIMITS, MAX_DURATION, MAX_SIZE, Producers
 from . import opcodes
 from .faults import Repairable, Short
 from .packing import Packing

@@ -13,8 +13,8 @@ from .....values.fields cimport (
 )
 from .....values.movable_bytes cimport MovableBytes
 from .....values.pack_format cimport Encoded, encode_element
-from .....values.stream_nodes import ENTRY_BYTES_MAX, NAME_OVERHEAD, Node
-from .....values.stream_producers import content_id
+from .....values.streams.nodes import ENTRY_BYTES_MAX, NAME_OVERHEAD, Node
+from .....values.streams.producers import content_id
 from .....values.streams import StreamValue
 from ...borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_None, Py_SIZE, type_of
 from ...core cimport FastPath

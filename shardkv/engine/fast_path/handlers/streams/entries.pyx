@@ -1,4 +1,4 @@
-"""Stream IDs, and entries read in place from packed nodes (``values.stream_nodes``)."""
+"""Stream IDs, and entries read in place from packed nodes (``values.streams.nodes``)."""
 
 from cpython.object cimport PyObject
 from libc.string cimport memcpy, memmove
@@ -9,7 +9,7 @@ from .....values.fields cimport (
     tuple_field,
 )
 from .....values.movable_bytes cimport MovableBytes
-from .....values.stream_nodes import Node
+from .....values.streams.nodes import Node
 from .....values.streams import StreamValue
 from ...borrowed cimport PyBytes_AS_STRING, PyBytes_GET_SIZE, PyList_GET_ITEM, PyList_GET_SIZE, Py_None
 from ...core cimport FastPath

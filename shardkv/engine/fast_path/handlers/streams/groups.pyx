@@ -14,7 +14,7 @@ from .....values.fields cimport (
     field_int_object, field_set, field_set_int, field_set_optional_int, int_field, object_field, optional_int_field,
     optional_list_field,
 )
-from .....values.stream_groups import (
+from .....values.streams.groups import (
     MAX_DELIVERIES,
     NO_CONSUMER,
     PENDING_OVERHEAD,

@@ -1,4 +1,4 @@
-# The pending entries of a group, as ``values/stream_groups.py`` keeps them; part of groups.pyx.
+# The pending entries of a group, as ``values/streams/groups.py`` keeps them; part of groups.pyx.
 
 cdef struct Walk:  #: A position in a SortedList of IDs, which must not change during the walk.
     PyObject *parts

@@ -10,14 +10,14 @@ from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter
 from typing import Final
 
-from ..extensions import SharedField
-from .listpack import Listpack
-from .stream_groups import Group, GroupsTotal
-from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, format_id, make_id, radix_nodes
-from .stream_listpacks import unfold
-from .stream_nodes import ENTRY_BYTES_MAX, NODE_OVERHEAD, Node, names_size
-from .stream_producers import Producers
-from .stream_progress import Progress
+from ...extensions import SharedField
+from ..listpack import Listpack
+from .groups import Group, GroupsTotal
+from .ids import MAX_ID, SEQ_BITS, SEQ_MASK, format_id, make_id, radix_nodes
+from .listpacks import unfold
+from .nodes import ENTRY_BYTES_MAX, NODE_OVERHEAD, Node, names_size
+from .producers import Producers
+from .progress import Progress
 
 #: An empty stream, in bytes.
 OVERHEAD: Final = 250
@@ -29,7 +29,7 @@ _first: Final = attrgetter("first")
 
 
 class StreamValue(Progress):
-    """A stream. Ids are integers (see ``stream_ids``), 0 where there is none."""
+    """A stream. Ids are integers (see ``streams.ids``), 0 where there is none."""
 
     __slots__ = ("_held", "_radix", "_top", "groups", "nodes", "producers")
 

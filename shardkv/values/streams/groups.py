@@ -13,8 +13,8 @@ from typing import Final
 
 from sortedcontainers import SortedList
 
-from ..extensions import SharedField
-from .stream_ids import MAX_ID
+from ...extensions import SharedField
+from .ids import MAX_ID
 
 #: The value of ``entries_read`` when it is unknown.
 UNKNOWN: Final = -1

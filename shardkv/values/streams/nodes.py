@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import msgpack
 
-from ..extensions import SharedField, is_compiled
-from .stream_ids import MAX_ID, SEQ_BITS, SEQ_MASK, as_signed
+from ...extensions import SharedField, is_compiled
+from .ids import MAX_ID, SEQ_BITS, SEQ_MASK, as_signed
 
 #: ``[milliseconds, sequence, value ...]`` or ``[milliseconds, sequence, [field ...], value ...]``.
 RawEntry: TypeAlias = list[Any]
@@ -39,8 +39,8 @@ NAME_OVERHEAD: Final = 48
 
 #: What holds the entries of a node that can grow.
 Buffer: TypeAlias = bytearray
-if not TYPE_CHECKING and is_compiled(".movable_bytes", __package__):
-    from .movable_bytes import MovableBytes as Buffer
+if not TYPE_CHECKING and is_compiled("..movable_bytes", __package__):
+    from ..movable_bytes import MovableBytes as Buffer
 
 _pack: Final = msgpack.Packer(use_bin_type=True).pack
 
@@ -76,8 +76,8 @@ def texts_size(texts: Sequence[bytes]) -> int:
     return sum(map(text_size, texts))
 
 
-if not TYPE_CHECKING and is_compiled(".pack_kernels", __package__):
-    from .pack_kernels import texts_size
+if not TYPE_CHECKING and is_compiled("..pack_kernels", __package__):
+    from ..pack_kernels import texts_size
 
 
 def names_size(fields: tuple[bytes, ...]) -> int:
@@ -96,7 +96,7 @@ class Node:
     """Consecutive entries. ``first`` and ``last`` are the first and last IDs ever added; either may be deleted.
 
     ``size`` is the size of Redis's listpack. While ``data`` is a ``Listpack``, only the counts are valid; call
-    ``stream_listpacks.unfold`` first. A loader adds the live entries, then sets ``size``, ``deleted`` and ``last``.
+    ``streams.listpacks.unfold`` first. A loader adds the live entries, then sets ``size``, ``deleted`` and ``last``.
     """
 
     __slots__ = ("count", "data", "deleted", "fields", "first", "last", "size")

@@ -8,7 +8,7 @@ from typing import Final
 
 from xxhash import xxh3_128_intdigest
 
-from .stream_ids import SEQ_BITS
+from .ids import SEQ_BITS
 
 #: Seconds for which an idempotent ID is kept, and how many are kept for each producer.
 DEFAULT_LIMITS: Final = (100, 100)

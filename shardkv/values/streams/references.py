@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from enum import Enum
 
-from .stream_ids import MAX_ID
-from .streams import StreamValue
+from .ids import MAX_ID
+from .value import StreamValue
 
 
 class References(Enum):

@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from .corruption import DamagedValue, Malformed
-from .listpack import HEADER, UNCOUNTED, Listpack, decode, integer_at, keep
-from .stream_ids import SEQ_BITS, SEQ_MASK
-from .stream_nodes import Node
+from ..corruption import DamagedValue, Malformed
+from ..listpack import HEADER, UNCOUNTED, Listpack, decode, integer_at, keep
+from .ids import SEQ_BITS, SEQ_MASK
+from .nodes import Node
 
 _DELETED: Final = 1
 _SAME_FIELDS: Final = 2

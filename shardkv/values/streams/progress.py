@@ -6,12 +6,12 @@ the result is UNKNOWN in exactly the cases where it is in Redis.
 
 from __future__ import annotations
 
-from ..extensions import SharedField
-from .stream_groups import UNKNOWN, Group
+from ...extensions import SharedField
+from .groups import UNKNOWN, Group
 
 
 class Progress:
-    """The counters of a stream. Ids are integers (see ``stream_ids``), 0 where there is none."""
+    """The counters of a stream. Ids are integers (see ``streams.ids``), 0 where there is none."""
 
     __slots__ = ("entries_added", "first_id", "last_id", "length", "max_deleted_id")
 
