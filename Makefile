@@ -15,7 +15,7 @@ TESTS := $(addprefix tests/,released wire platforms faults compat bench support 
 QUICK_TESTS := tests/sim/test_serving.py tests/sim/test_voter_rules.py tests/spec \
   $(addprefix tests/properties/test_,fast_path.py fast_path_handlers.py fast_path_quorum.py fast_path_replication.py)
 # These tests also run without any compiled module.
-PURE_TESTS := tests/wire/test_node_sockets.py tests/wire/test_node_clients.py tests/spec
+PURE_TESTS := tests/wire/clients/test_node_sockets.py tests/wire/clients/test_node_clients.py tests/spec
 # Allow bytecode caching: recompiling three hundred modules doubles a node's start-up time.
 export PYTHONDONTWRITEBYTECODE :=
 # Extra arguments for pytest or the bench: make unit ARGS="-k listpack -x"

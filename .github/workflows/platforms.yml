@@ -56,7 +56,7 @@ jobs:
         with:
           python-version: "3.13"
       - run: make spec
-      - run: .venv/bin/python -m pytest -q tests/wire/test_admin_up_and_down.py tests/wire/test_servers_for_tests.py
+      - run: .venv/bin/python -m pytest -q tests/wire/admin/test_up_and_down.py tests/wire/testing/test_servers_for_tests.py
       - if: runner.os == 'macOS'
         run: .venv/bin/python tests/platforms/macos/sockets.py
 

@@ -68,7 +68,7 @@ OF_STATES: Final = {
         "slave_priority slave_read_only replica_announced min_slaves_good_slaves slave<N>"
     ),
     "commands whose durations were counted": "latency_percentiles_usec_<cmd>",
-    "a SHUTDOWN that waits for replicas (tests/wire/test_replication_shutdown.py)": "shutdown_in_milliseconds",
+    "a SHUTDOWN that waits for replicas (tests/wire/replication/test_shutdown.py)": "shutdown_in_milliseconds",
 }
 #: Lines that are there for each of several things.
 REPEATED: Final = {"cmdstat_<cmd or cmd|sub>", "errorstat_<PREFIX>", "db<N>", "module:"}

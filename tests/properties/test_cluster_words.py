@@ -26,7 +26,7 @@ from shardkv.errors import ReplyError
 from tests.support.engine_client import EngineClient
 
 A, B, C = "a" * 40, "b" * 40, "c" * 40
-_OTHERS = {"cluster|syncslots", "cluster|migrateslots"}  # see tests/wire/test_slot_moves.py
+_OTHERS = {"cluster|syncslots", "cluster|migrateslots"}  # see tests/wire/migration/test_slot_moves.py
 SUBCOMMANDS = sorted(name.partition("|")[2] for name in TABLE if name.startswith("cluster|") and name not in _OTHERS)
 WORDS = (
     *("0", "1", "10", "16383", "16384", "-1", "99999999999999999999", "1.5", "", " 1", "x", "\x00", "ü", "a" * 41),

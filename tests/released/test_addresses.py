@@ -7,7 +7,7 @@ import pytest
 from tests.released.released import ReleasedNode
 from tests.support.ports import free_port
 from tests.support.processes import Node
-from tests.wire.test_cluster_addresses import OPTIONS, cluster_of, start_anew
+from tests.wire.cluster.test_addresses import OPTIONS, cluster_of, start_anew
 
 pytestmark = pytest.mark.wire
 

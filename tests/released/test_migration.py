@@ -7,7 +7,7 @@ import pytest
 from tests.released.released import EighthReleasedNode, FifthReleasedNode, SeventhReleasedNode
 from tests.released.test_new_data import OPTIONS
 from tests.support.processes import Node, wait_for
-from tests.wire.test_slot_moves import job
+from tests.wire.migration.test_slot_moves import job
 
 pytestmark = [pytest.mark.wire, pytest.mark.extended]
 

@@ -9,7 +9,7 @@ from tests.released.released import BEFORE_MODULES, ThirdReleasedNode
 from tests.support.oracle import SETTINGS
 from tests.support.processes import Node, wait_for
 from tests.support.replication import digests_agree, link_is_up
-from tests.wire.test_cluster_migration import status
+from tests.wire.migration.test_cluster_migration import status
 
 pytestmark = pytest.mark.wire
 

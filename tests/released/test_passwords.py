@@ -8,7 +8,7 @@ import pytest
 
 from tests.released.released import EACH_RELEASE
 from tests.support.processes import Node, wait_for
-from tests.wire.test_cluster import addresses, admin
+from tests.wire.cluster.test_cluster import addresses, admin
 
 pytestmark = [pytest.mark.wire, pytest.mark.long]
 

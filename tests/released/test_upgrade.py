@@ -16,8 +16,8 @@ from tests.released.module_content import MODULE_READS, MODULE_WRITES
 from tests.released.released import EACH_RELEASE, FourthReleasedNode, ThirdReleasedNode
 from tests.released.routing import answered_by
 from tests.support.processes import Node, Server, wait_for
-from tests.wire.test_cluster import admin, redis_cli
-from tests.wire.test_slot_moves import all_there, fill
+from tests.wire.cluster.test_cluster import admin, redis_cli
+from tests.wire.migration.test_slot_moves import all_there, fill
 
 pytestmark = pytest.mark.wire
 

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.extended
 
 #: Kept between runs, so that only changed modules are compiled again.
 TREE = ROOT / "build/sanitized"
-LOAD_AND_FUZZING = ("wire/test_mixed_load.py", "properties/test_fuzzing.py")
+LOAD_AND_FUZZING = ("wire/process/test_mixed_load.py", "properties/test_fuzzing.py")
 COMMANDS = ("spec", "types/*/test_record*.py", "types/*/test_commands.py", "modules")
 
 #: Reads beyond a heap block, in a function that ASan intercepts.

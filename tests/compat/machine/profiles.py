@@ -33,7 +33,7 @@ LEFT_OUT: Final[Mapping[str, str]] = {
     "client|capa": "Valkey's; tests/spec/test_client_abilities.py",
     "client|import-source": "as CLIENT CAPA",
     "client|help": "help texts are in our own words",
-    "cluster": "another mode; tests/wire/test_cluster.py",
+    "cluster": "another mode; tests/wire/cluster/test_cluster.py",
     "asking": "another mode",
     "readonly": "another mode",
     "readwrite": "another mode",

@@ -1,0 +1,60 @@
+"""What the end of a primary's lease means for the requests that are running or waiting."""
+
+from __future__ import annotations
+
+from contextlib import ExitStack
+
+import pytest
+
+import shardkv
+from tests.support.processes import wait_for
+from tests.support.wire import Client
+from tests.wire.migration.test_changes import ask
+from tests.wire.migration.test_failovers import says
+
+pytestmark = [pytest.mark.wire, pytest.mark.extended]
+
+#: It computes for at least a node timeout.
+SPIN = "local ends = os.clock() + 2 while os.clock() < ends do end"
+
+
+def one_shard(**options):
+    return shardkv.Cluster(
+        shards=1,
+        replicas=2,
+        cluster_node_timeout=2000,
+        cluster_busy_timeout=60_000,
+        cluster_replica_no_failover="yes",
+        **options,
+    )
+
+
+def test_a_script_that_outlasts_the_lease_runs_to_its_end():
+    with one_shard(busy_reply_threshold=100) as cluster:
+        primary = cluster.primary_of("b")
+        script = f"redis.call('DECR', KEYS[1]) {SPIN} return redis.call('INCR', KEYS[1])"
+        with Client(primary.host, primary.port, timeout=60) as client:
+            assert client("EVAL", script, 1, "b") == 0
+
+
+@pytest.mark.parametrize("durability", ["quorum", "local"])
+def test_a_write_gets_its_turn_in_a_series_of_slow_reads(durability):
+    with one_shard(durability=durability, busy_reply_threshold=60_000) as cluster, ExitStack() as stack:
+        primary = cluster.primary_of("b")
+        reader, writer = (stack.enter_context(Client(primary.host, primary.port, timeout=60)) for _ in range(2))
+        writer.must("PING")
+        for script in (SPIN, SPIN, "return redis.call('EXISTS', KEYS[1])"):
+            reader.send("EVAL_RO", script, 1, "b")
+        writer.send("INCR", "b")
+        assert ([reader.read() for _ in range(3)], writer.read()) == ([None, None, 1], 1)
+
+
+def test_a_primary_without_its_lease_refuses_writes_without_keys():
+    with one_shard() as cluster:
+        primary = cluster.primary_of("b")
+        ask(primary, f"DEBUG PARTITION {' '.join(node.id for node in cluster.replicas_of(primary))}")
+        wait_for(lambda: says(primary, "GET b", "CLUSTERDOWN"), 30)
+        for request in ("FLUSHALL", "FUNCTION FLUSH", "EVAL return(redis.call('FLUSHDB')) 0", "FT.DICTADD d word"):
+            assert says(primary, request, "CLUSTERDOWN"), request
+        ask(primary, "DEBUG PARTITION")
+        wait_for(lambda: says(primary, "FLUSHALL", "OK"), 30)

@@ -1,0 +1,83 @@
+"""A primary that is stopped lets a replica take over. The node timeout is so long that nothing else could."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Callable
+from contextlib import suppress
+from itertools import count
+
+import pytest
+
+from tests.support.forks import run_admin
+from tests.support.processes import Node, wait_for
+from tests.support.replication import replication
+from tests.support.wire_replies import Refusal
+from tests.wire.cluster.test_cluster import id_of
+
+pytestmark = pytest.mark.wire
+
+
+def shard(start: Callable[..., list[Node]], size: int, **options: str) -> list[Node]:
+    """A primary and its replicas."""
+    nodes = start(size, cluster_node_timeout=600_000, repl_diskless_sync_delay=0, **options)
+    with nodes[0].client() as owner:
+        owner.must("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_for(lambda: owner("SET", "count", 0) == "OK", 30)
+    for node in nodes[1:]:
+        places = f"{node.host}:{node.port}", f"{nodes[0].host}:{nodes[0].port}"
+        added = run_admin("add-node", *places, "--replica-of", places[1], "--yes")
+        assert added.returncode == 0, added.stderr
+    return nodes
+
+
+def role(node: Node) -> str:
+    with node.client() as client:
+        return replication(client)["role"]
+
+
+@pytest.mark.parametrize(
+    "stop", [signal.SIGTERM, *(pytest.param(way, marks=pytest.mark.extended) for way in (signal.SIGINT, "SHUTDOWN"))]
+)
+def test_the_replica_takes_over_with_every_write(cluster_nodes, stop: signal.Signals | str) -> None:
+    primary, replica = shard(cluster_nodes, 2, shutdown_on_sigterm="failover", shutdown_on_sigint="now failover")
+    acknowledged = 0
+    with primary.client() as writer, primary.client() as admin, suppress(ConnectionError):
+        for number in count():
+            if number == 20:
+                admin.send("SHUTDOWN", "FAILOVER") if stop == "SHUTDOWN" else primary.signal(stop)
+            if isinstance(reply := writer("INCR", "count"), Refusal):
+                assert reply.code == "MOVED"
+                break
+            acknowledged = reply
+    assert primary.process.wait(30) == 0
+    with replica.client() as client:
+        wait_for(lambda: not isinstance(client("GET", "count"), Refusal))
+        assert client("INCR", "count") == acknowledged + 1
+
+
+@pytest.mark.extended
+def test_a_frozen_replica_is_passed_over(cluster_nodes) -> None:
+    primary, *replicas = shard(cluster_nodes, 3, shutdown_on_sigterm="failover")
+    frozen, other = sorted(replicas, key=id_of)  # among equals, the smaller ID is asked first
+    frozen.pause()
+    assert primary.terminate(30) == 0
+    assert role(other) == "master"
+
+
+@pytest.mark.extended
+def test_a_primary_stops_without_a_successor_and_keeps_its_data(cluster_nodes) -> None:
+    primary, replica = shard(cluster_nodes, 2, shutdown_on_sigterm="save failover", cluster_replica_no_failover="yes")
+    assert primary.terminate(30) == 0
+    assert role(replica) == "slave"
+    with primary.start().client() as client:
+        wait_for(lambda: not isinstance(client("GET", "count"), Refusal), 30)
+        assert client("GET", "count") == b"0"
+
+
+def test_a_standalone_node_refuses_the_command_and_ignores_the_option(start_node: Callable[..., Node]) -> None:
+    node = start_node(shutdown_on_sigterm="failover")
+    with node.client() as client:
+        assert client("SHUTDOWN", "FAILOVER") == Refusal("ERR SHUTDOWN FAILOVER is only supported in cluster mode.")
+        assert client("SHUTDOWN", "ABORT", "FAILOVER") == Refusal("ERR syntax error")
+    assert node.terminate() == 0

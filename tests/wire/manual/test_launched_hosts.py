@@ -1,0 +1,190 @@
+"""``launch`` on each of three hosts and ``create-cluster`` give a production cluster, as docs/deploying.md says."""
+
+from __future__ import annotations
+
+import json
+import signal
+import socket
+import sys
+from pathlib import Path
+
+import pytest
+import trio
+from click.testing import CliRunner
+from shardkv_cli.access import Access
+from shardkv_cli.address import Address
+from shardkv_cli.client import connect
+from shardkv_cli.cluster import members
+from shardkv_cli.cluster.survey import read_linked
+
+from tests.projects.clients.libraries import LIBRARIES
+from tests.support.forks import run_admin
+from tests.support.launched import LAUNCH, Launched
+from tests.support.manual import ROOT, blocks
+from tests.support.ports import free_port
+from tests.support.processes import wait_for
+from tests.support.production import PAGE
+from tests.wire.admin.test_voters import place
+
+pytestmark = pytest.mark.wire
+
+
+def add_host(cluster, ip):
+    # A machine that runs tests may be too busy for the manual's node timeout.
+    return cluster.add_host(
+        ip, f"bind {ip}\nbind-source-addr {ip}\ncluster-node-timeout 4000\nrepl-diskless-sync-delay 0\n"
+    )
+
+
+@pytest.fixture
+def cluster(tmp_path):
+    with Launched(tmp_path) as cluster:
+        for ip in ("127.0.0.1", "127.0.0.2", "127.0.0.3"):
+            add_host(cluster, ip)
+        cluster.follow_certificates()
+        cluster.start(*cluster.hosts)
+        yield cluster
+
+
+def voting_hosts(cluster):
+    voters = json.loads(cluster.admin("voters", cluster.seed, "--json"))["voters"]
+    return {voter["address"].split(":")[0]: voter["id"] for voter in voters}
+
+
+def test_the_commands_of_the_manual_give_three_shards_with_a_copy_and_a_voter_on_each_host(cluster):
+    assert cluster.create().endswith("all 9 nodes agree. OK")
+    ips = [host.ip for host in cluster.hosts]
+    assert [sorted(node.split(":")[0] for node in shard) for shard in cluster.shards()] == [ips] * 3
+    assert sorted(voting_hosts(cluster)) == ips
+    assert "warning" not in cluster.wait_until_healthy()
+    assert "may need 26,412 MB together" in cluster.hosts[0].output
+    with cluster.connect(cluster.hosts[1].nodes[2]) as client:
+        assert client.must("CONFIG", "GET", "port") == [b"port", b"0"]
+    with cluster.connect(f"127.0.0.2:{cluster.port + 5}") as endpoint:
+        assert endpoint.must("GET", "greeting") == b"hello"
+
+
+@pytest.mark.extended
+def test_the_clients_of_the_manual_connect_and_its_fourth_host_comes_and_goes(cluster):
+    def assert_spread_over(hosts):
+        assert "warning" not in cluster.wait_until_healthy()
+        assert [cluster.primaries_on(host) for host in hosts] == [1] * len(hosts)
+        assert [len({node.split(":")[0] for node in shard}) for shard in cluster.shards()] == [3] * len(hosts)
+        assert cluster.run(sys.executable, "-c", python) == "b'hello'"
+
+    python, javascript = (cluster.localized(*blocks(PAGE, kind)) for kind in ("python", "js"))
+    add, remove = blocks(PAGE, "text", "## Adding and removing a host")
+    modules = LIBRARIES["ioredis"](Path(sys.prefix)).environment["NODE_PATH"]
+    cluster.create()
+    assert cluster.run("env", f"NODE_PATH={modules}", "node", "--no-warnings", "-e", javascript) == "hello"
+    cluster.start(add_host(cluster, "127.0.0.4"))
+    cluster.follow(add)
+    assert_spread_over(cluster.hosts)
+    cluster.follow(remove)
+    assert_spread_over(cluster.hosts[:3])
+
+
+@pytest.mark.extended
+def test_a_rebooted_cluster_survives_its_busiest_host_and_redis_cli_removes_a_voter(cluster):
+    cluster.create()
+    first = cluster.hosts[0]
+    first.stop(signal.SIGINT)
+    assert cluster.primaries_on(first) == 0
+    cluster.start(first)
+    assert f"has 2 of 3 primaries (run shardkv-admin failover {cluster.seed} --spread)" in cluster.wait_until_healthy()
+
+    busiest = max(cluster.hosts, key=cluster.primaries_on)
+    busiest.kill()
+    for key in "abc":
+        wait_for(lambda key=key: cluster.redis_cli("-c", "-p", cluster.port, "set", key, 1) == "OK", 60)
+    cluster.start(busiest)
+    cluster.wait_until_healthy()
+
+    voter = voting_hosts(cluster)[busiest.ip]
+    cluster.redis_cli("--cluster", "del-node", cluster.seed, voter)
+    assert voting_hosts(cluster)[busiest.ip] != voter
+    assert "because min-replicas-to-write is 1" in cluster.wait_until_healthy()
+    [removed] = set(busiest.nodes).difference(*cluster.shards())
+    with cluster.connect(removed) as client:
+        client.must("CLUSTER", "RESET", "HARD")  # its id is banned for a minute
+    cluster.admin("add-node", removed, cluster.seed, "--replica", "--yes")
+    cluster.wait_until_healthy()
+
+    cluster.admin("failover", cluster.seed, "--spread", "--yes")
+    assert [cluster.primaries_on(host) for host in cluster.hosts] == [1, 1, 1]
+    assert "warning" not in cluster.wait_until_healthy()
+    assert "All 16384 slots covered" in cluster.redis_cli("--cluster", "check", cluster.seed)
+    wait_for(lambda: cluster.admin("top", cluster.seed, "--once").count(" 2/2 ") == 3, 60)
+    cluster.admin("check", cluster.seed, "--data")
+
+
+def test_the_unit_runs_the_command_of_the_manual_with_the_restrictions_of_a_node():
+    launcher, node = ((ROOT / f"examples/systemd/{name}.service").read_text() for name in ("shardkv", "shardkv-node@"))
+    assert f"ExecStart=/usr/local/bin/{LAUNCH}" in launcher
+    assert launcher.endswith(node[node.index("NoNewPrivileges") :])
+
+
+def test_nodes_that_cannot_work_together_are_left_as_they_were(cluster_nodes):
+    def refusal(*words):
+        done = run_admin(*words, "--yes")
+        assert done.returncode == 1
+        return " ".join(done.stderr.split())
+
+    nodes = cluster_nodes(3, cluster_auth_secret="first-secret")
+    [odd] = cluster_nodes(1, cluster_auth_secret="other-secret")
+    cause = f"the cluster-auth-secret of {place(odd)} is not that of"
+    said = refusal("create-cluster", *map(place, (*nodes, odd)))
+    assert (cause in said, "nothing was changed" in said, "other-secret" in said) == (True, True, False)
+
+    with nodes[0].client() as client:
+        client.must("CONFIG", "SET", "cluster-announce-bus-port", closed := free_port())
+        said = refusal("create-cluster", *map(place, nodes), "--wait", 0.5)
+        client.must("CONFIG", "SET", "cluster-announce-bus-port", 0)
+    assert f"the bus port {closed} of {place(nodes[0])} cannot be reached from here" in said
+    assert "the nodes were reset" in said
+
+    assert run_admin("create-cluster", *map(place, nodes), "--yes").returncode == 0
+    assert cause in refusal("add-node", place(odd), place(nodes[0]))
+
+
+def test_create_cluster_names_the_blocked_port_of_a_primary_that_holds_its_replies(cluster_nodes):
+    options = {"durability": "quorum", "cluster_node_timeout": 60_000}
+    nodes = cluster_nodes(2, **options) + cluster_nodes(1, cluster_announce_bus_port=(closed := free_port()), **options)
+    said = " ".join(run_admin("create-cluster", *map(place, nodes), "--wait", 1, "--yes").stderr.split())
+    assert f"{place(nodes[2])} (bus port {closed})" in said
+    assert "the nodes were reset" in said
+
+
+def test_a_node_that_the_cluster_cannot_reach_is_reset_and_can_be_added_later(cluster_nodes, monkeypatch):
+    nodes = cluster_nodes(3, cluster_node_timeout=4000)
+    [new] = cluster_nodes(1, cluster_announce_bus_port=(closed := free_port()))
+    assert run_admin("create-cluster", *map(place, nodes), "--yes").returncode == 0
+    words = [place(new), place(nodes[0]), "--replica", "--yes"]
+    monkeypatch.setattr(members, "MEET_SECONDS", 0.5)
+    said = " ".join(CliRunner().invoke(members.add_node, words).output.split())
+    assert f"{place(new)} (bus port {closed})" in said
+    assert "the node was reset" in said
+    with nodes[0].client() as client:
+        assert b"handshake" not in client.must("CLUSTER", "NODES")
+    with new.client() as client:
+        assert len(client.must("CLUSTER", "NODES").splitlines()) == 1
+        client.must("CONFIG", "SET", "cluster-announce-bus-port", 0)
+        done = run_admin("add-node", *words)
+        assert done.returncode == 0, done.stderr
+        assert client.must("ROLE")[0] == b"slave"
+
+
+def test_a_member_whose_bus_port_is_silent_does_not_count_as_linked(cluster_nodes):
+    async def count_linked():
+        async with connect(Address(node.host, node.port), Access()) as client:
+            return len(await read_linked(client))
+
+    node, other = cluster_nodes(2, cluster_node_timeout=60_000)
+    with node.client() as client:
+        client.must("CLUSTER", "MEET", other.host, other.port)
+        wait_for(lambda: trio.run(count_linked) == 2)
+    other.kill()
+    with socket.create_server((other.host, other.port + 10_000)) as silent:
+        silent.settimeout(20)
+        with silent.accept()[0]:
+            assert trio.run(count_linked) == 1

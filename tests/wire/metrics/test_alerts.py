@@ -1,0 +1,149 @@
+"""The Prometheus rules in examples/, evaluated by promtool, and the metrics of real nodes that they rest on."""
+
+from __future__ import annotations
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from shardkv_node.metrics.names import GAUGES
+
+from tests.support import debian_packages
+from tests.support.forks import run_admin
+from tests.support.ports import free_port
+from tests.support.processes import wait_for
+from tests.wire.metrics.test_metrics import ask, families, samples, value
+
+pytestmark = pytest.mark.wire
+
+RULES = Path(__file__).parents[3] / "examples/prometheus/alerts.yml"
+
+
+@pytest.mark.extended
+def test_nodes_report_their_votes_copies_and_readiness(cluster_nodes):
+    ports = [free_port() for _ in range(3)]
+    options = {"durability": "quorum", "cluster_node_timeout": 2000, "repl_diskless_sync_delay": 0}
+    nodes = [node for port in ports for node in cluster_nodes(1, metrics_port=port, **options)]
+    assert b"has not joined" in ask(ports[0], "/ready")[1]
+    places = [f"127.0.0.1:{node.port}" for node in nodes]
+    assert run_admin("create-cluster", *places, "--replicas", 2, "--yes").returncode == 0
+    wait_for(lambda: all(ask(port, "/ready")[0].status == 200 for port in ports), 20)
+    wait_for(lambda: value(families(ports[0]), "redis_durability_copies_in_sync") == 3, 20)
+    wait_for(lambda: all(value(families(port), "redis_cluster_copy") == 1 for port in ports), 20)
+    assert [value(families(port), "redis_cluster_voter", ip="127.0.0.1") for port in ports] == [1, 1, 1]
+    with nodes[0].client() as client:
+        assert client("NOSUCHCOMMAND").code == "ERR"  # errors have a metric once there is one
+    found = [sample for port in ports for sample in samples(families(port))]
+    assert len({labels["shard"] for name, labels, _ in found if name == "redis_cluster_copy"}) == 1
+    of_several_shards = f"redis_{GAUGES['cross_shard_oldest_lock_ms']}"
+    of_tls = {f"redis_{name}" for name in GAUGES.values() if name.startswith("tls_")}
+    absent = set(re.findall(r"\bredis_\w+", RULES.read_text())) - {name for name, _, _ in found}
+    assert absent == {of_several_shards, *of_tls}
+
+    with nodes[1].client() as client:
+        client.must("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    wait_for(lambda: value(families(ports[1]), "redis_cluster_copy") == 0)
+    for node in nodes[1:]:
+        node.kill()
+    wait_for(lambda: value(families(ports[0]), "redis_cluster_failing_nodes") == 2, 20)
+    wait_for(lambda: ask(ports[0], "/ready")[0].status == 503, 20)
+
+
+def series(layout, changes):
+    """The metrics of a cluster. A node is its host, its shard, and ``*`` if it votes; a shard's primary comes first.
+    ``changes`` are values of the last node."""
+    nodes, shards = layout.split(), set()
+    for number, (ip, shard, *votes) in enumerate(nodes):
+        values = {
+            "up": 1,
+            "redis_cluster_state": 1,
+            "redis_cluster_slots_assigned": 16384,
+            "redis_cluster_voter": len(votes),
+            "redis_cluster_copy": 1,
+            "redis_durability_quorum": 1,
+            "redis_memory_used_bytes": 50,
+            "redis_mem_not_counted_for_eviction_bytes": 2,
+            "redis_memory_max_bytes": 100,
+        }
+        values |= {"redis_slave_info": 1} if shard in shards else {}
+        values |= changes if number == len(nodes) - 1 else {}
+        shards.add(shard)
+        more = {"redis_cluster_voter": f',ip="{ip}"', "redis_cluster_copy": f',ip="{ip}",shard="{shard}"'}
+        more["redis_errors_total"] = ',err="OOM"'
+        for name, level in values.items():
+            labels = f'job="shardkv",instance="{number}"{more.get(name, "")}'
+            growth = level if name.endswith("_total") else 0
+            yield {"series": f"{name}{{{labels}}}", "values": f"{level}+{growth}x40"}
+
+
+THREE = "a1* b1* c1*"
+CASES = [
+    (THREE, {}, ""),
+    ("a1* a2* a3* a1 a2 a3", {}, ""),
+    ("a1* b2* c3* b1 c2 a3", {}, ""),
+    ("b1* b2* c3* a1 c2 a3", {}, "HostHasMostVotes"),
+    ("a1* b1* c1* a1", {}, "HostHasMostNodes"),
+    ("a1* b2* c3* a1 c2 b3", {}, "ShardOnOneHost"),
+    ("a1* b2* c3* b1 c2 a3", {"redis_cluster_copy": 0}, "ReplicaCannotTakeOver ShardOnOneHost"),
+    ("a1* a1 a1", {}, "TooFewVoters"),
+    (THREE, {"redis_durability_quorum": 0}, "DurabilityDiffers"),
+    (THREE, {"up": 0}, "NodeDown"),
+    ("a1*", {"up": 0}, "NodeDown AllNodesDown"),
+    (THREE, {"redis_errors_total": 1}, "OutOfMemory"),
+    (THREE, {"redis_memory_used_bytes": 95}, "MemoryNearlyFull"),
+    (THREE, {"redis_memory_used_bytes": 95, "redis_evicted_keys_total": 1}, ""),
+    (THREE, {"redis_memory_max_bytes": 0}, ""),
+    (THREE, {"redis_aof_last_bgrewrite_status": 0}, "DiskFailing"),
+    (THREE, {"redis_cluster_state": 0}, "ClusterDown"),
+    (THREE, {"redis_cluster_slots_assigned": 16383}, "ClusterDown"),
+    (THREE, {"redis_durability_refusing": 1}, "QuorumNotMet"),
+    (THREE, {"redis_aof_last_write_status": 0}, "DiskFailing"),
+    (THREE, {"redis_rdb_last_bgsave_status": 0}, "DiskFailing"),
+    (THREE, {"redis_cluster_failing_nodes": 1}, "MemberFailing"),
+    (THREE, {"redis_cross_shard_oldest_lock_milliseconds": 9000}, "TransactionStuck"),
+    (THREE, {"redis_cluster_open_slots": 1}, "MigrationStuck"),
+    (THREE, {"redis_tls_server_cert_expires_in_seconds": 86400}, "CertificateExpiring"),
+    (THREE, {"redis_tls_ca_cert_expires_in_seconds": 30 * 86400}, ""),
+]
+
+
+@pytest.fixture
+def promtool(tmp_path):
+    """The system's, or else that of Debian's package, unpacked into the virtual environment."""
+    program = Path(shutil.which("promtool") or Path(sys.prefix, "prometheus/usr/bin/promtool"))
+    if not program.exists():
+        if not debian_packages.has_apt():
+            pytest.skip("needs promtool")
+        for package in debian_packages.Apt(tmp_path, beside=True).download("prometheus"):
+            if package.name.startswith(("prometheus_", "promtool_")):
+                debian_packages.run("dpkg-deb", "-x", str(package), str(program.parents[2]))
+    return program
+
+
+@pytest.mark.long
+def test_each_alert_fires_for_its_cause_and_no_other(tmp_path, promtool):
+    def expecting(time, alerts):
+        return {
+            "expr": 'count by (alertname) (ALERTS{alertstate="firing"})',
+            "eval_time": time,
+            "exp_samples": [{"labels": f'{{alertname="Shardkv{name}"}}', "value": 1} for name in alerts.split()],
+        }
+
+    assert set(re.findall(r"alert: Shardkv(\w+)", RULES.read_text())) == {w for case in CASES for w in case[2].split()}
+    tests = [
+        {
+            "name": f"{layout} {changes}",
+            "interval": "1m",
+            "input_series": list(series(layout, changes)),
+            "promql_expr_test": [expecting("30s", ""), expecting("35m", alerts)],
+        }
+        for layout, changes, alerts in CASES
+    ]
+    (tmp_path / "tests.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": tests}))
+    for words in (["check", "rules", RULES], ["test", "rules", tmp_path / "tests.yml"]):
+        done = subprocess.run([promtool, *words], capture_output=True, text=True, check=False, timeout=300)
+        assert done.returncode == 0, done.stdout + done.stderr
