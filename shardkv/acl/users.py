@@ -34,7 +34,7 @@ class FileFault(Exception):
 class Users:
     """The users by name. ``default`` always exists and stays the same object."""
 
-    __slots__ = ("_by_name", "_memory", "_open_channels", "catalog", "default")
+    __slots__ = ("_by_name", "_memory", "_open_channels", "catalog", "default", "in_files")
 
     def __init__(self, catalog: Catalog, open_channels: Callable[[], bool]) -> None:
         """``open_channels``: whether a new user may use all channels (``acl-pubsub-default``)."""
@@ -43,6 +43,7 @@ class Users:
         self.default = self.first()
         self._by_name: dict[bytes, User] = {DEFAULT: self.default}
         self._memory: int | None = None  #: None after a change
+        self.in_files: set[bytes] = set()  #: the users that the node's own files will define at its next start
 
     def first(self) -> User:
         """The unconfigured default user: enabled, without a password, and with all permissions."""

@@ -7,13 +7,17 @@ Every bus message carries a digest of the stamps. A node that receives a digest 
 
 Passwords appear only as the hashes in a user's rules, and other secrets are never shared. A user's passwords have a
 stamp of their own. So a node that has missed a change of password cannot undo it by changing another rule of that user.
+
+A deleted user keeps an entry, so that no node brings it back. When there are many of these, and every node has
+confirmed that it has the same entries, the older ones are dropped. The entry ``CONFIRMED`` takes their place. It says
+that no change of a user up to its stamp is missing, so a user with such a change and without an entry has been deleted.
 """
 
 from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Mapping
 from enum import StrEnum
 from typing import Final, NamedTuple, TypeAlias
 
@@ -21,6 +25,8 @@ FORMAT: Final = 1
 DELETED: Final = ""
 """The value of a user that has been deleted. No node may have that user, even if its files define it."""
 _DIGEST_SIZE: Final = 8
+DELETIONS_KEPT: Final = 25
+"""When twice as many deleted users could be dropped, all but so many are."""
 
 
 class Kind(StrEnum):
@@ -51,6 +57,10 @@ class Entry(NamedTuple):
 
 Name: TypeAlias = tuple[Kind, str]
 Entries: TypeAlias = dict[Name, Entry]
+
+CONFIRMED: Final[Name] = (Kind.OPTION, "")
+"""This entry has no value, so versions before 0.8.0 only pass it on. Its ``author`` lists the nodes whose changes it
+covers, because it must say nothing about the users of another cluster that is joined to this one."""
 
 
 class SharedConfig:
@@ -83,12 +93,53 @@ class SharedConfig:
         """Return those of another node's entries that supersede this node's."""
         own = self.entries
         later = {name: entry for name, entry in theirs.items() if name not in own or entry[:2] > own[name][:2]}
-        return {name: _with_latest_passwords(entry, own.get(name)) for name, entry in later.items()}
+        dropped = dropped_by(own, later)
+        return {name: _with_latest_passwords(later[name], own.get(name)) for name in later if name not in dropped}
+
+    def merge(self, theirs: Entries) -> None:
+        """Take over another node's news, and drop the deleted users that it has dropped."""
+        self.entries |= self.news(theirs)
+        for name in dropped_by(theirs, self.entries):
+            del self.entries[name]
+
+    def drop_deletions(self, confirmed: Entries, nodes: Iterable[str], in_files: Collection[str]) -> bool:
+        """Drop the entries of long deleted users if there are many, and return whether there were.
+
+        Each of the cluster's ``nodes`` has had exactly the entries ``confirmed``, so any other change has a later
+        stamp. The users ``in_files`` keep their entries, because some node would define them again at its next start.
+        """
+        deletions = sorted(
+            (entry.stamp, name)
+            for name, entry in confirmed.items()
+            if name[0] is Kind.USER and entry.value == DELETED and name[1] not in in_files
+            if self.entries.get(name) == entry
+        )
+        if len(deletions) < 2 * DELETIONS_KEPT or self.entries.get(CONFIRMED) != confirmed.get(CONFIRMED):
+            return False
+        stamp = max(entry.stamp for entry in confirmed.values())
+        authors = {*nodes, *(_node_of(entry) for name, entry in confirmed.items() if name[0] is Kind.USER)}
+        self.entries[CONFIRMED] = Entry(stamp, " ".join(sorted(authors)), None)
+        for _, name in deletions[:-DELETIONS_KEPT]:
+            del self.entries[name]
+        return True
 
     def leave(self) -> None:
         """Forget the entries, because this node has left its cluster."""
         self.left_over |= {name for name, entry in self.entries.items() if entry.value}
         self.entries.clear()
+
+
+def dropped_by(complete: Entries, others: Entries) -> set[Name]:
+    """Return the users of ``others`` whose deletion the node with the entries ``complete`` has already dropped."""
+    if CONFIRMED not in complete:
+        return set()
+    stamp, nodes = complete[CONFIRMED].stamp, complete[CONFIRMED].author.split()
+    missing = (name for name in others.keys() - complete.keys() if name[0] is Kind.USER)
+    return {name for name in missing if others[name].stamp <= stamp and _node_of(others[name]) in nodes}
+
+
+def _node_of(entry: Entry) -> str:
+    return entry.author.partition("+")[0]
 
 
 def passwords_in(rules: str) -> set[str]:

@@ -40,7 +40,8 @@ class RequestParser:
 
     __slots__ = ("_careful", "authenticated", "between_requests", "max_bulk")
 
-    def __init__(self, *, max_bulk: int = 512 * 1024 * 1024) -> None:
+    def __init__(self, *, max_bulk: int = 512 * 1024 * 1024, probe: bytes = b"") -> None:
+        """``probe`` has no effect since 0.8.0."""
         self.max_bulk = max_bulk
         self.authenticated = True
         self._careful = CarefulParser(max_bulk=max_bulk)

@@ -23,7 +23,7 @@ CHANGES = st.tuples(NODES, NAMES, st.none() | st.text(max_size=2), st.integers(0
 
 
 def send(source, target):
-    target.entries |= target.news(unpack(pack(source.entries)))
+    target.merge(unpack(pack(source.entries)))
 
 
 @given(st.lists(CHANGES | st.tuples(NODES, NODES)))
@@ -74,6 +74,40 @@ def test_a_node_that_missed_a_deletion_does_not_bring_the_user_back():
     send(cut_off, most)
     send(most, cut_off)
     assert most.entries[name].value == cut_off.entries[name].value == DELETED
+
+
+def churn(config, author, names):
+    for name in names:
+        config.change({(Kind.USER, name): "on #password"}, author, 1)
+        config.change({(Kind.USER, name): DELETED}, author, 1)
+
+
+def test_old_deletions_are_dropped_and_neither_a_late_message_nor_an_old_disk_undoes_them():
+    node, peer, old_disk = SharedConfig(), SharedConfig(), SharedConfig()
+    node.change({(Kind.USER, "leaked"): "on #password", (Kind.USER, "app"): "on"}, "b", 1)
+    send(node, old_disk)
+    churn(node, "a", ["leaked", "in a file", "returned", *map(str, range(100))])
+    send(node, peer)
+    confirmed = dict(node.entries)
+    peer.change({(Kind.USER, "new"): "on"}, "b", 0)
+    node.change({(Kind.USER, "returned"): "on"}, "a", 0)
+    assert node.drop_deletions(confirmed, "ab", {"in a file"})
+    for source, target in ((old_disk, node), (peer, node), (node, peer), (node, old_disk)):
+        send(source, target)
+    assert node.entries == peer.entries == old_disk.entries
+    deleted = dict.fromkeys(["in a file", *map(str, range(75, 100))], DELETED)
+    assert values_of(node.entries, Kind.USER) == deleted | dict.fromkeys(["app", "new", "returned"], "on")
+    assert not node.drop_deletions(confirmed, "ab", ())
+
+
+def test_dropped_deletions_say_nothing_about_the_users_of_another_cluster():
+    node, stranger = SharedConfig(), SharedConfig()
+    stranger.change({(Kind.USER, "app"): "on"}, "b", 1)
+    churn(node, "a", map(str, range(100)))
+    assert node.drop_deletions(dict(node.entries), "a", ())
+    send(node, stranger)
+    send(stranger, node)
+    assert node.entries[Kind.USER, "app"].value == "on"
 
 
 @pytest.mark.parametrize(

@@ -25,7 +25,7 @@ def share(folder: Path, homes: Sequence[Path], options: Sequence[str], earlier: 
     wanted, before, config = _values(options), _values(earlier), SharedConfig()
     try:
         for home in homes:
-            config.entries |= config.news(read_shared(home / NODES_CONF))
+            config.merge(read_shared(home / NODES_CONF))
         known = config.entries
         names = [name for name in wanted if name not in known or wanted[name] != before.get(name)]
         names += [name for name, entry in known.items() if entry.author == author]

@@ -120,6 +120,7 @@ class ClusterNode:
         self.shared = ConfigSync(
             SharedConfig(shared), shared_path(self._path), self.dialler, reactor, log, self._reconfigure
         )
+        self.shared.users_in_files = lambda: engine.clients.access.users.in_files
 
     # ---- start and stop
 
@@ -309,7 +310,7 @@ class ClusterNode:
             return
         self.endpoint.check_view(self.view)
         if message is not None and message.header.shared not in (self.shared.digest, None):
-            self.shared.differs(message.header.sender)
+            self.shared.differs(message.header.sender, message.header.shared)
         if isinstance(message, OffsetReply):
             self._lease.renew()
         if is_slowed() and not self.machine.steady:

@@ -8,19 +8,21 @@ A node announces the digest of what it has *stored*, so the others repeat what i
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 import trio
-from hiredis import HiredisError
+from hiredis import HiredisError, Reader
 
 from shardkv.cluster.nodes import FAILING, UNKNOWN_YET
-from shardkv.cluster.shared_config import SharedConfig, pack
+from shardkv.cluster.shared_config import Entries, SharedConfig, pack
+from shardkv.config.quoting import to_text
+from shardkv.resp.request_bytes import pack_request
 
 from ..disk.shared_config_file import write_shared
 from ..process.faults import start_unless_stopping
-from .migration.by_key_connections import Route
+from .peer_replies import read_reply
 
 if TYPE_CHECKING:
     from shardkv.cluster.machine import ClusterMachine
@@ -45,6 +47,8 @@ class ConfigSync:
     ) -> None:
         self.config = config
         self.digest = config.digest  #: of the file
+        self._former: tuple[bytes, float] = (b"", 0.0)  #: the digest before, and until when others may still have it
+        self.users_in_files: Callable[[], Collection[bytes]] = tuple
         self.machine: ClusterMachine
         self._path = path
         self._dialler = dialler
@@ -74,7 +78,7 @@ class ConfigSync:
         if (digest := self.config.digest) != self.digest:
             if not self._write():
                 return False
-            self.digest = digest
+            self._former, self.digest = (self.digest, trio.current_time() + _ANSWER_SECONDS), digest
             self._stored()
         return True
 
@@ -94,6 +98,8 @@ class ConfigSync:
         if nodes:
             start_unless_stopping(self._nursery, self._spread, nodes, done)
             self._reactor.yield_soon()
+        else:
+            self._drop_deletions(dict(self.config.entries), {})
         return bool(nodes)
 
     def forget(self) -> None:
@@ -101,8 +107,10 @@ class ConfigSync:
         self.config.leave()
         self.store()
 
-    def differs(self, node_id: NodeId) -> None:
-        """A node has announced another digest."""
+    def differs(self, node_id: NodeId, digest: bytes | None = None) -> None:
+        """A node has announced another digest. If it lacks only the latest change, its author gets time to send it."""
+        if digest == self._former[0] and trio.current_time() < self._former[1]:
+            return
         node = self.machine.view.nodes.get(node_id)
         if self.config.entries and node is not None and node.ip and node_id not in self._serving:
             self._serving.add(node_id)
@@ -114,42 +122,61 @@ class ConfigSync:
 
     async def _catch_up(self, node: Node) -> None:
         self.store()
-        await self._send(node, [])
+        await self._send(node, pack(self.config.entries), {})
         await trio.sleep(_PAUSE_SECONDS)
         self._serving.discard(node.id)
 
     async def _spread(self, nodes: list[Node], done: Callable[[bool], None]) -> None:
-        reached: list[Node] = []
+        sent = dict(self.config.entries)
+        replies: dict[NodeId, object] = {}
+        packed = pack(sent)
         async with trio.open_nursery() as nursery:
             for node in nodes:
-                nursery.start_soon(self._send, node, reached)
-        done(bool(reached))
+                nursery.start_soon(self._send, node, packed, replies)
+        done(bool(replies))
         self._reactor.flush_woken()
+        self._drop_deletions(sent, replies)
 
-    async def _send(self, node: Node, reached: list[Node]) -> None:
+    def _drop_deletions(self, sent: Entries, replies: dict[NodeId, object]) -> None:
+        """Drop long deleted users if every node has answered with the digest of the entries that were sent. Versions
+        before 0.8.0 answer OK."""
+        view, digest, in_files = self.machine.view, SharedConfig(sent).digest, set(self.users_in_files())
+        for node in view.nodes.keys() - {view.myself}:
+            reply = replies.get(node)
+            if not isinstance(reply, list) or reply[:1] != [digest]:
+                return
+            in_files.update(name for name in reply[1:] if isinstance(name, bytes))
+        if self.config.drop_deletions(sent, view.nodes, set(map(to_text, in_files))):
+            self.store()
+            self.spread(lambda is_stored: None)
+
+    async def _send(self, node: Node, packed: bytes, replies: dict[NodeId, object]) -> None:
+        fault = ""
         try:
             async with self._connections:
                 with trio.fail_after(_ANSWER_SECONDS):
-                    fault = await self._deliver(node)
+                    replies[node.id] = await self._deliver(node, packed)
         except (OSError, ValueError, HiredisError, trio.BrokenResourceError, trio.TooSlowError) as error:
             fault = str(error) or "it does not answer"
         self._report(node.id, fault and f"The cluster's options and users were not sent to {node.address}: {fault}")
-        if not fault:
-            reached.append(node)
 
-    async def _deliver(self, node: Node) -> str:
-        """Returns the node's error, if any."""
+    async def _deliver(self, node: Node, packed: bytes) -> object:
+        """Return the node's reply, or raise its error."""
         greeting = [*self._dialler.login(node), (b"CLIENT", b"CAPA", b"cluster")]
-        route = Route(await self._dialler.stream(node), trio.current_time())
+        stream, reader = await self._dialler.stream(node), Reader()
         try:
-            replies = await route.ask(greeting)
-            if not any(isinstance(reply, HiredisError) for reply in replies):
-                replies = await route.ask([(b"_SHARED", pack(self.config.entries))])
+            for requests in (greeting, [(b"_SHARED", packed)]):
+                await stream.send_all(b"".join(map(pack_request, requests)))
+                for _ in requests:
+                    if isinstance(reply := await read_reply(stream, reader, "node"), HiredisError):
+                        raise HiredisError(str(reply))
+            return reply
         finally:
-            await trio.aclose_forcefully(route.stream)
-        return next((str(reply) for reply in replies if isinstance(reply, HiredisError)), "")
+            await trio.aclose_forcefully(stream)
 
     def _report(self, node: NodeId, fault: str) -> None:
-        if fault and self._faults.get(node) != fault:
-            self._log("warning", fault)
-        self._faults[node] = fault
+        last = self._faults.pop(node, "")
+        if fault:
+            self._faults[node] = fault
+            if fault != last:
+                self._log("warning", fault)

@@ -299,6 +299,7 @@ def acl_load(ctx: Context) -> Simple:
     refuse_lockout(ctx, planned)
     before = users_now(ctx, planned)
     access.replace(users)
+    access.users.in_files = {user.name for user in users}
     ctx.observers.waiting.check_permissions()
     return share_if_wanted(ctx, not_yet_shared(ctx, users_now(ctx, planned)), OK, before)
 
@@ -320,4 +321,5 @@ def acl_save(ctx: Context) -> Simple:
     except OSError as fault:
         ctx.world.log("warning", f"Saving ACL file failed: {fault.strerror or fault}")
         raise ReplyError(_NOT_SAVED) from None
+    ctx.clients.access.users.in_files = {user.name for user in ctx.clients.access.users}
     return OK

@@ -153,6 +153,9 @@ def config_rewrite(ctx: Context) -> Simple:
         world.rewrite_config()
     except OSError as fault:
         raise ReplyError(f"ERR Rewriting config file: {fault.strerror or fault}") from None
+    if not ctx.config.aclfile:  # The users of the start may come from the command line, or from an included file.
+        users = ctx.clients.access.users
+        users.in_files = {user.name for user in users} | {to_bytes(words[0]) for words in ctx.config.user}
     return OK
 
 

@@ -11,7 +11,7 @@ from typing import Final
 from ...acl.rules import RuleFault
 from ...acl.user import User
 from ...acl.users import DEFAULT
-from ...cluster.shared_config import DELETED, Entries, Kind, passwords_in, unpack, values_of
+from ...cluster.shared_config import CONFIRMED, DELETED, Entries, Kind, dropped_by, passwords_in, unpack, values_of
 from ...commands.cluster.cluster import cluster_port
 from ...commands.server.config import set_options
 from ...config import Config
@@ -19,7 +19,6 @@ from ...config.quoting import to_bytes, to_text
 from ...declaration.flags import Flags
 from ...declaration.spec import make_command
 from ...errors import Loading, ReplyError
-from ...resp.replies import OK, Simple
 from ...state.clients.access_control import Access
 from ...state.context import Context
 
@@ -51,6 +50,7 @@ def _options(config: Config, entries: Entries, log: Log) -> dict[str, str]:
 def start_with_users(access: Access, config: Config, entries: Entries, log: Log) -> None:
     """Override the users of a node's files, and log each of their passwords and rules that is not in force."""
     own = {user.name: user.shown() for user in access.users if user.name != DEFAULT or config.aclfile or config.user}
+    access.users.in_files = set(own)
     _adopt_users(access, entries, log)
     for name, rules in own.items():
         user = access.users.get(name)
@@ -81,30 +81,35 @@ def _adopt_users(access: Access, entries: Entries, log: Log) -> None:
             access.settle(found[to_bytes(name)])
 
 
-def _merge(ctx: Context, packed: bytes) -> Simple:
-    """Takes over those of another node's shared options and users that are newer than this node's."""
+def _merge(ctx: Context, packed: bytes) -> list[bytes]:
+    """Takes over those of another node's shared options and users that are newer than this node's. Returns the digest
+    that it has then, and the deleted users that its own files define."""
     shared, log = cluster_port(ctx).shared, ctx.world.log
     if ctx.session.user is not None and ctx.config.cluster_auth_secret and not shared.needs_user:
         raise ReplyError("NOPERM Only the nodes of the cluster may send this command")
     try:
-        news = shared.config.news(unpack(packed))
+        theirs = unpack(packed)
     except ValueError as fault:
         raise ReplyError(f"ERR The configuration cannot be read: {fault}") from None
+    news = shared.config.news(theirs)
+    news.pop(CONFIRMED, None)
     for name, text in _options(ctx.config, news, log).items():
         try:
             set_options(ctx, [(to_bytes(name), to_bytes(text))])
         except Loading:
-            del news[Kind.OPTION, name]  # it is sent again
+            del news[Kind.OPTION, name], theirs[Kind.OPTION, name]  # it is sent again
         except ReplyError as error:
             log("warning", f"The cluster's {name} cannot be used here: {error.text}")
     _adopt_users(ctx.clients.access, news, log)
+    ctx.clients.access.remove({to_bytes(name) for _, name in dropped_by(theirs, shared.config.entries)} - {DEFAULT})
     ctx.observers.waiting.check_permissions()
-    shared.config.entries |= news
+    shared.config.merge(theirs)
     if news:
         log("notice", f"Taken over from the cluster: {', '.join(f'{kind} {name!r}' for kind, name in news)}")
     if not shared.store():
         raise ReplyError("ERR The configuration is in force, but cannot be stored")
-    return OK
+    users = ctx.clients.access.users
+    return [shared.config.digest, *(name for name in users.in_files if users.get(name) is None)]
 
 
 MERGE: Final = make_command(

@@ -15,7 +15,7 @@ from libc.math cimport INFINITY
 from libc.stdint cimport INT64_MAX, uint8_t, uintptr_t
 from libc.string cimport memcpy, memmove, memset
 
-from ...values import streams
+from ...values.streams import value as streams
 from ...values.streams import nodes as stream_nodes
 from ...values.compact_buckets cimport CompactBuckets
 from ...values.fields cimport (

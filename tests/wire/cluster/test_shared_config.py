@@ -139,3 +139,34 @@ def test_a_node_that_was_away_loads_its_users_and_brings_back_no_old_password(cl
     for node in (here, away):
         assert [own(node, "AUTH", "app", password) == "OK" for password in ("old", "new")] == [False, True]
         assert b"other" in own(node, "ACL", "USERS")
+
+
+def test_deleted_users_are_forgotten_unless_a_node_is_down_or_has_them_in_its_file(tmp_path):
+    def deleted(node):
+        reply = own(node, "CLUSTER", "SHARED")
+        return reply[reply.index(b"deleted-users") + 1]
+
+    def is_short_after_a_change():
+        client.must("CONFIG", "SET", "hz", 11)
+        return all(len(deleted(node)) == 26 for node in (front, here, away))
+
+    (tmp_path / "users").write_text("user filed on >secret\n")
+    with Front(aclfile=str(tmp_path / "users")) as front, front.replicas[0].client() as client:
+        here, away = front.replicas
+        client.must("CLUSTER", "SHARE")
+        client.must("ACL", "SETUSER", "leaked", "on")
+        file = away.folder / "nodes.conf.shared"
+        old_content = file.read_bytes()
+        away.kill()
+        client.must("ACL", "DELUSER", "filed", "leaked")
+        client.must("ACL", "DELUSER", *range(100))
+        assert len(deleted(here)) == 102
+        away.start()
+        wait_for(is_short_after_a_change)
+        assert {b"filed", b"leaked"}.intersection(deleted(here)) == {b"filed"}
+
+        away.kill()
+        file.write_bytes(old_content)
+        away.start()
+        wait_for(lambda: own(away, "ACL", "USERS") == [b"default"])
+        assert own(here, "ACL", "USERS") == [b"default"]

@@ -20,6 +20,7 @@ from hiredis import ProtocolError, Reader, ReplyError, pack_command
 from shardkv.commands.keys.migrate import MigrateBatch, Outcome
 
 from ...process.periodic import poll
+from ..peer_replies import RECEIVE_SIZE, read_reply
 
 if TYPE_CHECKING:
     from ...clients.reactor import Reactor
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
 #: The number of cached connections and their idle timeout in seconds, as in Redis.
 KEPT_MAX: Final = 64
 KEPT_SECONDS: Final = 10.0
-RECEIVE: Final = 65536
 
 Done: TypeAlias = Callable[[Outcome], None]
 Target: TypeAlias = tuple[bytes, int]
@@ -65,17 +65,7 @@ class Route:
         unsent = self.unsent if begun else packed(requests)
         if unsent:
             await self.stream.send_all(unsent)
-        replies: list[Any] = []
-        while len(replies) < len(requests):
-            reply = self.reader.gets()
-            if reply is False:
-                data = await self.stream.receive_some(RECEIVE)
-                if not data:
-                    raise OSError("the target closed the connection")
-                self.reader.feed(bytes(data))
-            else:
-                replies.append(reply)
-        return replies
+        return [await read_reply(self.stream, self.reader, "target") for _ in requests]
 
 
 def packed(requests: Sequence[tuple[bytes, ...]]) -> bytes:
@@ -142,7 +132,7 @@ class ConnectionCache:
     def _readable(self, target: Target, route: Route) -> None:
         waiting = self._waiting.get(route)
         try:
-            data = os.read(route.fd, RECEIVE)
+            data = os.read(route.fd, RECEIVE_SIZE)
         except BlockingIOError:
             return
         except OSError:

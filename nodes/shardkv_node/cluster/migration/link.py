@@ -13,6 +13,7 @@ from hiredis import ReplyError as PeerError
 
 from shardkv.resp.request_bytes import pack_request
 
+from ..peer_replies import read_reply
 from .job import JobFault
 
 if TYPE_CHECKING:
@@ -98,11 +99,7 @@ class MigrationLink:
             await self._read_answer()
 
     async def _read_answer(self) -> None:
-        while (reply := self._reader.gets()) is False:
-            data = await self._stream.receive_some(65536)
-            if not data:
-                raise OSError(f"closed by the {self._role}")
-            self._reader.feed(bytes(data))
+        reply = await read_reply(self._stream, self._reader, self._role)
         self.unanswered.popleft()
         self.progress += 1
         self.last_reply = reply
