@@ -40,6 +40,7 @@ from .orders import (
     Resign,
     SaveConfig,
     SendPublish,
+    SendPublishBatch,
     SetConfigEpoch,
     SetSlotImporting,
     SetSlotMigrating,
@@ -49,7 +50,7 @@ from .orders import (
     TakeSlots,
     WithdrawSlots,
 )
-from .publishing import send_publish
+from .publishing import send_batch, send_publish
 from .slot_claims import announce, announce_soon, bump_without_consensus
 from .view import ClusterView
 from .voters.changes import abandon_change, set_voters
@@ -305,6 +306,11 @@ def _send_publish(core: Core, order: SendPublish) -> Reply:
     return OK
 
 
+def _send_batch(core: Core, order: SendPublishBatch) -> Reply:
+    send_batch(core, order)
+    return OK
+
+
 _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     MeetNode: _meet,
     ForgetNode: _forget,
@@ -331,4 +337,5 @@ _PERFORMERS: Final[dict[type, Callable[[Core, Any], Reply]]] = {
     BumpEpoch: _bump_epoch,
     SaveConfig: _save_config,
     SendPublish: _send_publish,
+    SendPublishBatch: _send_batch,
 }

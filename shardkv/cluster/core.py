@@ -15,7 +15,7 @@ from heapq import heappush
 from math import ceil
 from typing import TYPE_CHECKING
 
-from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, VERSION, Header, Message, Pong
+from .bus.messages import COUNTER_NAMES, DISCOVERED, UNSETTLED, VERSION, Header, Message, Pong, Publish, PublishBatch
 from .effects import Connect, Disconnect, Effect, Follow, Level, Log, Send
 from .events import Progress
 from .failover.position import Position
@@ -29,7 +29,7 @@ from .phases import Phase, Standing
 from .promises import Promises
 from .quorum.state import Backing, Leadership, Recording, Replies, Selection, Standbys
 from .replica_lag import ReplicaLag
-from .state import GossipRate, Health, Partners, Search, Watching
+from .state import GossipRate, Health, Pacing, Partners, Search, Watching
 from .summary import Summary
 from .view import ClusterView
 from .voters.state import Change, Leases
@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from .settings import Settings
 
 _LONGEST_REDIAL = 1.0
+_FEW_PEERS = 16
 _OPEN_SLOTS_TOLD = 256
 """The most migrating or importing slots that a header lists. Manual resharding does not open more at once."""
 
@@ -98,6 +99,7 @@ class Core:
         self.forgotten: dict[NodeId, float] = {}
         self.agenda: list[tuple[float, int, NodeId]] = []
         self.watching = Watching()
+        self.pacing = Pacing()
         self.summary = Summary(view)
         self.gossip_rate = GossipRate(now)
         self.next_random_ping = now
@@ -107,6 +109,9 @@ class Core:
         """When this node next broadcasts its configuration."""
         self.stalled_until = float("-inf")
         """When this node last found that it had stood still."""
+        self.overload_seconds = 0.0
+        self.overloaded_until = float("-inf")
+        """Until this time this node takes silent peers for slow (``stalls.py``)."""
         self.refused_at = float("-inf")
         """When this node last logged that another node cannot join."""
         self.clone_logged_at = float("-inf")
@@ -130,6 +135,11 @@ class Core:
         if not is_reset:
             view.check_follows(self.view)
         self.view = view
+
+    @property
+    def is_large(self) -> bool:
+        """Whether the cluster has voters, and so many nodes that their links alone can overload a host."""
+        return len(self.peers) > _FEW_PEERS and bool(self.view.voter_list.ids)
 
     @property
     def replicated_state(self) -> SlotState | None:
@@ -277,6 +287,8 @@ class Core:
     def send(self, link: int, message: Message) -> None:
         """Queue a message on a link and count it."""
         self.sent[type(message)] += 1
+        if type(message) is PublishBatch:
+            self.sent[Publish] += len(message.messages)
         self.out.append(Send(link, message))
 
     def send_to(self, node: NodeId, message: Message) -> None:

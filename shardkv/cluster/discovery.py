@@ -22,6 +22,7 @@ from .effects import Resolve
 from .events import Received
 from .gossip import may_gossip, ping
 from .nodes import HANDSHAKE, Node
+from .pacing import is_paced
 
 if TYPE_CHECKING:
     from .core import Core
@@ -49,7 +50,7 @@ def search(core: Core) -> None:
         state.due = float("inf")
         return
     missing = [core.view.nodes[peer.id] for peer in core.peers.values() if not peer.links.is_up]
-    missing = [node for node in missing if not node.flags & HANDSHAKE]
+    missing = [node for node in missing if not (node.flags & HANDSHAKE or is_paced(core, core.peers[node.id]))]
     for link, since in list(state.dialled.items()):
         if not missing or core.now >= since + _PATIENCE:
             _close_probe(core, link)

@@ -3,6 +3,9 @@
 PFAIL is a local suspicion: a ping went unanswered and nothing else arrived for longer than the node timeout. Gossip
 spreads it. When a majority of the voters shares a node's suspicion, that node sets FAIL and broadcasts it; receivers
 accept it unchecked. Failed voters count towards the total, so two sides of a partition cannot both have a majority.
+
+A node that cannot reach most listed voters may be the one that is cut off. Its suspicions count again only when it has
+had the time to reconnect. Otherwise the end of a partition would replace healthy primaries.
 """
 
 from __future__ import annotations
@@ -27,6 +30,8 @@ hundredths of a second, while clients back off much longer after CLUSTERDOWN."""
 _SCAN_PAUSE = 100e-6
 """Seconds per known node between two scans of the node table. A thousand nodes may change at once, and a full scan
 after each change would starve all other work."""
+_RECONNECTING = 0.75
+"""After a partition, a node has heard from its peers within this fraction of the node timeout."""
 _REPORT_LIFE = 2
 """How long a failure report is valid, in node timeouts."""
 
@@ -82,7 +87,7 @@ def trust_elected(core: Core, peer: Peer) -> None:
 def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
     """Mark a PFAIL node FAIL and broadcast that, if a majority agrees."""
     node = core.view.nodes[peer.id]
-    if not node.flags & PFAIL or node.flags & FAIL:
+    if not node.flags & PFAIL or node.flags & FAIL or core.now < core.health.silent_until:
         return
     if reports(core, peer) + core.view.votes(core.view.me) < core.view.quorum:
         return
@@ -158,6 +163,10 @@ def assess(core: Core) -> None:
     view, settings, now = core.view, core.settings, core.now
     core.health.due, core.health.backed = float("inf"), False
     core.leases.note_role(view.me.owns_slots, now + settings.node_timeout)
+    if view.voter_list.ids and len(view.reachable_voters()) < view.quorum:
+        core.health.silent_until = float("inf")
+    else:
+        core.health.silent_until = min(core.health.silent_until, now + _RECONNECTING * settings.node_timeout)
     waiting_from_start = core.started + settings.writable_delay
     if core.health.newborn:
         if _in_minority(core):

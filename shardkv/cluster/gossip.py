@@ -25,6 +25,7 @@ _TIME_TO_ANSWER = 0.25
 """Seconds for which a pending connect is not interrupted by an address from gossip."""
 _GOSSIP_PINGS_MAX = 32
 """Pings per second that may carry gossip. Bounds its cost at any cluster size."""
+_RANDOM_PINGS_WITH_VOTERS = 0.25
 _SILENT = PFAIL | UNKNOWN_YET
 
 
@@ -58,14 +59,14 @@ def has_news_for(core: Core, peer: Peer) -> bool:
     """Whether a regular ping needs gossip. A replica that has lost its primary needs to hear whether others have."""
     if not core.watching.by_voters or core.suspects or core.now < core.gossip_rate.needed_until or core.watch.alerted:
         return True
-    return peer.announced.summary != core.summary.of(core.view)
+    return not core.pacing.waiting and peer.announced.summary != core.summary.of(core.view)
 
 
 def report_suspicion(core: Core, node: Node) -> None:
     """As a voter, tell the listed voters and the node's replicas at once that it is suspected."""
     view = core.view
     core.gossip_rate.needed_until = core.now + 3 * core.settings.node_timeout
-    if view.votes(view.me):
+    if view.votes(view.me) and core.now >= core.health.silent_until:
         news = Pong(core.header, (_entry(view.nodes[node.id], core.peers[node.id]),))
         replicas = [replica.id for replica in view.replicas_of(node.id)] if node.slots else []
         for receiver in dict.fromkeys((*replicas, *view.voter_list.ids)):
@@ -73,7 +74,10 @@ def report_suspicion(core: Core, node: Node) -> None:
 
 
 def ping_random_peer(core: Core) -> Peer | None:
-    """Of five random nodes, ping the one with the oldest pong, and return it."""
+    """Of five random nodes, ping the one with the oldest pong, and return it. With voters this only finds dead links
+    that are not watched, so most turns are left out."""
+    if core.watching.by_voters and core.rng.random() > _RANDOM_PINGS_WITH_VOTERS:
+        return None
     oldest: Peer | None = None
     for _ in range(5 if core.ids else 0):
         peer = core.peers[core.ids[int(core.rng.random() * len(core.ids))]]
@@ -114,7 +118,7 @@ def compose(core: Core, to: NodeId) -> tuple[GossipEntry, ...]:
             if entry is None or peer.pings.entry_node is not node or entry.pong_received != _last_answer(peer):
                 entry = _entry(node, peer)
             entries.append(entry)
-    for about in core.suspects:
+    for about in core.suspects if core.now >= core.health.silent_until else ():
         if about != to and not nodes[about].flags & HANDSHAKE:
             entries.append(_entry(nodes[about], peers[about]))
     return tuple(entries)

@@ -28,10 +28,12 @@ from typing import TYPE_CHECKING
 from .admission import forget_proof
 from .failure_detection import suspect
 from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
-from .nodes import FAILING, HANDSHAKE, NOADDR, Node
+from .nodes import FAIL, FAILING, HANDSHAKE, NOADDR, Node
+from .pacing import is_paced, next_turn, note_dial_ended, request_dial, take_turn
 from .peers import Peer
 from .retries import RENEWAL, next_renewal, on_beat
-from .watching import choose_watched, is_watched
+from .stalls import extra_patience
+from .watching import choose_watched, is_only_listened_to, is_watched
 from .write_lease import partners
 
 if TYPE_CHECKING:
@@ -62,6 +64,7 @@ def tend(core: Core) -> None:
         peer = core.peers.get(node)
         if peer is not None and peer.links.check_at == due:
             _look(core, peer)
+    take_turn(core)
     _postpone(core)
 
 
@@ -81,14 +84,15 @@ def _postpone(core: Core) -> None:
 
 def deadline(core: Core) -> float:
     """When ``tend`` is next due."""
-    return min(core.next_random_ping, core.agenda[0][0]) if core.agenda else core.next_random_ping
+    return min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER, next_turn(core))
 
 
 def link_up(core: Core, peer: Peer) -> None:
     """Send the first PING or MEET on a new outbound link."""
+    note_dial_ended(core, peer)
     peer.links.mark_up()
     core.schedule_check(peer, min(max(peer.links.check_at, core.now), core.now + core.settings.node_timeout / 2))
-    if peer.pings.is_meeting or may_gossip(core):
+    if peer.pings.is_meeting or (not core.pacing.waiting and may_gossip(core)):
         ping(core, peer)
     else:
         ping_without_gossip(core, peer)
@@ -103,6 +107,7 @@ def link_lost(core: Core, link: int) -> None:
         # Failure detection counts from an unanswered ping; a ping that cannot be sent counts as one.
         peer.pings.expect_answer(core.now)
         forget_proof(peer)
+        note_dial_ended(core, peer)
     core.lose(link)
 
 
@@ -118,7 +123,7 @@ def _look(core: Core, peer: Peer) -> None:
     elif peer.links.outbound is not None:
         _check_link(core, peer, timeout)
     if peer.links.outbound is None and core.now >= _redial_at(core, peer) and not node.flags & NOADDR:
-        core.dial(peer)
+        request_dial(core, peer)
     if (
         peer.pings.unanswered_since
         and not node.flags & (FAILING | HANDSHAKE)
@@ -136,8 +141,13 @@ def _handshake_deadline(core: Core, peer: Peer) -> float:
 
 
 def _redial_at(core: Core, peer: Peer) -> float:
-    is_prompt = not peer.links.redials or is_watched(core, peer)
-    return peer.links.redial_at if is_prompt else peer.links.dialled_at + _UNWATCHED_REDIAL
+    """When a host has failed, most nodes of a large cluster leave it to the voters to find that out."""
+    links, has_failed = peer.links, core.view.nodes[peer.id].flags & FAIL
+    if is_watched(core, peer) and not (has_failed and core.is_large and is_only_listened_to(core, peer)):
+        return links.redial_at
+    if links.redials or (has_failed and core.is_large and links.inbound is None):
+        return max(links.redial_at, links.dialled_at) + _UNWATCHED_REDIAL
+    return links.redial_at + 2 * core.settings.node_timeout * (is_paced(core, peer) and links.inbound is None)
 
 
 def _expects_lease_requests(core: Core, peer: Peer) -> bool:
@@ -156,10 +166,10 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
             ping(core, peer)
         else:
             ping_without_gossip(core, peer)
-    elif peer.links.outbound is not None and core.now >= _link_stale_at(peer, timeout):
+    elif peer.links.outbound is not None and core.now >= _link_stale_at(core, peer, timeout):
         core.cut(peer.links.outbound)
         peer.links.allow_redial(core.now)
-    elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout / 2:
+    elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout / 2 + extra_patience(core, peer):
         ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
 
 
@@ -168,7 +178,9 @@ def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     if not is_watched(core, peer):
         return _NEVER
     due = peer.pings.pong_received + timeout / 2
-    if core.watching.by_voters:
+    if is_only_listened_to(core, peer) and not core.view.nodes[peer.id].flags & FAILING:
+        due = max(peer.pings.pong_received, peer.arrivals.last) + timeout * (0.5 + _LATE)
+    elif core.watching.by_voters:
         due = on_beat(core, due)
     if _expects_lease_requests(core, peer):
         due = min(due, peer.arrivals.last + timeout * (RENEWAL + _LATE))
@@ -182,17 +194,25 @@ def _unanswered_since(peer: Peer) -> float:
 
 
 def _suspect_at(core: Core, peer: Peer, timeout: float) -> float:
+    if not peer.links.is_up and is_paced(core, peer):
+        return _NEVER
+    if core.is_large and peer.links.is_accepted and not (peer.arrivals.last or core.view.nodes[peer.id].slots):
+        return peer.born + _SLOW_HANDSHAKE
+    return _silent_since(core, peer, timeout) + timeout + extra_patience(core, peer)
+
+
+def _silent_since(core: Core, peer: Peer, timeout: float) -> float:
     if _expects_lease_requests(core, peer) and peer.links.outbound is not None:
         heard = max(peer.arrivals.last + core.settings.watch_interval / 2, peer.hints.received, peer.excused_until)
-        return max(heard, peer.pings.unanswered_since - timeout * (RENEWAL + _LATE)) + timeout
-    return max(_unanswered_since(peer), peer.arrivals.last) + timeout
+        return max(heard, peer.pings.unanswered_since - timeout * (RENEWAL + _LATE))
+    return max(_unanswered_since(peer), peer.arrivals.last)
 
 
-def _link_stale_at(peer: Peer, timeout: float) -> float:
+def _link_stale_at(core: Core, peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
         return peer.links.dialled_at + max(timeout, _SLOW_HANDSHAKE * peer.links.is_accepted)
     life = 0.7 * timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
-    return max(peer.links.dialled_at + life, _unanswered_since(peer) + timeout / 2)
+    return max(peer.links.dialled_at + life, _unanswered_since(peer) + timeout / 2 + extra_patience(core, peer))
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
@@ -206,15 +226,15 @@ def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:
         if not peer.pings.unanswered_since:
             moments.append(_ping_due(core, peer, timeout))
         else:
-            moments.append(_link_stale_at(peer, timeout))
+            moments.append(_link_stale_at(core, peer, timeout))
             if peer.links.is_up:
-                moments.append(peer.pings.last_sent + timeout / 2)
+                moments.append(peer.pings.last_sent + timeout / 2 + extra_patience(core, peer))
             if core.watching.by_voters:
                 moments.append(next_renewal(core))
             elif peer.id in partners(core) or (peer.id in core.view.voter_list.ids and core.view.me.slots):
                 # The pong will make the next ping due earlier than that.
                 moments.append(max(peer.pings.last_sent, core.now) + timeout * RENEWAL)
-    if peer.links.outbound is None and not node.flags & NOADDR:
+    if peer.links.outbound is None and not node.flags & NOADDR and peer.id not in core.pacing.waiting:
         moments.append(_redial_at(core, peer))
     if peer.pings.unanswered_since and not node.flags & (FAILING | HANDSHAKE):
         moments.append(_suspect_at(core, peer, timeout))

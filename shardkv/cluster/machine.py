@@ -24,7 +24,7 @@ its real id.
 These modules share one ``Core`` and do not import this one:
 
 - ``message_handling``, ``administration``: incoming messages, and CLUSTER commands
-- ``links``, ``watching``, ``gossip``: when to connect, whom to ping, and what the pings tell
+- ``links``, ``pacing``, ``watching``, ``gossip``: when to connect, whom to ping, and what the pings tell
 - ``routine``: the events after which no rule has anything to do
 - ``admission``: who may join a cluster that has a password
 - ``clones``: which of two processes with one node ID counts
@@ -93,6 +93,7 @@ from .migration.slot_state import SlotState
 from .migration.strays import tend_strays
 from .migration.succession import receive_slot_state, tend_succession
 from .nodes import NOFAILOVER, PFAIL, NodeId
+from .pacing import note_accepted
 from .peers import Liveness
 from .phases import Standing
 from .quorum.durability import is_member, is_standby, receive_stored
@@ -134,6 +135,8 @@ class ClusterMachine:
         self._is_at_rest = False
         self.events = 0
         """How many events the machine has handled. Nothing that it tells changes between two of them."""
+        self.advances = 0
+        """How many of them were more than routine (``routine.py``)."""
         self._own_ports = (view.me.port, view.me.tls_port, view.me.bus_port)
         self._announce_self()
 
@@ -286,7 +289,7 @@ class ClusterMachine:
         core = self._core
         expected, core.now = max(self._deadline, core.now), max(now, core.now)
         discount_stall(core, expected)
-        before = core.view
+        before, reported = core.view, core.data
         starting = not self._started
         self._started = True
         self.events += 1
@@ -299,7 +302,7 @@ class ClusterMachine:
             search(core)
         elif isinstance(event, LinkAccepted):
             if event.link in core.links:
-                core.peers[core.links[event.link]].links.mark_accepted()
+                note_accepted(core, core.peers[core.links[event.link]])
         elif isinstance(event, LinkUp):
             if event.link not in core.links:
                 greet(core, event.link)
@@ -328,10 +331,11 @@ class ClusterMachine:
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
-        if self._is_at_rest and core.view is before and core.now < expected and is_routine(event):
+        if self._is_at_rest and core.view is before and core.now < expected and is_routine(core, event, reported):
             self._deadline = self._next_deadline()
             effects, core.out = core.out, []
             return effects
+        self.advances += 1
         if core.change is not None:
             change_voters(core)
         if core.view.me.is_replica:

@@ -31,6 +31,7 @@ from .bus.messages import (
     Ping,
     Pong,
     Publish,
+    PublishBatch,
     PublishPart,
     PublishShard,
     StepAside,
@@ -62,7 +63,9 @@ from .publishing import confirm_receipt, receive_publish, receive_publish_part
 from .quorum.durability import receive_sync_request
 from .quorum.leading import receive_sync_ack, repeat_sync_request
 from .replica_reads import receive_offset_reply, receive_offset_request
+from .retries import RENEWAL
 from .slot_claims import learn_epochs, receive_slot_claims, receive_update, settle_collision
+from .stalls import note_overload
 from .voters.changes import adopt_list, receive_voters_ack, receive_voters_request
 from .voters.leases import receive_lease_grant, receive_lease_request, repeat_lease_request
 from .watching import compare_with_voter
@@ -89,6 +92,8 @@ def handle_message(core: Core, event: Received) -> None:
         core.cut(link)
         return
     core.received[type(message)] += 1
+    if type(message) is PublishBatch:
+        core.received[Publish] += len(message.messages)
     if isinstance(message, Duplicate):
         receive_duplicate(core, message)
         return
@@ -98,6 +103,9 @@ def handle_message(core: Core, event: Received) -> None:
         _receive_ping(core, event, message, known)
     elif peer is None:
         return  # other messages are only accepted from known nodes
+    elif isinstance(message, Publish | PublishShard | PublishBatch):
+        receive_publish(core, message)
+        confirm_receipt(core, peer, link)
     elif isinstance(message, Fail):
         receive_fail(core, header.sender, message.node)
     elif isinstance(message, Update):
@@ -126,24 +134,28 @@ def handle_message(core: Core, event: Received) -> None:
         receive_offset_request(core, message, link)
     elif isinstance(message, OffsetReply):
         receive_offset_reply(core, peer, message)
-    elif isinstance(message, WithdrawOffer):
+    elif isinstance(message, WithdrawOffer | OfferOutcome):
         _learn(core, peer, header, link)
-        receive_withdrawal(core, peer, message, link)
-    elif isinstance(message, OfferOutcome):
-        _learn(core, peer, header, link)
-        receive_outcome(core, peer, message)
+        _receive_about_offer(core, message, link)
     elif isinstance(message, MfStart):
         receive_mfstart(core, peer)
     elif isinstance(message, Alert):
         receive_alert(core, peer)
     elif isinstance(message, StepAside):
         receive_step_aside(core, peer.id, message)
-    elif isinstance(message, Publish | PublishShard):
-        receive_publish(core, message)
-        confirm_receipt(core, peer, link)
     elif isinstance(message, PublishPart):
         receive_publish_part(core, peer, message)
         confirm_receipt(core, peer, link)
+
+
+def _receive_about_offer(core: Core, message: WithdrawOffer | OfferOutcome, link: int) -> None:
+    sender, receiver = message.between or (message.header.sender, core.view.myself)
+    if receiver != core.view.myself:
+        core.send_to(receiver, replace(message, header=core.header))
+    elif sender in core.peers and isinstance(message, WithdrawOffer):
+        receive_withdrawal(core, core.peers[sender], message, link)
+    elif sender in core.peers and isinstance(message, OfferOutcome):
+        receive_outcome(core, core.peers[sender], message)
 
 
 def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
@@ -220,6 +232,9 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
 
 
 def _answered(core: Core, peer: Peer, pong: Pong) -> None:
+    voters, asked_at = core.view.voter_list.ids, peer.pings.unanswered_since
+    if peer.id in voters and core.view.myself not in voters and asked_at > peer.links.dialled_at:
+        note_overload(core, core.now - peer.pings.last_sent - core.settings.node_timeout * RENEWAL)
     peer.pings.record_pong(pong, core.now)
     peer.links.reset_backoff()
     if peer.id == core.view.me.primary:

@@ -204,6 +204,13 @@ class SendPublish:
     sharded: bool
 
 
+@dataclass(frozen=True, slots=True)
+class SendPublishBatch:
+    """Carry the channels and payloads of several PUBLISH commands to every node. They must fit into one frame."""
+
+    messages: tuple[tuple[bytes, bytes], ...]
+
+
 AdminCommand: TypeAlias = (
     MeetNode
     | AddSlots
@@ -230,6 +237,7 @@ AdminCommand: TypeAlias = (
     | BumpEpoch
     | SaveConfig
     | SendPublish
+    | SendPublishBatch
 )
 
 

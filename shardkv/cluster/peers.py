@@ -235,6 +235,10 @@ class Peer:
     published: Published = field(default_factory=Published)
     excused_until: float = 0.0
     """The peer's silence counts from this time at the earliest, because this node has stood still (``stalls.py``)."""
+    round_trip: float = float("inf")
+    """The shortest time in which the peer's host has accepted a connection (``pacing.py``)."""
+    last_request: tuple[object, float] = (None, 0.0)
+    """What the last ``SyncRequest`` to the peer was about, and when it was sent (``retries.py``)."""
     proven_until: float = 0.0
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     orphaned_at: float = 0.0

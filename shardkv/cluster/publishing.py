@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from .bus.messages import Publish, PublishPart, PublishShard, Receipt
+from .bus.messages import Publish, PublishBatch, PublishPart, PublishShard, Receipt
 from .effects import Deliver
-from .orders import SendPublish
+from .orders import SendPublish, SendPublishBatch
 from .peers import Peer
 
 if TYPE_CHECKING:
@@ -42,6 +42,17 @@ def send_publish(core: Core, order: SendPublish) -> None:
                 core.send(peer.links.outbound, message)
 
 
+def send_batch(core: Core, order: SendPublishBatch) -> None:
+    """Carry several messages to every node."""
+    batch = PublishBatch(core.header, order.messages)
+    for peer in core.peers.values():
+        if peer.announced.is_since_0_8:
+            core.send_to(peer.id, batch)
+        elif peer.links.is_up:
+            for channel, payload in order.messages:
+                core.send_to(peer.id, Publish(batch.header, channel, payload))
+
+
 def _messages(core: Core, order: SendPublish) -> list[Publish | PublishShard | PublishPart]:
     size = len(order.channel) + len(order.payload)
     if size <= PART:
@@ -61,9 +72,12 @@ def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
         core.send(link, Receipt(core.header))
 
 
-def receive_publish(core: Core, message: Publish | PublishShard) -> None:
-    """Deliver a message that was published on another node."""
-    core.out.append(Deliver(message.channel, message.payload, isinstance(message, PublishShard)))
+def receive_publish(core: Core, message: Publish | PublishShard | PublishBatch) -> None:
+    """Deliver what was published on another node."""
+    if isinstance(message, PublishBatch):
+        core.out += [Deliver(channel, payload, False) for channel, payload in message.messages]
+    else:
+        core.out.append(Deliver(message.channel, message.payload, isinstance(message, PublishShard)))
 
 
 def receive_publish_part(core: Core, peer: Peer, part: PublishPart) -> None:

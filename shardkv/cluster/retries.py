@@ -8,8 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from .stalls import extra_patience
+
 if TYPE_CHECKING:
+    from .bus.messages import SyncRequest
     from .core import Core
+    from .nodes import NodeId
 
 RENEWAL = 0.25
 """The interval between two renewals of a lease, as a fraction of the node timeout."""
@@ -21,9 +25,26 @@ _LONGEST_PAUSE = 1.0
 
 def next_attempt(core: Core, first_attempt: float) -> float:
     """Return when to ask again. The pause is half the time since the first attempt, but no longer than that between
-    two renewals of a lease."""
+    two renewals of a lease, unless this node is overloaded."""
+    if core.now < core.overloaded_until:
+        return core.now + _LONGEST_PAUSE
     pause = max((core.now - first_attempt) / 2, _SHORTEST_PAUSE)
     return core.now + min(pause, core.settings.node_timeout * RENEWAL, _LONGEST_PAUSE)
+
+
+def ask(core: Core, node: NodeId, request: SyncRequest) -> None:
+    """Send a request that always gets an answer. In a large cluster, do not repeat it on a link that has brought no
+    answer since, because the requests of all leaders would pile up at a node that is slow."""
+    peer = core.peers.get(node)
+    if peer is None or not peer.links.is_up:
+        return
+    subject, (last, asked_at) = (peer.links.outbound, request.term, request.number), peer.last_request
+    patience = core.settings.node_timeout / 2 + extra_patience(core, peer)
+    is_unanswered = subject == last and peer.arrivals.last_on_outbound <= asked_at
+    if core.is_large and is_unanswered and core.now < asked_at + patience:
+        return
+    peer.last_request = subject, core.now
+    core.send_to(node, request)
 
 
 def next_renewal(core: Core) -> float:

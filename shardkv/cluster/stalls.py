@@ -3,6 +3,10 @@
 A node knows that from an event that comes long after its deadline. It does not count that time against its peers, whose
 answers may be waiting in its sockets. A little of each stall does count, so that a node that is always late still
 notices failures.
+
+In a large cluster many nodes share a host, so a stall is a sign that other nodes are short of CPU too. So is a late
+answer of a voter. New links and elections would add to that load. For a while the node therefore gives the peers to
+which it is connected more time, and repeats its requests less often.
 """
 
 from __future__ import annotations
@@ -11,9 +15,27 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from .core import Core
+    from .peers import Peer
 
 STALL_SECONDS = 0.2
 """A node that is this late, or a tenth of the node timeout if that is less, has stood still."""
+_MOST_EXTRA_TIMEOUTS = 8
+_PATIENCE_PER_STALL = 10
+
+
+def extra_patience(core: Core, peer: Peer) -> float:
+    """Return how many more seconds than usual a peer may be silent."""
+    if core.now < core.overloaded_until and (peer.links.is_up or peer.links.is_accepted):
+        return core.overload_seconds
+    return 0.0
+
+
+def note_overload(core: Core, seconds: float) -> None:
+    """This node, or a voter's answer to it, has been late by so much."""
+    if core.is_large and seconds > 0:
+        most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
+        core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
+        core.overloaded_until = core.now + core.overload_seconds
 
 
 def discount_stall(core: Core, deadline: float) -> None:
@@ -21,6 +43,7 @@ def discount_stall(core: Core, deadline: float) -> None:
     seconds = core.now - deadline - min(STALL_SECONDS, core.settings.node_timeout / 10)
     if seconds > 0:
         core.stalled_until = core.now
+        note_overload(core, seconds)
         core.replies.record_delay(core.now)
         for peer in core.peers.values():
             since = max(peer.excused_until, peer.pings.unanswered_since, peer.arrivals.last_on_outbound)

@@ -43,6 +43,8 @@ class Health:
     backed: bool = False
     """Most voters are reachable, and no other node can have replaced this one."""
     minority_until: float = -1e18
+    silent_until: float = 0.0
+    """Until this time this node keeps its suspicions to itself, because it has been cut off from most voters."""
     assessed: ClusterView | None = None
     scan_paused_until: float = 0.0
 
@@ -67,14 +69,28 @@ class Watching:
 
     by_voters: bool = False
     """The cluster has voters, which watch all nodes on behalf of the others."""
-    chosen: set[NodeId] | None = None
-    """The nodes that this one always watches, or None for all."""
+    needed: set[NodeId] = field(default_factory=set)
+    """The nodes that this one always watches."""
+    watches_all: bool = True
     chosen_in: object = None
     """The token of the view from which they were chosen."""
     published: int = 0
     publishes_until: float = 0.0
     disagreements: dict[NodeId, tuple[float, set[int]]] = field(default_factory=dict)
     """For each voter, when its summary was last found to differ, and in which groups."""
+
+
+@dataclass(slots=True)
+class Pacing:
+    """The dials that wait for their turn. Its rules are in ``pacing.py``."""
+
+    waiting: dict[NodeId, float] = field(default_factory=dict)
+    """Since when each peer has waited, plus a random time, so that the nodes do not all dial the same one first."""
+    next_turn: float = 0.0
+    timed_link: int | None = None
+    dials: int = 1
+    """How many peers the next turn dials."""
+    dials_if_prompt: int = 1
 
 
 @dataclass(slots=True)

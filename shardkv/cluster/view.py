@@ -139,7 +139,8 @@ class ClusterView:
 
     def reachable_voters(self) -> list[NodeId]:
         """The voters that this node does not suspect of having failed."""
-        return [node.id for node in self.nodes.values() if not node.flags & FAILING and self.votes(node)]
+        nodes = map(self.nodes.get, self.voter_list.ids or self.nodes)
+        return [node.id for node in nodes if node is not None and not node.flags & FAILING and self.votes(node)]
 
     @property
     def max_epoch(self) -> int:
@@ -403,16 +404,19 @@ class ClusterView:
             self.last_vote_epoch != other.last_vote_epoch
             or self.longest_lease_ms > other.longest_lease_ms
             or (self.voter_list, self.holders) != (other.voter_list, other.holders)
-            or (self.in_sync is not other.in_sync and self._leaders() != other._leaders())
+            or (self.in_sync is not other.in_sync and self._leaders_beside(other) != other._leaders_beside(self))
             or (me.id, me.primary, me.config_epoch) != (before.id, before.primary, before.config_epoch)
             or bool(me.slots & ~before.slots or arriving)
             or self.offered_slots & me.slots != other.offered_slots & before.slots
             or (me.is_primary and bool(other.disowned & ~self.disowned))
         )
 
-    def _leaders(self) -> dict[str, object]:
-        """Return what the leases of the shards' leaders rest on, which does not depend on the members of their sets."""
-        return {shard: (noted.ballot, noted.since[:2], bool(noted.copies)) for shard, noted in self.in_sync.items()}
+    def _leaders_beside(self, other: ClusterView) -> dict[str, object]:
+        """Return what the leases of the shards' leaders rest on, which does not depend on the members of their sets.
+        The records that both views share are left out."""
+        theirs = other.in_sync.get
+        changed = [(shard, noted) for shard, noted in self.in_sync.items() if noted is not theirs(shard)]
+        return {shard: (noted.ballot, noted.since[:2], bool(noted.copies)) for shard, noted in changed}
 
     def opens_beyond(self, other: ClusterView) -> bool:
         """Whether a slot is migrating here but not in ``other``. That becomes a commitment once a key is moved."""
@@ -427,8 +431,9 @@ class ClusterView:
         assert self.last_vote_epoch >= before.last_vote_epoch, "a vote was forgotten"
         assert self.voter_list >= before.voter_list, "an older voter list has returned"
         if self.in_sync is not before.in_sync:
-            for shard in self.in_sync.keys() & before.in_sync.keys():
-                assert self.in_sync[shard].ballot >= before.in_sync[shard].ballot, "an older leader has returned"
+            for shard, noted in self.in_sync.items():
+                last = before.in_sync.get(shard, noted)
+                assert noted is last or noted.ballot >= last.ballot, "an older leader has returned"
 
     def check(self) -> None:
         """Assert the view's invariants. That takes milliseconds, so only the tests do it."""

@@ -1,7 +1,8 @@
 """Decides which peers a node pings regularly. It keeps links to all of them in any case.
 
 Without a voter list every node watches every other. With one, only the voters do. Any other node watches the voters,
-its own shard, and the few nodes on which it depends. It learns of the rest from broadcasts.
+its own shard, and the few nodes on which it depends. It learns of the rest from broadcasts. A voter is therefore
+pinged by all nodes, and pings the others only when they fall silent.
 
 A broadcast can be lost. So every header has a summary of its sender's view (``summary.py``). A node that keeps
 disagreeing with a voter watches the nodes in question until they agree, and gossip then tells of those nodes.
@@ -21,13 +22,23 @@ from .summary import differing_groups, group_of
 if TYPE_CHECKING:
     from .core import Core
 
+_DISPUTED_AT_ONCE = 3
+
 
 def is_watched(core: Core, peer: Peer) -> bool:
     """Whether this node pings a peer regularly, and dials it again promptly."""
-    chosen = core.watching.chosen
-    if chosen is None or peer.id in chosen or peer.id in core.suspects or core.now < peer.links.watched_until:
+    state = core.watching
+    if state.watches_all or peer.id in state.needed or peer.id in core.suspects or core.now < peer.links.watched_until:
         return True
     return not (peer.announced.is_since_0_8 or core.view.nodes[peer.id].flags & FAIL)
+
+
+def is_only_listened_to(core: Core, peer: Peer) -> bool:
+    """Whether this voter leaves it to a peer to ping, or to dial when it returns."""
+    state = core.watching
+    if not state.by_voters or peer.id in state.needed or core.view.myself not in core.view.voter_list.ids:
+        return False
+    return peer.announced.is_since_0_8 and core.now >= max(peer.links.watched_until, state.publishes_until)
 
 
 def choose_watched(core: Core) -> None:
@@ -38,12 +49,13 @@ def choose_watched(core: Core) -> None:
     if core.sent[Publish] != state.published:  # A dead link would lose the messages.
         state.published, state.publishes_until = core.sent[Publish], core.now + core.settings.node_timeout
     watches_all = not state.by_voters or view.myself in voters or core.now < state.publishes_until
-    if state.chosen_in is view.token and watches_all == (state.chosen is None):
+    if state.chosen_in is view.token and watches_all == state.watches_all:
         return
-    before, state.chosen, state.chosen_in = state.chosen, None if watches_all else _needed_nodes(core), view.token
-    for peer in core.peers.values() if before is not None and before != state.chosen else ():
-        if before is not None and peer.id not in before and is_watched(core, peer):
-            core.schedule_check(peer, core.now)
+    needed = _needed_nodes(core) if voters else set()
+    added = core.peers.keys() if watches_all and not state.watches_all else needed - state.needed
+    state.needed, state.watches_all, state.chosen_in = needed, watches_all, view.token
+    for node in sorted(added & core.peers.keys()):
+        core.schedule_check(core.peers[node], core.now)
 
 
 def _sends_summaries(core: Core, voter: NodeId) -> bool:
@@ -70,7 +82,7 @@ def _needed_nodes(core: Core) -> set[NodeId]:
 
 
 def compare_with_voter(core: Core, voter: Peer) -> None:
-    """Watch the nodes about which a voter has disagreed twice in a row. The first time, news may be on their way."""
+    """Watch some nodes about which a voter has disagreed twice in a row. The first time, news may be on their way."""
     state, mine = core.watching, core.summary.of(core.view)
     if mine == voter.announced.summary:
         state.disagreements.pop(voter.id, None)
@@ -80,6 +92,7 @@ def compare_with_voter(core: Core, voter: Peer) -> None:
         return
     groups = differing_groups(mine, voter.announced.summary)
     state.disagreements[voter.id] = core.now, groups
-    for peer in core.peers.values() if (lasting := groups & earlier) else ():
-        if group_of(peer.id) in lasting:
+    if (lasting := groups & earlier) and not core.pacing.waiting and core.now >= core.overloaded_until:
+        disputed = [peer for peer in core.peers.values() if group_of(peer.id) in lasting]
+        for peer in core.rng.sample(disputed, min(len(disputed), _DISPUTED_AT_ONCE)):
             core.watch_peer(peer)

@@ -48,6 +48,20 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
     assert not run(search.find_violation, Case(91, "local", "failover", "n1", "crash", event))
 
 
+@pytest.mark.extended
+@pytest.mark.parametrize(
+    "case",
+    [
+        "3 1 quorum cancellation n1 split_network 8",
+        "3 1 local migration n0 lose_one_peer 4",
+        "3 1 local steady n0 lose_incoming_packets 6",
+        "1 1 quorum failover n1 lose_one_peer_and_data_port 10 slow_down_disk 12",
+    ],
+)
+def test_writes_resume_when_only_some_packets_get_through(case):
+    assert not run(search.find_violation, Case.parse(case))
+
+
 def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):
     """Only the standby gets the last write of a primary, which then restarts without data and steps aside."""
     world = search.healthy_world(Case(seed, "quorum", "standby"))
@@ -84,12 +98,26 @@ def test_a_silent_replica_delays_the_successor_of_a_restarted_primary_only_brief
     assert any("Starting a failover election" in line for line in host.logs)
 
 
+@pytest.mark.parametrize("is_discounted", [True, False])
+def test_a_replica_does_not_become_stale_while_its_restarted_primary_serves_nobody(seed, monkeypatch, is_discounted):
+    world = search.healthy_world(Case(seed, "local", "restart"))
+    if not is_discounted:
+        disable(ReplicaStaleness, "discount", None)(monkeypatch)
+    faults.lose_data_port(world, "n0")
+    world.wait(0.1)
+    world.reconfigure("n0", writable_delay=10 * NODE_TIMEOUT)
+    world.wait(faults.restart(world, "n0") + 2 * NODE_TIMEOUT)
+    world.crash("n0")
+    world.wait(2 * NODE_TIMEOUT)
+    assert world.has_written_since(world.now - search.LONGEST_PAUSE) == is_discounted
+
+
 def shrink_the_set_freely(patch):
     patch.setattr(leading, "_keep_enough", lambda core, noted, replicas: replicas)
 
 
 def delay_all_messages_for_a_set(patch):
-    patch.setattr(ClusterView, "_leaders", lambda view: view.in_sync)
+    patch.setattr(ClusterView, "_leaders_beside", lambda view, other: view.in_sync)
 
 
 def judge_a_link_by_any_message(patch):
@@ -106,7 +134,7 @@ RULES = [
     (disable(manual_failover, "_has_lost_successor", False), "quorum failover n1", faults.crash),
     (disable(serving, "allow_time_to_ask", None), "quorum steady n0", faults.stall_all),
     (disable(machine, "receive_hint", None), "quorum steady n0", faults.run_slow_request),
-    (disable(ReplicaStaleness, "discount", None), "local restart n0", faults.lose_incoming_packets),
+    (disable(manual_failover, "_outrank_lost_successor", None), "local failover n1", faults.vanish_for_long),
 ]
 
 

@@ -10,7 +10,7 @@ from shardkv_testing.simulation.network import Cluster
 from shardkv.cluster.bus.messages import PublishPart
 from shardkv.cluster.bus.wire import encode
 from shardkv.cluster.effects import Deliver
-from shardkv.cluster.orders import SendPublish
+from shardkv.cluster.orders import SendPublish, SendPublishBatch
 from shardkv.cluster.publishing import PART
 from shardkv.resp.replies import OK
 
@@ -25,6 +25,17 @@ def test_every_node_gets_messages_of_any_size_in_order(cluster: Cluster) -> None
     for name in ("n1", "n2", "n3", "n4"):
         assert cluster.hosts[name].delivered == [Deliver(b"channel", payload, sharded=False) for payload in told]
     assert cluster.hosts["n0"].delivered == []
+
+
+def test_a_batch_counts_as_its_messages_and_reaches_a_node_before_0_8_one_by_one(cluster: Cluster) -> None:
+    messages = ((b"a", b"1"), (b"b", b"2"))
+    cluster.machine("n0")._core.peers[cluster.id("n1")].announced.is_since_0_8 = False
+    cluster.order("n0", SendPublishBatch(messages))
+    cluster.wait(1)
+    for name, batches in (("n1", 0), ("n2", 1)):
+        assert cluster.hosts[name].delivered == [Deliver(*each, sharded=False) for each in messages]
+        counts = cluster.machine(name).messages_received()
+        assert (counts["publish"], counts["publish-batch"]) == (2, batches)
 
 
 def test_large_messages_of_a_shard_stay_there(pairs: Cluster) -> None:

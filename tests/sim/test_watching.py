@@ -6,6 +6,7 @@ import pytest
 
 from shardkv.cluster.orders import Failover, SendPublish
 from tests.sim.conftest import NODE_TIMEOUT
+from tests.sim.outages import faults
 from tests.sim.outages.world import OutageWorld
 
 
@@ -67,3 +68,8 @@ def test_a_publisher_replaces_its_dead_links(world):
         return world.hosts["n4"].delivered
 
     world.until(arrives, 2 * NODE_TIMEOUT, "a message arrives")
+
+
+def test_no_node_counts_as_failed_when_a_partition_of_all_hosts_ends(world):
+    world.wait(faults.split_network(world, "n0") + 3 * NODE_TIMEOUT)
+    assert [line for host in world.hosts.values() for line in host.logs if "as failing" in line] == []

@@ -6,6 +6,7 @@ Nodes that come later are added one at a time, by ``members.join``.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 
 import trio
 
@@ -41,8 +42,8 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
         await _meet(voters, design.meetings(voters), access, wait, progress)
         await set_voters([voter.address for voter in voters], [voter.id for voter in voters], access, force=True)
         await _meet(members, design.meetings_with_voters(), access, wait, progress)
-        await send("Replicas attached", design.attachments(), access, progress)
-        await send("Slots", design.slots(), access, progress)
+        await send_in_turn("Replicas attached", design.attachments(), access, progress)
+        await send_in_turn("Slots", design.slots(), access, progress)
     else:
         await send("Slots and epochs", design.claims(), access, progress)
         await _meet(members, design.meetings(), access, wait, progress)
@@ -55,7 +56,7 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
 async def _meet(
     members: Sequence[Member], steps: Sequence[Step], access: Access, wait: float, progress: Progress
 ) -> None:
-    await send("Introductions", steps, access, progress)
+    await (send if len(members) <= FEW_NODES else send_in_turn)("Introductions", steps, access, progress)
     try:
         if access.password:  # Versions before 0.4.0 cannot prove it, and cannot vote either.
             await invite(members[0].address, [each for each in members[1:] if not each.can_vote], access)
@@ -126,6 +127,19 @@ async def send(phase: str, steps: Sequence[Step], access: Access, progress: Prog
                 progress.update(phase, done, len(steps))
 
     all_or_first_failure(await each(list(by_member), send_to))
+
+
+async def send_in_turn(phase: str, steps: Sequence[Step], access: Access, progress: Progress) -> None:
+    """Sends one step after the other, because each gives all nodes work. A pause as long as the step has taken
+    lets busy hosts catch up."""
+    for done, step in enumerate(steps, 1):
+        began = trio.current_time()
+        async with connect(step.member.address, access) as client:
+            # A new primary gives up its reply if the others are slow. The result is checked later.
+            with suppress(Closed, NoAnswer):
+                await client.ask(*step.words)
+        progress.update(phase, done, len(steps))
+        await trio.sleep(trio.current_time() - began)
 
 
 # Returns what a node still lacks, as text; None once it is ready.

@@ -46,7 +46,9 @@ if TYPE_CHECKING:
 ROUNDS_SECONDS: Final = 0.005
 #: How long a round waits for a request.
 WAIT_SECONDS: Final = 0.001
-#: The same while no other task has anything to do. After so long without a command, trio does the waiting again.
+#: The same while no other task has anything to do.
+LONGEST_WAIT: Final = 1.0
+#: After so long without a command, a standalone node lets trio do the waiting again.
 WAIT_MOST: Final = 0.1
 #: Passes through trio's scheduler after a slow round. Setting up a link of the bus, or writing a vote to disk, takes
 #: several.
@@ -77,6 +79,7 @@ class Reactor:
         self._callbacks: dict[int, Callable[[], None]] = {}  #: for descriptors other than clients and listeners
         self._stream = engine.replication.history.stream.pieces  #: writes not yet sent to replicas
         self.send_forwarded: Callable[[], None] | None = None  #: sends the requests that are forwarded to other nodes
+        self.on_turn: Callable[[], object] = tuple  #: is called whenever the loop has come round
         self.has_forwarded = False  #: there are such requests
         self.transactions: Machine | None = None  #: is told of the ends of rounds
         self._nobody = Session(id=0, db=engine.context.db, created=0)  #: is woken to have a round ended
@@ -149,7 +152,7 @@ class Reactor:
         self._others = None if self.rounds is None else OtherTasks.find(self._poller)
         busy, commands, active_until = False, stats.commands, 0.0
         while True:
-            if await self._watch_other_tasks(stopwatch() < active_until) or busy or self._postponed:
+            if await self._watch_other_tasks(self._waits_itself(active_until)) or busy or self._postponed:
                 await trio.lowlevel.checkpoint()
             else:
                 deadline = engine.deadline
@@ -161,19 +164,27 @@ class Reactor:
             if self.delay:
                 await trio.sleep(self.delay)
             while True:
+                self.on_turn()
                 self._serving = True
                 seconds = 0.0 if self.delay or self.single_rounds else ROUNDS_SECONDS
                 busy = self._serve_for(seconds, self._wait if busy else 0.0)
                 self._serving = False
-                still_idle()
-                if engine.deadline is not None and unix_ms() >= engine.deadline:
+                if stats.commands != commands or self.rounds is None or not self.rounds.tasks_have_io:
+                    still_idle()
+                if (deadline := engine.deadline) is not None and unix_ms() >= deadline:
                     self.tick()
                 if busy or stats.commands != commands:
                     commands, active_until = stats.commands, stopwatch() + WAIT_MOST
-                if stopwatch() >= active_until or not self._stands_in_for_trio():
+                if not (self._waits_itself(active_until) and self._stands_in_for_trio()):
                     break
             if (seconds := self._last_round_seconds()) > 2 * ROUNDS_SECONDS:
                 await self._let_others_catch_up(seconds / 4)
+
+    def _waits_itself(self, active_until: float) -> bool:
+        """Whether the compiled rounds wait in trio's place. In a cluster, the bus keeps waking even an idle node."""
+        if self._engine.sharding.cluster is not None and not (self._yield_reasons or self.delay):
+            return True
+        return stopwatch() < active_until
 
     def _last_round_seconds(self) -> float:
         """How long the last round took, once."""
@@ -217,7 +228,7 @@ class Reactor:
     def seconds_to_deadline(self) -> float:
         """Until the engine or another task is due, while those are watched."""
         assert self._others is not None
-        seconds, deadline = min(self._others.seconds_to_deadline(), WAIT_MOST), self._engine.deadline
+        seconds, deadline = min(self._others.seconds_to_deadline(), LONGEST_WAIT), self._engine.deadline
         return seconds if deadline is None else min(seconds, (deadline - unix_ms()) / 1000)
 
     def _serve_for(self, seconds: float, wait: float) -> bool:

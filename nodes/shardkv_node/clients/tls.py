@@ -308,7 +308,8 @@ class Tls:
         ):
             return ""
         now = time.time()
-        circumstances = self._server, now // _TRIAL_SECONDS, [moment + 1 < now for moment in self._expiry.values()]
+        turn = (now + os.getpid()) // _TRIAL_SECONDS  # The nodes of a host should not all try in the same second.
+        circumstances = self._server, turn, [moment + 1 < now for moment in self._expiry.values()]
         if circumstances != self._trial[0]:
             refusal = try_handshake(self._server, self._client)
             self._trial = circumstances, refusal.text if refusal and refusal.certain else ""

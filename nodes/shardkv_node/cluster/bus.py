@@ -27,13 +27,10 @@ from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
 from ..process.faults import start_unless_stopping
-from ..process.periodic import Alarm
 from .bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 from .dialling import dial, unwrapped
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
-BURST = 0.005  # seconds: published messages that keep following each other sooner are sent together, this much later
-BURST_MESSAGES = 8  # so many may be sent singly before that
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
 
@@ -77,10 +74,6 @@ class Bus:
         self._inbound = 0
         self._accepted = 0
         self._packed: tuple[Message | None, Header | None, bytes] = (None, None, b"")
-        self._burst_end = Alarm(self._send_gathered)
-        self._burst_until = 0.0  # each published message moves this on
-        self._is_gathering = self._is_large = False  # about the last message
-        self._gathered: dict[Link, None] = {}  # the links whose queues wait for the end of a burst
         self._ready: set[Link] = set()
         self._writing: set[Link] = set()  # the links whose writing tasks have work
         self._tellings: dict[str, float] = {}
@@ -93,7 +86,7 @@ class Bus:
         """Serve until cancelled; reports started once it can connect and ``take``."""
         async with trio.open_nursery() as self._nursery:
             task_status.started()
-            await self._burst_end.run()
+            await trio.sleep_forever()
 
     # ---------------------------------------------------------------- effects
 
@@ -116,9 +109,7 @@ class Bus:
         link = self._links.get(number)
         if link is None or not link.ready or link.node in self.unreachable:
             return
-        if message is not self._packed[0]:
-            self._classify(message)
-        last = None if self._is_large else link.last_header  # All links share the payload of a large message.
+        last = None if _is_large(message) else link.last_header  # All links share the payload of a large message.
         if message is not self._packed[0] or last is not self._packed[1]:  # a broadcast repeats
             try:
                 self._packed = message, last, pack_after(message, last)
@@ -145,27 +136,7 @@ class Bus:
         link.queue += [frame(payload)] if size <= TOGETHER else [length(payload), payload]
         link.queued += size
         self._sent[COUNTER_NAMES[type(message)]] += 1
-        if not self._is_gathering or link.queued >= TOGETHER:
-            self._flush(link)
-            return
-        if not self._gathered:
-            self._burst_end.set(BURST)
-        self._gathered[link] = None
-
-    def _classify(self, message: Message) -> None:
-        """Waking a peer costs it several times as much as a published message, so those of a burst are gathered."""
-        self._is_gathering, self._is_large = False, isinstance(message, PublishPart)
-        if isinstance(message, Publish | PublishShard):
-            now = self._clock()
-            self._is_gathering = self._burst_until > now + (BURST_MESSAGES - 1) * BURST
-            self._burst_until = min(max(self._burst_until, now) + BURST, now + 2 * BURST_MESSAGES * BURST)
-            self._is_large = len(message.payload) > TOGETHER
-
-    def _send_gathered(self) -> None:
-        gathered, self._gathered = self._gathered, {}
-        for link in gathered:
-            if link.number in self._links:
-                self._flush(link)
+        self._flush(link)
 
     def _flush(self, link: Link) -> None:
         """Send a short queue at once, because waking the writing task costs more than the system call."""
@@ -398,6 +369,12 @@ class Bus:
         self._tellings.pop(line, None)
         self._tellings[line] = now
         self._log(level, line)
+
+
+def _is_large(message: Message) -> bool:
+    if type(message) is Publish or type(message) is PublishShard:
+        return len(message.payload) > TOGETHER
+    return type(message) is PublishPart
 
 
 def _plain_ip(ip: str) -> str:

@@ -15,7 +15,7 @@ import trio
 
 from shardkv.acl.node_login import login_of
 from shardkv.acl.user import hashed
-from shardkv.cluster.bus.messages import Header, OffsetReply, Publish, PublishShard, needs_current_offset
+from shardkv.cluster.bus.messages import Header, OffsetReply, needs_current_offset
 from shardkv.cluster.busy import read_hint
 from shardkv.cluster.describe import LinkRecord
 from shardkv.cluster.effects import AwaitCopies
@@ -31,7 +31,7 @@ from shardkv.cluster.events import (
 from shardkv.cluster.front import KEY_SIZE
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import NodeId, bitmap_of
-from shardkv.cluster.orders import AdminCommand, ResetNode
+from shardkv.cluster.orders import AdminCommand, ResetNode, SendPublish
 from shardkv.cluster.orphan_slots import claims_of, foreign_slots
 from shardkv.cluster.shared_config import Entries, SharedConfig
 from shardkv.cluster.view import ClusterView
@@ -39,7 +39,7 @@ from shardkv.engine.cluster.failover_pause import FailoverPause
 from shardkv.engine.engine import Engine
 from shardkv.engine.unanswered import unanswered
 from shardkv.errors import ReplyError
-from shardkv.resp.replies import Reply
+from shardkv.resp.replies import OK, Reply
 from shardkv.state.client_pause import FOREVER, Reason
 
 from ..clients.listeners import listen_tcp
@@ -67,6 +67,7 @@ from .nodes_file import NodesFile
 from .progress import measure_progress
 from .proxy.forwarder import RequestForwarder
 from .proxy.transaction_links import TransactionLinks
+from .publish_batches import PublishBatches
 from .routes import apply_routes
 from .settings import settings_of
 from .slow_requests import SlowRequests
@@ -172,6 +173,7 @@ class ClusterNode:
             log=self._log,
             clock=self._clock,
         )
+        self._published = PublishBatches(self.driver.order, self._clock)
         self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
         self._slot_states = SlotStateStream(self._engine, self.machine)
         self._engine.replication.downstream.copies_changed = self._report_progress_soon
@@ -251,6 +253,7 @@ class ClusterNode:
             nursery.start_soon(self.driver.run)
             nursery.start_soon(repeat, PROGRESS_SECONDS, self._report_progress)
             nursery.start_soon(self._report_progress_often)
+            nursery.start_soon(self._published.run)
             nursery.start_soon(self._jobs.run)
             nursery.start_soon(self._imports.run)
             nursery.start_soon(self.hidden.run)
@@ -302,15 +305,17 @@ class ClusterNode:
     def _deliver(self, event: Any) -> None:
         if isinstance(event, Received) and event.message.header.sender in self.bus.unreachable:
             return
+        self._reactor.on_turn()  # One turn of the loop can bring a voter hundreds of events.
         message = event.message if isinstance(event, Received) else None
+        advances = self.machine.advances
         if message is not None and (needs_current_offset(message) or self._is_outdated_by(message.header)):
             self.driver.submit(self._progress())
         self.driver.submit(event)
-        if isinstance(message, Publish | PublishShard):
-            return
-        self.endpoint.check_view(self.view)
         if message is not None and message.header.shared not in (self.shared.digest, None):
             self.shared.differs(message.header.sender, message.header.shared)
+        if message is not None and self.machine.advances == advances and not self.machine.is_behind(message.header):
+            return
+        self.endpoint.check_view(self.view)
         if isinstance(message, OffsetReply):
             self._lease.renew()
         if is_slowed() and not self.machine.steady:
@@ -439,6 +444,9 @@ class ClusterNode:
 
     def order(self, order: AdminCommand) -> Reply:
         """Execute a CLUSTER command that changes state and return its reply."""
+        if type(order) is SendPublish:
+            self._published.add(order)
+            return OK
         was_replica = self.machine.view.me.is_replica
         bus_effects = self.driver.bus_effects
         self._ordering = True
@@ -473,6 +481,7 @@ class ClusterNode:
 
     def depart(self) -> None:
         """See ``ClusterPort``."""
+        self._published.flush()
         self.driver.depart()
 
     def when_persisted(self, callback: Callable[[], None]) -> None:

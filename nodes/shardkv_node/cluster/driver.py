@@ -179,9 +179,11 @@ class ClusterDriver:
 
     def _perform(self, effect: Effect) -> None:
         match effect:
-            case Send(link, message):
+            case Send():
                 self.bus_effects += 1
-                self._bus.send(link, message)
+                self._bus.send(effect.link, effect.message)
+            case Deliver():
+                self._publish(effect.channel, effect.payload, effect.sharded)
             case Connect():
                 self.bus_effects += 1
                 self._bus.connect(effect)
@@ -204,8 +206,6 @@ class ClusterDriver:
                 self._resolve(hosts)
             case AwaitCopies():
                 self._await_copies(effect)
-            case Deliver(channel, payload, sharded):
-                self._publish(channel, payload, sharded)
             case Log(level, text):
                 self._log(level, text)
             case _:

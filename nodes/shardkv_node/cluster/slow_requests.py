@@ -79,6 +79,7 @@ class SlowRequests:
         self._may_start = False
         try:
             self._thread = HintThread()
+            self._reactor.on_turn = self._thread.check_in  # An idle node calls ``check_in`` only once a second.
         except OSError as error:
             self._log("warning", f"cluster-busy-timeout has no effect, because no thread can start: {error.strerror}")
 

@@ -33,7 +33,7 @@ def _has_deadlines(engine: Engine) -> bool:
         or (engine.readiness.is_replica and not replication.linked)
         or any(replica.phase is not Phase.ONLINE for replica in replication.primary.replicas.values())
         or engine.config.repl_ping_replica_period < _RELAXED_PING_SECONDS
-        or (engine.config.min_replicas_to_write and not replication.quorum_acks.waits)
+        or (engine.config.min_replicas_to_write and replication.primary.replicas and not replication.quorum_acks.waits)
         or replication.failover.active
         or replication.stopping.waiting
         or engine.config.timeout

@@ -105,20 +105,27 @@ class Agreed:
     sealed: bool
 
 
+def _seal_of(keyed: hmac.HMAC, data: bytes) -> bytes:
+    """Copying a keyed state is much cheaper than setting up a new one."""
+    code = keyed.copy()
+    code.update(data)
+    return code.digest()[:SEAL_SIZE]
+
+
 class Sealer:
     """Numbers and seals the payloads of one direction of a link."""
 
     __slots__ = ("_key", "_number")
 
     def __init__(self, key: bytes) -> None:
-        self._key = key
+        self._key = hmac.new(key, digestmod="sha256")
         self._number = 0
 
     def seal(self, payload: bytes) -> bytes:
         """The payload followed by its sequence number and seal."""
         numbered = payload + self._number.to_bytes(NUMBER_SIZE, "big")
         self._number += 1
-        return numbered + hmac.digest(self._key, numbered, "sha256")[:SEAL_SIZE]
+        return numbered + _seal_of(self._key, numbered)
 
 
 class Unsealer:
@@ -127,7 +134,7 @@ class Unsealer:
     __slots__ = ("_key", "_number")
 
     def __init__(self, key: bytes) -> None:
-        self._key = key
+        self._key = hmac.new(key, digestmod="sha256")
         self._number = 0
 
     def unseal(self, sealed: bytes) -> bytes:
@@ -135,7 +142,7 @@ class Unsealer:
         if len(sealed) < SEAL_OVERHEAD:
             raise Malformed("a frame without an authentication code")
         numbered, seal = sealed[:-SEAL_SIZE], sealed[-SEAL_SIZE:]
-        if not hmac.compare_digest(hmac.digest(self._key, numbered, "sha256")[:SEAL_SIZE], seal):
+        if not hmac.compare_digest(_seal_of(self._key, numbered), seal):
             raise Malformed("a frame with a wrong authentication code")
         if int.from_bytes(numbered[-NUMBER_SIZE:], "big") != self._number:
             raise Malformed("a frame out of sequence")

@@ -165,6 +165,14 @@ class Publish:
 
 
 @dataclass(frozen=True, slots=True)
+class PublishBatch:
+    """The channels and payloads of several PUBLISH commands. Versions before 0.8.0 get each in a ``Publish``."""
+
+    header: Header
+    messages: tuple[tuple[bytes, bytes], ...]
+
+
+@dataclass(frozen=True, slots=True)
 class PublishShard:
     """SPUBLISH, for the subscribers of the sender's shard."""
 
@@ -359,6 +367,8 @@ class WithdrawOffer:
     header: Header
     number: int
     slots: bytes
+    between: tuple[str, str] | None = None
+    """The first sender and the last receiver, if a third node passes the message on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -368,6 +378,8 @@ class OfferOutcome:
     header: Header
     number: int
     taken: bool
+    between: tuple[str, str] | None = None
+    """The first sender and the last receiver, if a third node passes the message on."""
 
 
 Message: TypeAlias = (
@@ -396,6 +408,7 @@ Message: TypeAlias = (
     | Duplicate
     | WithdrawOffer
     | OfferOutcome
+    | PublishBatch
 )
 
 MESSAGES: Final[dict[int, type[Message]]] = {
@@ -424,6 +437,7 @@ MESSAGES: Final[dict[int, type[Message]]] = {
     85: Duplicate,
     86: WithdrawOffer,
     87: OfferOutcome,
+    88: PublishBatch,
 }
 """Types by code. Up to 10 the codes are Redis's (9, MODULE, is not used here); none ever changes its meaning."""
 
@@ -455,6 +469,7 @@ COUNTER_NAMES: Final[dict[type, str]] = {
     Duplicate: "duplicate",
     WithdrawOffer: "withdraw-req",
     OfferOutcome: "withdraw-ack",
+    PublishBatch: "publish-batch",
 }
 """The names under which CLUSTER INFO counts messages, in its order."""
 

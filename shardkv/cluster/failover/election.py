@@ -84,9 +84,7 @@ def campaign(core: Core) -> None:
             _become_candidate(core, candidacy)
     elif core.now >= candidacy.ask_again_at and _is_lost(core, candidacy):
         core.log("warning", f"Failover election for epoch {candidacy.epoch} failed: no majority of votes in time.")
-        candidacy = election.candidacy = _enter(core, primary)
-        # Stagger the retries of competing candidates, so that the best-ranked one runs first and alone.
-        candidacy.election_at += candidacy.rank * (_VOTE_LIFE - RANK_STEP) + core.rng.random() * _SHORTEST_ROUND
+        candidacy = election.candidacy = _enter_again(core, primary, candidacy)
     elif core.now >= candidacy.ask_again_at:
         _request(core, candidacy)
     if election.candidacy is not None:
@@ -112,7 +110,7 @@ def _complain(core: Core, reason: str) -> None:
 def _is_fresh(core: Core, primary: Node) -> bool:
     """Whether this replica's data is recent enough for a failover."""
     peer = core.peers[primary.id]
-    stale = core.replica_staleness.staleness(max(peer.arrivals.last, peer.pings.seen_alive))
+    stale = core.replica_staleness.staleness(max(peer.arrivals.last_on_outbound, peer.pings.seen_alive))
     limit = core.settings.staleness_limit
     if core.replica_staleness.whole and stale <= limit:
         return True
@@ -131,6 +129,16 @@ def _enter(core: Core, primary: Node) -> Candidacy:
     candidacy = Candidacy(primary.id, core.now + rank * RANK_STEP + queue * QUEUE_STEP, rank)
     if rank:
         core.log("notice", f"Start of election delayed for {rank * RANK_STEP:.1f} seconds (rank #{rank}).")
+    return candidacy
+
+
+def _enter_again(core: Core, primary: Node, lost: Candidacy) -> Candidacy:
+    """Stagger the retries of competing candidates, so that the best-ranked one runs first and alone. The others wait
+    longer after each defeat, because slow voters need longer for that."""
+    candidacy = _enter(core, primary)
+    candidacy.defeats, candidacy.vote_seconds = lost.defeats + 1, lost.vote_seconds
+    step = min(lost.vote_seconds * 4.0 ** min(lost.defeats, 2), _LONGEST_VOTE_LIFE)
+    candidacy.election_at += candidacy.rank * (step - RANK_STEP) + core.rng.random() * _SHORTEST_ROUND
     return candidacy
 
 
@@ -174,6 +182,8 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
     if rank > candidacy.rank:
         candidacy.election_at += (rank - candidacy.rank) * RANK_STEP
         candidacy.rank = rank
+    elif candidacy.defeats and candidacy.rank and not rank:  # The sibling that it was waiting for has failed.
+        candidacy.election_at, candidacy.rank = core.now, 0
     if _voted_for_another(core, candidacy.primary, core.view.myself):
         candidacy.election_at = max(candidacy.election_at, core.peers[candidacy.primary].vote.counts_until)
 
@@ -187,7 +197,8 @@ def _become_candidate(core: Core, candidacy: Candidacy) -> None:
     if core.view.nodes[primary.id].flags & FAIL and primary.pings.acked <= primary.failure.failed_at:
         # FAIL may not have reached every voter, so send it ahead of the vote request. Skip that if the primary has
         # answered since: nodes that cleared FAIL would set it again.
-        core.broadcast(Fail(core.header, primary.id))
+        for node in core.view.voter_list.ids if candidacy.defeats and core.is_large else core.peers:
+            core.send_to(node, Fail(core.header, primary.id))
     _request(core, candidacy)
 
 

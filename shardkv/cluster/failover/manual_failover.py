@@ -23,6 +23,7 @@ from ..quorum.leading import take_over
 from ..quorum.selection import usable
 from ..slot_claims import announce, bump_without_consensus
 from ..voters.changes import drop_lost_voters
+from ..voters.leases import backed_until, end_of_lease, renew_lease_now
 from .election import become_primary
 
 if TYPE_CHECKING:
@@ -89,12 +90,17 @@ def time_out(core: Core) -> None:
     an expired failover."""
     if core.manual.until is not None and core.now >= core.manual.until:
         core.log("warning", "Manual failover timed out.")
+        if core.manual.paused and core.view.voter_list.ids and guarding_set(core) is None:
+            core.manual.resumed_at = core.now
+            renew_lease_now(core)
         reset_manual_failover(core)
 
 
 def tend_manual(core: Core) -> None:
     """Advance a manual failover. Called after every event."""
     me = core.view.me
+    if core.manual.resumed_at is not None:
+        _outrank_lost_successor(core, core.manual.resumed_at)
     if core.manual.pausing_for is not None and not me.is_primary:
         reset_manual_failover(core)  # the failover succeeded: another node is the primary
     if core.manual.pausing_for is not None and _has_lost_successor(core):
@@ -109,6 +115,17 @@ def tend_manual(core: Core) -> None:
         _start_election(core)
     elif _unanswered(core) and me.primary in core.peers:
         _request_pause(core, me.primary)
+
+
+def _outrank_lost_successor(core: Core, resumed_at: float) -> None:
+    """The replica may have won its election just before it was cut off. On its return it would replace this primary,
+    and discard all writes since. A new lease shows that the voters know of no winner, so take a greater epoch then."""
+    if not (core.view.me.owns_slots and core.view.voter_list.ids) or core.manual.pausing_for is not None:
+        core.manual.resumed_at = None
+    elif backed_until(core) >= end_of_lease(core, resumed_at):
+        core.manual.resumed_at = None
+        bump_without_consensus(core)
+        announce(core)
 
 
 def _unanswered(core: Core) -> bool:

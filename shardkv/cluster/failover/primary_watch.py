@@ -32,7 +32,8 @@ def _pong_timeout(core: Core) -> float:
 def _relies_on_voters(core: Core) -> bool:
     """Frequent pongs also tell a replica whether a silent stream is dead (``replication/stuck_link.py``)."""
     primary, data = core.peers.get(core.view.me.primary or ""), core.data
-    return core.watching.by_voters and data.linked and primary is not None and data.offset >= primary.announced.offset
+    is_current = data.linked and primary is not None and data.offset >= primary.announced.offset
+    return core.watching.by_voters and (is_current or core.now < core.overloaded_until)
 
 
 def primary_answered(core: Core, primary: Peer) -> None:

@@ -86,11 +86,12 @@ def resign_if_unfollowed(core: Core) -> None:
     if noted is None or not core.leadership.term or core.data.full_syncs or core.now < resignation.asked_at + _TURN:
         return
     patience = _UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
-    if core.now < core.replies.lacking_since + patience:
+    if core.now < max(core.replies.lacking_since + patience, core.overloaded_until):
         return
-    replicas = [core.peers[node.id] for node in core.view.replicas_of(core.view.myself) if not node.failing]
+    replicas = [core.peers[node.id] for node in core.view.shard_mates if not node.failing]
     heard = [peer for peer in replicas if core.now < peer.arrivals.last_on_outbound + timeout / 2]
-    members = [peer for peer in replicas if Copy(peer.id, peer.copy_id) in noted.copies]
+    # A node that has never answered this leader checks by itself that it still has the copy that is in the set.
+    members = [p for p in replicas if (Copy(p.id, p.copy_id) in noted.copies if p.copy_id else noted.names(p.id))]
     electable = [peer for peer in members if not core.view.nodes[peer.id].flags & NOFAILOVER]
     if not (heard and electable):
         return

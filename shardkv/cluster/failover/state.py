@@ -30,6 +30,8 @@ class Candidacy:
     ask_again_at: float = 0.0
     votes: dict[NodeId, float] = field(default_factory=dict)
     """For each voter, the time until which its vote counts."""
+    defeats: int = 0
+    """How many elections for this primary's place the replica has lost in a row."""
     vote_seconds: float = 1.0
     """For how long this replica asks votes to count."""
 
@@ -101,6 +103,8 @@ class ManualFailover:
     """When the primary last began to ask this replica to take over (``StepAside``)."""
     # ---- the primary
     pausing_for: NodeId | None = None
+    resumed_at: float | None = None
+    """When this primary's pause has timed out, until the voters have confirmed that it has no successor."""
     pausing_since: float = 0.0
     successor_process: int = 0
     """The process of that replica, which forgets the failover if it restarts."""

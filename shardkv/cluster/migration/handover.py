@@ -19,6 +19,7 @@ If the target's shard is lost, the operator forgets its nodes. That ends their o
 
 from __future__ import annotations
 
+from dataclasses import replace
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -27,7 +28,7 @@ from shardkv.resp.replies import OK, Reply
 
 from ..bus.messages import UNSETTLED, Header, OfferOutcome, WithdrawOffer
 from ..gossip import ping_without_gossip
-from ..nodes import FAILING, NodeId, pack_bitmap, unpack_bitmap
+from ..nodes import FAILING, PFAIL, NodeId, pack_bitmap, unpack_bitmap
 from ..orders import DoubtSlots, GiveSlots, OfferSlots, WithdrawSlots
 from ..peers import Peer
 from ..phases import Phase
@@ -159,7 +160,11 @@ def _withdraw(core: Core, offer: Offer) -> None:
 def _ask_for_outcome(core: Core, offer: Offer) -> None:
     taker, slots = core.doubts.by_offer[offer].asked, offer.slots & core.view.me.slots
     if slots and _knows_number(core.peers[taker], offer):
-        core.send_to(taker, WithdrawOffer(core.header, offer.number, pack_bitmap(slots)))
+        request = WithdrawOffer(core.header, offer.number, pack_bitmap(slots))
+        core.send_to(taker, request)
+        if core.view.nodes[taker].flags & PFAIL:  # Perhaps only these two nodes cannot reach each other.
+            for voter in core.view.reachable_voters():
+                core.send_to(voter, replace(request, between=(core.view.myself, taker)))
     else:
         _ping(core, taker)
 

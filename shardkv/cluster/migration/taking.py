@@ -107,10 +107,10 @@ def receive_withdrawal(core: Core, source: Peer, request: WithdrawOffer, link: i
     """Make an offer void unless it was taken, and tell its outcome if that is certain. The source asks again."""
     if len(request.slots) != BITMAP_BYTES:
         return
-    slots = unpack_bitmap(request.slots)
+    slots, between = unpack_bitmap(request.slots), request.between and (core.view.myself, source.id)
     if request.number in core.accepted:
         core.accepted[request.number] = 0
-        core.send(link, OfferOutcome(core.header, request.number, taken=False))
+        core.send(link, OfferOutcome(core.header, request.number, False, between))
         return
     if not speaks_for_shard(core) or core.succession.unsettled:
         return
@@ -118,4 +118,4 @@ def receive_withdrawal(core: Core, source: Peer, request: WithdrawOffer, link: i
         complete_taking(core)
     is_taken = not slots & ~core.view.me.slots
     if is_taken or not slots & ~core.view.nodes[source.id].slots:
-        core.send(link, OfferOutcome(core.header, request.number, is_taken))
+        core.send(link, OfferOutcome(core.header, request.number, is_taken, between))

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING
-from ..retries import RENEWAL, next_attempt, next_renewal
+from ..retries import RENEWAL, ask, next_attempt, next_renewal
 from .durability import evidence, guarding_set, learn
 from .in_sync import Copy, InSync
 from .lease import backed_by_most_nodes, count_answer, forget_answers, leads_until, shorten_lease, update_lease
@@ -155,8 +155,8 @@ def _ask_the_rest(core: Core, request: SyncRequest, since: float) -> None:
     """Send a request to the nodes that have not agreed to it. If they take long, their links may be dead."""
     for peer in core.peers.values():
         if core.backing.answers.get(peer.id, (-1,))[0] < request.number:
-            core.send_to(peer.id, request)
-            if core.now > since + core.settings.watch_interval:
+            ask(core, peer.id, request)
+            if core.now > max(since + core.settings.watch_interval, core.overloaded_until):
                 core.watch_peer(peer)
 
 
@@ -207,14 +207,15 @@ def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
     view, backing = core.view, core.backing
     request = _request_for(core, noted, core.settings.node_timeout)
     if not backing.is_by_voters:
+        is_overdue = is_backed or core.now > core.leadership.waiting_since + core.settings.watch_interval
         for peer in core.peers.values():
-            core.send_to(peer.id, request)
-            if core.now > core.leadership.waiting_since + core.settings.watch_interval or is_backed:
+            ask(core, peer.id, request)
+            if is_overdue and core.now > core.overloaded_until:
                 core.watch_peer(peer)
         return
     for node in dict.fromkeys((*view.voter_list.ids, *(node.id for node in view.shard_mates))):
         if is_backed or backing.answers.get(node, (0,))[0] >= noted.number:
-            core.send_to(node, request)
+            ask(core, node, request)
     if not is_backed:
         _ask_the_rest(core, request, core.leadership.waiting_since)
 

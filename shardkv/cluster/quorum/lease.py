@@ -65,6 +65,12 @@ def _backed_by_voters(core: Core) -> float:
     return sorted(ends)[-view.quorum] if ends else inf
 
 
+def is_up_to_date(core: Core) -> bool:
+    """Whether the answers since the last ``update_lease`` have changed neither a majority nor the lease."""
+    backing = core.backing
+    return backing.is_by_voters and bool(backing.majorities) and backing.until == _backed_by_voters(core)
+
+
 def update_lease(core: Core) -> bool:
     """Work out until when this leader has a lease, and return whether it must ask all nodes again at once."""
     view, backing = core.view, core.backing

@@ -142,6 +142,12 @@ def vanish_for_a_while(world, host):
     return vanish(world, host) + 2 * NODE_TIMEOUT
 
 
+def vanish_for_long(world, host):
+    """The host stays away beyond the timeout of a manual failover."""
+    world.after(3.5 * NODE_TIMEOUT, world.cuts.clear)
+    return vanish(world, host) + 3.5 * NODE_TIMEOUT
+
+
 def lose_incoming_packets(world, host):
     world.cut(*reversed(_sides(world, host)))
     return 0
@@ -220,7 +226,8 @@ OF_ONE_HOST = (
     *(crash, crash_beside_slow_disks, crash_while_sending, restart, stall, stall_for_long, lack_cpu),
     *(run_slow_request, run_slow_requests, run_slow_read_on_replicas),
     *(lose_data, lose_disk, slow_down_disk),
-    *(vanish, vanish_for_a_while, lose_incoming_packets, lose_outgoing_packets, lose_one_peer, lose_some_packets),
+    *(vanish, vanish_for_a_while, vanish_for_long),
+    *(lose_incoming_packets, lose_outgoing_packets, lose_one_peer, lose_some_packets),
     *(lose_data_port, lose_one_peer_and_data_port, forget_dialled_links, forget_streams, forget_connections),
 )
 #: After one of these faults, the other hosts never hear of the node again.

@@ -1,0 +1,65 @@
+"""Gathers the messages of a burst of PUBLISH commands, because waking a peer costs it far more than a message does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from shardkv.cluster.orders import SendPublish, SendPublishBatch
+
+from ..process.periodic import Alarm
+
+#: Messages that keep following each other sooner than this are sent together, this much later.
+BURST_SECONDS: Final = 0.005
+#: A batch also waits as long as it took to send the last one to all nodes, but no longer than this.
+LONGEST_DELAY: Final = 0.05
+#: So many messages are sent singly before that.
+SINGLE_MESSAGES: Final = 4
+_BATCH_BYTES: Final = 16 * 1024
+_MESSAGE_OVERHEAD: Final = 16
+
+
+class PublishBatches:
+    """``send`` gives an order to the cluster machine. The messages keep their order."""
+
+    def __init__(self, send: Callable[[SendPublish | SendPublishBatch], object], clock: Callable[[], float]) -> None:
+        self._send = send
+        self._clock = clock
+        self._alarm = Alarm(self.flush)
+        self._burst_until = 0.0  #: each message moves this on
+        self._messages: list[tuple[bytes, bytes]] = []
+        self._size = 0
+        self._delay = BURST_SECONDS
+
+    async def run(self) -> None:
+        """Send the batches when they are due, until cancelled."""
+        await self._alarm.run()
+
+    def add(self, order: SendPublish) -> None:
+        """Send a message now, or with the next batch."""
+        now, size = self._clock(), len(order.channel) + len(order.payload) + _MESSAGE_OVERHEAD
+        is_burst = self._burst_until > now + (SINGLE_MESSAGES - 1) * BURST_SECONDS
+        self._burst_until = min(max(self._burst_until, now) + BURST_SECONDS, now + 2 * SINGLE_MESSAGES * BURST_SECONDS)
+        if order.sharded or size > _BATCH_BYTES or not is_burst:
+            self.flush()
+            self._send_timed(order)
+            return
+        if not self._messages:
+            self._alarm.set(self._delay)
+        self._messages.append((order.channel, order.payload))
+        self._size += size
+        if self._size > _BATCH_BYTES:
+            self.flush()
+
+    def flush(self) -> None:
+        """Send the messages that wait."""
+        if self._messages:
+            messages, self._messages, self._size = self._messages, [], 0
+            self._send_timed(SendPublishBatch(tuple(messages)))
+
+    def _send_timed(self, order: SendPublish | SendPublishBatch) -> None:
+        began = self._clock()
+        self._send(order)
+        seconds = self._clock() - began
+        self._burst_until += seconds  # The client could not have sent its next message meanwhile.
+        self._delay = min(max(seconds, BURST_SECONDS), LONGEST_DELAY)
