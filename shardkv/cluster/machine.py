@@ -253,9 +253,11 @@ class ClusterMachine:
 
     @property
     def checks_replicas(self) -> bool:
-        """Whether this restarted or newly elected primary is still checking if a replica has more data. Replicas must
-        not sync from it meanwhile."""
-        return self._core.comparison.pending or not leads(self._core)
+        """Whether this restarted or newly elected primary is still checking if a replica has more data, or this
+        primary has just asked one to take over. Replicas must not sync from it meanwhile."""
+        core = self._core
+        is_resigning = core.now < core.resignation.withholds_until and core.view.me.is_primary
+        return core.comparison.pending or is_resigning or not leads(core)
 
     @property
     def primary_found(self) -> bool:

@@ -98,6 +98,7 @@ def resign_if_unfollowed(core: Core) -> None:
     successor = min(electable, key=lambda peer: (peer not in heard, -peer.announced.offset, peer.id))
     if core.leadership.term not in resignation.unfollowed_terms:
         core.log("warning", f"No replica can follow this primary. Failing over to {successor.id}.")
+        resignation.withholds_until = core.now + timeout / 2
     resignation.unfollowed_terms.add(core.leadership.term)
     resignation.asked_at = core.now
     for peer in [successor] if successor in heard else heard:

@@ -135,6 +135,8 @@ class Resignation:
     replaced_at: float | None = None
     unfollowed_terms: set[int] = field(default_factory=set)
     """The terms in which this node has stepped down for lack of replicas, since replication last worked."""
+    withholds_until: float = -inf
+    """Until this time no replica may connect. It would get writes that the successor lacks, and need a full sync."""
 
 
 @dataclass(slots=True)
