@@ -39,6 +39,10 @@ def test_the_handler_answers_by_itself_and_as_the_python_function_does(words):
     assert outcome(FastPathClient(), words) == outcome(EngineClient(), words)
 
 
+def test_the_handlers_answer_for_missing_keys_as_the_python_functions_do():
+    assert [words for words in REQUESTS if FastPathClient().pipeline(words) != EngineClient().pipeline(words)] == []
+
+
 def filled(kv, words):
     if words[:2] == ["OBJECT", "FREQ"]:
         kv("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
