@@ -7,7 +7,7 @@ from shardkv.extensions import is_compiled
 
 
 def test_an_old_path_gives_the_same_module():
-    for package in ("shardkv", "shardkv.commands", "shardkv.engine", "shardkv_node"):
+    for package in ("shardkv", "shardkv.commands", "shardkv.engine", "shardkv_node", "shardkv_cli"):
         import_module(f"{package}.cluster")
     for package in ("shardkv.engine.fast_path", "shardkv.values"):
         import_module(package)
