@@ -197,7 +197,8 @@ def _maintain_set(core: Core) -> None:
     if core.now >= lead.ask_at:
         lead.ask_at = next_renewal(core)
         _renew(core, noted, is_backed=is_backed)
-    if not (is_backed and core.backing.has_voters_consent):  # The set is new, or the majority has grown.
+    # Nobody refuses a change of the set while the voters' lease lasts, so its answers can only be late.
+    if not (core.backing.has_voters_consent and (is_backed or core.backing.is_by_voters)):
         lead.ask_at = min(lead.ask_at, next_attempt(core, lead.waiting_since))
     lead.due = lead.ask_at
 
