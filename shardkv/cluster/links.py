@@ -6,7 +6,7 @@ rescheduled if there is nothing to do. A thousand idle peers cost nothing.
 
 With a node timeout T, the rules are these:
 
-- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2, and every second one
+- A node pings a peer that it watches (``watching.py``) and that has not answered any node for T/2, and now and then one
   of five random peers. A primary also pings a voter that has not answered its last lease request, and a voter pings a
   primary whose next request is overdue.
 - It replaces a link older than 0.7 T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends
@@ -17,7 +17,8 @@ With a node timeout T, the rules are these:
   other host has accepted the connection, the node may only be short of CPU, and gets a minute.
 
 Silence counts only from a peer's last busy hint (``busy.py``). The time for which this node has stood still
-does not count (``stalls.py``).
+does not count (``stalls.py``). In a large cluster most dials wait for their turn (``pacing.py``), and a failed node is
+seldom dialled, because it dials the others when it returns.
 """
 
 from __future__ import annotations
@@ -194,8 +195,8 @@ def _unanswered_since(peer: Peer) -> float:
 
 
 def _suspect_at(core: Core, peer: Peer, timeout: float) -> float:
-    if not peer.links.is_up and is_paced(core, peer):
-        return _NEVER
+    if not (peer.links.is_up or peer.links.redials) and is_paced(core, peer):
+        return _NEVER  # No dial has failed yet.
     if core.is_large and peer.links.is_accepted and not (peer.arrivals.last or core.view.nodes[peer.id].slots):
         return peer.born + _SLOW_HANDSHAKE
     return _silent_since(core, peer, timeout) + timeout + extra_patience(core, peer)

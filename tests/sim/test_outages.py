@@ -54,6 +54,7 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
     [
         "3 1 quorum cancellation n1 split_network 8",
         "3 1 quorum change n2 forget_connections 23",
+        "3 1 quorum standby n1 lose_incoming_packets 17",
         "3 1 local migration n0 lose_one_peer 4",
         "3 1 local steady n0 lose_incoming_packets 6",
         "1 1 quorum failover n1 lose_one_peer_and_data_port 10 slow_down_disk 12",

@@ -77,3 +77,15 @@ def test_two_replicas_do_not_keep_defeating_each_other_while_the_voters_are_slow
     world.delay = 0.4 * NODE_TIMEOUT
     faults.crash(world, "n0")
     world.until(lambda: any(world.view(name).me.slots for name in ("n2", "n4")), 30 * NODE_TIMEOUT, "one has won")
+
+
+@pytest.mark.extended
+def test_a_node_of_a_large_cluster_learns_of_a_failure_that_it_has_missed_and_of_the_return(seed):
+    world = OutageWorld(seed, quorum=False, shards=6)
+    world.keys.clear()
+    world.crash("n10", "n11")
+    world.wait(2 * NODE_TIMEOUT)
+    world.restart("n10")
+    world.until(lambda: world.failed("n11", "n10"), 6 * NODE_TIMEOUT, "n10 knows of the failure")
+    world.restart("n11")
+    world.until(world.agreed, 3 * NODE_TIMEOUT, "all know that both are back")

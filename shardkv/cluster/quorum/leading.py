@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING
 from ..retries import RENEWAL, ask, next_attempt, next_renewal
+from ..stalls import extra_patience
 from .durability import evidence, guarding_set, learn
 from .in_sync import Copy, InSync
 from .lease import backed_by_most_nodes, count_answer, forget_answers, leads_until, shorten_lease, update_lease
@@ -153,11 +154,21 @@ def _request_leadership(core: Core) -> None:
 
 def _ask_the_rest(core: Core, request: SyncRequest, since: float) -> None:
     """Send a request to the nodes that have not agreed to it. If they take long, their links may be dead."""
+    only_voters = core.backing.is_by_voters and not _hears_voters(core)
     for peer in core.peers.values():
+        if only_voters and peer.id not in core.view.voter_list.ids:
+            continue  # Its promise would delay the successor of a leader that can send, but not receive.
         if core.backing.answers.get(peer.id, (-1,))[0] < request.number:
             ask(core, peer.id, request)
             if core.now > max(since + core.settings.watch_interval, core.overloaded_until):
                 core.watch_peer(peer)
+
+
+def _hears_voters(core: Core) -> bool:
+    view, since = core.view, core.now - core.settings.node_timeout / 2
+    peers = filter(None, map(core.peers.get, view.voter_list.ids))
+    heard = sum(peer.arrivals.last > since - extra_patience(core, peer) for peer in peers)
+    return heard + view.votes(view.me) >= view.quorum
 
 
 def _become_leader(core: Core) -> None:
