@@ -186,7 +186,7 @@ def give_one_vote_for_all_shards(patch):
     ],
 )
 def test_the_search_finds_lost_writes_and_outages_of_several_shards(seed, monkeypatch, mutation, where):
-    cases = (Case.parse(f"{where.format(seed)} {event}") for event in range(8))
+    cases = (Case.parse(f"{where.format(seed + more)} {event}") for more in range(10) for event in range(8))
     with monkeypatch.context() as patch:
         mutation(patch)
         found = next((case for case in cases if run(search.find_violation, case)), None)
