@@ -4,7 +4,7 @@ It calls ``world.age`` while its events are under way, because only old garbage 
 """
 
 import socket
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from uuid import uuid4
 
 from shardkv_testing.ports import BUS_OFFSET
@@ -55,6 +55,15 @@ def _abandon_clients(world, connect, before_closing=lambda: None):
         before_closing()
 
 
+def _wait_until_closed(connection):
+    """A node answers a scrape in small steps, so unfinished scrapes would pile up like a leak."""
+    with suppress(OSError):  # The node may have reset the connection.
+        connection.shutdown(socket.SHUT_WR)
+    with suppress(ConnectionResetError):
+        while connection.recv(1 << 16):
+            pass
+
+
 def _create_and_delete(world, create, delete, count=MANY):
     names = [uuid4().hex for _ in range(count)]
     with endpoint_of(world.left) as client:
@@ -91,12 +100,15 @@ def relayed_clients(world):
 
 @event
 def failed_handshakes_and_scrapes(world):
-    node = world.left
+    node, connections = world.left, []
     with ExitStack() as stack:
         for port in (node.options["tls-port"], node.options["metrics-port"], node.port + BUS_OFFSET):
             for data in 4 * (b"", b"\x16\x03\x01", b"GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"):
-                stack.enter_context(socket.create_connection((node.host, port))).sendall(data)
+                connections.append(stack.enter_context(socket.create_connection((node.host, port), 60)))
+                connections[-1].sendall(data)
         world.age()
+        for connection in connections:
+            _wait_until_closed(connection)
 
 
 # ---- requests
