@@ -6,6 +6,8 @@ import os
 import sys
 from collections import Counter
 
+from trio._core._run import GLOBAL_RUN_CONTEXT
+
 from shardkv.module import Context, Module
 
 module = Module("census", version="1.0.0")
@@ -36,6 +38,7 @@ def take(ctx: Context) -> str:
     garbage = Counter(type(each).__name__ for each in gc.garbage)
     gc.set_debug(0)
     del gc.garbage[:]
+    GLOBAL_RUN_CONTEXT.runner.deadlines._prune()  # Trio keeps up to a thousand timeouts that are over.
     gc.collect()
     sys._clear_type_cache()  # It keeps the names of attributes alive.
     descriptors, threads = (len(os.listdir(f"/proc/self/{name}")) for name in ("fd", "task"))

@@ -64,8 +64,8 @@ def _wait_until_closed(connection):
             pass
 
 
-def _create_and_delete(world, create, delete, count=MANY):
-    names = [uuid4().hex for _ in range(count)]
+def _create_and_delete(world, create, delete, count=MANY, names=()):
+    names = names or [uuid4().hex for _ in range(count)]
     with endpoint_of(world.left) as client:
         for text in (create, delete):
             for words in (words for name in names for words in _requests(text, name)):
@@ -128,8 +128,9 @@ def consumer_groups(world):
 
 @event
 def indexes(world):
+    """The names repeat, because a node remembers thousands of dropped indexes before it forgets one."""
     create = "FT.CREATE NAME SCHEMA f TEXT n NUMERIC | HSET NAME f word | FT.SEARCH NAME word"
-    _create_and_delete(world, create, "FT.DROPINDEX NAME | DEL NAME", 5)
+    _create_and_delete(world, create, "FT.DROPINDEX NAME | DEL NAME", names=[f"index{number}" for number in range(5)])
 
 
 @event
@@ -152,26 +153,34 @@ def users_of_the_cluster(world):
 # ---- replication and files
 
 
-def _sync(world, counter, *words):
+def _break_replication(world):
     primary = world.left
-    before = info_of(primary)[counter]
-    world.replica.request(*words)
-    wait_for(lambda: info_of(primary)[counter] != before, 30)
+
+    def count_syncs():
+        info = info_of(primary)
+        return int(info["sync_full"]) + int(info["sync_partial_ok"])
+
+    before = count_syncs()
+    primary.request("CLIENT", "KILL", "TYPE", "replica")
+    wait_for(lambda: count_syncs() > before, 30)
     world.age()
 
 
 @event
 def partial_syncs(world):
-    _sync(world, "sync_partial_ok", "CLIENT", "KILL", "TYPE", "master")
+    _break_replication(world)
 
 
 @event
 def broken_and_whole_full_syncs(world):
     primary = world.left
+    forks = info_of(primary)["total_forks"]
     primary.request("CONFIG", "SET", "rdb-key-save-delay", 1_000_000)
-    _sync(world, "sync_full", "CLUSTER", "RESYNC")
+    world.replica.request("CLUSTER", "RESYNC")
+    wait_for(lambda: info_of(primary)["total_forks"] != forks, 30)
+    world.age()
     primary.request("CONFIG", "SET", "rdb-key-save-delay", 0)
-    _sync(world, "sync_full", "CLIENT", "KILL", "TYPE", "master")
+    _break_replication(world)
 
 
 @event
