@@ -91,8 +91,7 @@ def time_out(core: Core) -> None:
     if core.manual.until is not None and core.now >= core.manual.until:
         core.log("warning", "Manual failover timed out.")
         if core.manual.paused and core.view.voter_list.ids and guarding_set(core) is None:
-            core.manual.resumed_at = core.now
-            renew_lease_now(core)
+            _reserve_epoch(core)
         reset_manual_failover(core)
 
 
@@ -117,14 +116,25 @@ def tend_manual(core: Core) -> None:
         _request_pause(core, me.primary)
 
 
+def _reserve_epoch(core: Core) -> None:
+    """Tell the voters of a new epoch before this primary takes it, so that later elections are in greater ones. It
+    lies beyond the epoch of an election that this node has missed."""
+    core.manual.resumed_at, core.manual.reserved_epoch = core.now, core.view.next_epoch + core.view.size
+    core.set_view(core.view.in_epoch(core.manual.reserved_epoch))
+    renew_lease_now(core)
+
+
 def _outrank_lost_successor(core: Core, resumed_at: float) -> None:
     """The replica may have won its election just before it was cut off. On its return it would replace this primary,
     and discard all writes since. A new lease shows that the voters know of no winner, so take a greater epoch then."""
     if not (core.view.me.owns_slots and core.view.voter_list.ids) or core.manual.pausing_for is not None:
         core.manual.resumed_at = None
     elif backed_until(core) >= end_of_lease(core, resumed_at):
+        if core.view.max_epoch > core.manual.reserved_epoch:
+            _reserve_epoch(core)
+            return
         core.manual.resumed_at = None
-        bump_without_consensus(core)
+        core.set_view(core.view.amend(core.view.myself, config_epoch=core.manual.reserved_epoch))
         announce(core)
 
 
