@@ -17,6 +17,7 @@ from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
+from .stalls import note_lost_peer
 from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
@@ -101,6 +102,7 @@ def mark_failed(core: Core, peer: Peer) -> None:
     core.set_view(core.view.flag(peer.id, on=FAIL, off=PFAIL))
     core.drop_suspect(peer.id)
     peer.failure.failed_at = core.now
+    note_lost_peer(core)
 
 
 def clear_fail_if_safe(core: Core, peer: Peer) -> None:

@@ -47,6 +47,8 @@ def serving(view: ClusterView, slot: int = FRONT_SLOT) -> Node | None:
     if there is no such primary, or if this node is cut off."""
     if is_cut_off(view):
         return None
+    if (owner := view.holder(slot)) is not None and not view.nodes[owner].failing:
+        return view.nodes[owner]
 
     def distance(node: Node) -> int:
         following = node.slots >> slot or node.slots << 16384 - slot

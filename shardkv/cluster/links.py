@@ -33,7 +33,7 @@ from .nodes import FAIL, FAILING, HANDSHAKE, NOADDR, Node
 from .pacing import is_paced, next_turn, note_dial_ended, request_dial, take_turn
 from .peers import Peer
 from .retries import RENEWAL, next_renewal, on_beat
-from .stalls import extra_patience
+from .stalls import extra_patience, note_lost_peer, overload_delay
 from .watching import choose_watched, is_only_listened_to, is_watched
 from .write_lease import partners
 
@@ -109,6 +109,8 @@ def link_lost(core: Core, link: int) -> None:
         peer.pings.expect_answer(core.now)
         forget_proof(peer)
         note_dial_ended(core, peer)
+        if peer.links.is_up:
+            note_lost_peer(core)
     core.lose(link)
 
 
@@ -142,13 +144,17 @@ def _handshake_deadline(core: Core, peer: Peer) -> float:
 
 
 def _redial_at(core: Core, peer: Peer) -> float:
-    """When a host has failed, most nodes of a large cluster leave it to the voters to find that out."""
-    links, has_failed = peer.links, core.view.nodes[peer.id].flags & FAIL
-    if is_watched(core, peer) and not (has_failed and core.is_large and is_only_listened_to(core, peer)):
+    """A peer that is not watched is seldom dialled while it is away, because it dials this node when it returns."""
+    links = peer.links
+    is_watching = is_watched(core, peer)
+    if is_watching and not (core.is_large and is_only_listened_to(core, peer)):
         return links.redial_at
-    if links.redials or (has_failed and core.is_large and links.inbound is None):
+    has_no_links = core.is_large and links.inbound is None
+    if links.redials or (has_no_links and core.view.nodes[peer.id].flags & FAIL):
         return max(links.redial_at, links.dialled_at) + _UNWATCHED_REDIAL
-    return links.redial_at + 2 * core.settings.node_timeout * (is_paced(core, peer) and links.inbound is None)
+    if has_no_links and not is_watching and is_paced(core, peer):  # Its host may have failed, as the voters will tell.
+        return links.redial_at + 2 * core.settings.node_timeout + overload_delay(core)
+    return links.redial_at
 
 
 def _expects_lease_requests(core: Core, peer: Peer) -> bool:
@@ -181,6 +187,7 @@ def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
     due = peer.pings.pong_received + timeout / 2
     if is_only_listened_to(core, peer) and not core.view.nodes[peer.id].flags & FAILING:
         due = max(peer.pings.pong_received, peer.arrivals.last) + timeout * (0.5 + _LATE)
+        due += min(extra_patience(core, peer), timeout)
     elif core.watching.by_voters:
         due = on_beat(core, due)
     if _expects_lease_requests(core, peer):

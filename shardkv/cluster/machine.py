@@ -116,6 +116,8 @@ if TYPE_CHECKING:
 
 _RELAXED_TIMEOUT = 2.0
 """The shortest node timeout, in seconds, at which ``Progress`` may come late."""
+_LATE_TICK = 0.1
+"""For this many seconds, routine events leave the steps that are due to the next ``Tick``."""
 _UNSTORED = attrgetter("state", "doubted", "overdue", "strays")
 """The parts of a view that can change its routes without changing nodes.conf."""
 
@@ -333,7 +335,8 @@ class ClusterMachine:
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
-        if self._is_at_rest and core.view is before and core.now < expected and is_routine(core, event, reported):
+        is_on_time = core.now < self._deadline + _LATE_TICK and core.now > core.stalled_until
+        if self._is_at_rest and core.view is before and is_on_time and is_routine(core, event, reported):
             self._deadline = self._next_deadline()
             effects, core.out = core.out, []
             return effects

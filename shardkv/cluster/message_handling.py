@@ -10,7 +10,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from .addresses import learn_own_address, relocate, update_address
+from .addresses import learn_own_address, relocate, update_address, update_from_pong
 from .bus.headers import says_the_same
 from .bus.messages import (
     DISCOVERED,
@@ -182,7 +182,7 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
             receive_resignation(core, peer)
     elif header.mflags & RESIGNING and header.primary is not None:
         receive_leave(core, peer)
-    if link < 0 and peer.links.inbound != link:
+    if link < 0 and (peer.links.inbound != link or (core.is_large and peer.links.outbound is None)):
         core.add_inbound(peer, link)
     node = core.view.nodes[peer.id]
     if header.current_epoch > core.view.current_epoch or header.config_epoch > node.config_epoch:
@@ -222,6 +222,8 @@ def _receive_ping(core: Core, event: Received, message: Ping | Meet | Pong, know
             ping(core, peer)
     elif isinstance(message, Pong) and link > 0:
         _answered(core, peer, message)
+        if core.watching.by_voters:
+            update_from_pong(core, peer, header)
     if header is not peer.arrivals.known_header or core.view.token is not peer.arrivals.known_in:
         _learn(core, peer, header, link)
     if core.doubts.by_offer and isinstance(message, Pong) and link > 0:

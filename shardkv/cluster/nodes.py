@@ -103,7 +103,7 @@ class Node:
     @property
     def flag_text(self) -> str:
         """The flags as CLUSTER NODES writes them: ``myself,master``."""
-        return ",".join(name for flag, name in FLAG_NAMES.items() if self.flags & flag) or "noflags"
+        return _flag_text(self.flags)
 
 
 def bitmap_of(slots: Iterable[int]) -> int:
@@ -134,6 +134,11 @@ def ranges_of(bitmap: int) -> Iterator[tuple[int, int]]:
         bitmap >>= run
         yield base + gap, base + gap + run - 1
         base += gap + run
+
+
+@lru_cache(maxsize=256)
+def _flag_text(flags: int) -> str:
+    return ",".join(name for flag, name in FLAG_NAMES.items() if flags & flag) or "noflags"
 
 
 @lru_cache(maxsize=256)

@@ -239,6 +239,8 @@ class Peer:
     """The shortest time in which the peer's host has accepted a connection (``pacing.py``)."""
     last_request: tuple[object, float] = (None, 0.0)
     """What the last ``SyncRequest`` to the peer was about, and when it was sent (``retries.py``)."""
+    answered_request: float = 0.0
+    """When the latest ``SyncRequest`` that the peer has answered was sent (``quorum/leading.py``)."""
     proven_until: float = 0.0
     """Until this time, a link that uses the peer's ID must have proven the password (``admission.py``)."""
     orphaned_at: float = 0.0

@@ -25,26 +25,34 @@ _LONGEST_PAUSE = 1.0
 
 def next_attempt(core: Core, first_attempt: float) -> float:
     """Return when to ask again. The pause is half the time since the first attempt, but no longer than that between
-    two renewals of a lease, unless this node is overloaded."""
-    if core.now < core.overloaded_until:
-        return core.now + _LONGEST_PAUSE
+    two renewals of a lease."""
     pause = max((core.now - first_attempt) / 2, _SHORTEST_PAUSE)
     return core.now + min(pause, core.settings.node_timeout * RENEWAL, _LONGEST_PAUSE)
 
 
 def ask(core: Core, node: NodeId, request: SyncRequest) -> None:
-    """Send a request that always gets an answer. In a large cluster, do not repeat it on a link that has brought no
-    answer since, because the requests of all leaders would pile up at a node that is slow."""
+    """Send a request that always gets an answer. In a large cluster, seldom repeat it before that answer has come,
+    because the requests of all leaders would pile up at a node that is slow."""
     peer = core.peers.get(node)
     if peer is None or not peer.links.is_up:
         return
     subject, (last, asked_at) = (peer.links.outbound, request.term, request.number), peer.last_request
     patience = core.settings.node_timeout / 2 + extra_patience(core, peer)
-    is_unanswered = subject == last and peer.arrivals.last_on_outbound <= asked_at
+    is_unanswered = subject == last and peer.answered_request < asked_at
     if core.is_large and is_unanswered and core.now < asked_at + patience:
         return
     peer.last_request = subject, core.now
     core.send_to(node, request)
+
+
+def is_backlogged(core: Core, node: NodeId) -> bool:
+    """Whether a node of a large cluster has yet to answer a ping, so that a repeated request would only queue up."""
+    return core.is_large and node in core.peers and 0 < core.peers[node].pings.unanswered_since < core.now
+
+
+def is_renewal_due(core: Core, node: NodeId) -> bool:
+    """Whether a node has not been asked since the last of the regular renewals was due."""
+    return node in core.peers and core.peers[node].last_request[1] < on_beat(core, core.now)
 
 
 def next_renewal(core: Core) -> float:

@@ -1,8 +1,9 @@
 """Recognizes the events that say nothing new, so that they cost little.
 
 After an event, the machine normally asks each of its rules whether it has a step to take. On a node at rest the rules
-wait only for their deadlines, for a change of the view, and for a change of ``Progress``. So they need not be asked
-after a ping, a published message, or a renewal of a lease that the engine need not hear of, unless the view changes.
+wait only for their deadlines, for a change of the view, and for trouble with replication. So they need not be asked
+after a ping, a published message, a greater offset, or a renewal of a lease that the engine need not hear of, unless
+the view changes.
 """
 
 from __future__ import annotations
@@ -29,13 +30,15 @@ from .nodes import FAILING
 from .orders import SendPublish, SendPublishBatch
 from .phases import Phase
 from .quorum.lease import is_up_to_date
+from .retries import RENEWAL
 
 if TYPE_CHECKING:
     from .core import Core
 
 _MESSAGES = frozenset({Ping, Pong, Publish, PublishShard, PublishBatch, Receipt, LeaseRequest, LeaseGrant, SyncRequest})
 _PHASES = (Phase.SERVING, Phase.FOLLOWING, Phase.IDLE)
-_without_silence = attrgetter(*(field.name for field in fields(Progress) if field.name != "silence"))
+_ADVANCING = ("offset", "keys", "silence", "position", "copies")
+_other_fields = attrgetter(*(field.name for field in fields(Progress) if field.name not in _ADVANCING))
 
 
 def is_routine(core: Core, event: Event, reported: Progress) -> bool:
@@ -47,8 +50,20 @@ def is_routine(core: Core, event: Event, reported: Progress) -> bool:
             return False
         return message.agreed and is_up_to_date(core) if type(message) is SyncAck else type(message) in _MESSAGES
     if type(event) is Progress:
-        return (event.linked or bool(event.copies)) and _without_silence(event) == _without_silence(reported)
+        return _other_fields(event) == _other_fields(reported) and _replication_goes_on(core, event, reported)
     return type(event) is Ordered and type(event.order) in (SendPublish, SendPublishBatch)
+
+
+def _replication_goes_on(core: Core, event: Progress, reported: Progress) -> bool:
+    """Whether this replica still follows the same leader, or all replicas of this primary keep pace as members."""
+    if core.view.me.is_replica:
+        return event.linked and core.leadership.followed_term == core.position.term
+    if not event.copies or len(event.copies) != len(reported.copies) or core.selection.behind_since:
+        return False
+    members, prompt = core.leadership.recorded or (), core.settings.node_timeout * RENEWAL
+    return event.copies == reported.copies or all(
+        state.copy in members and not state.behind and state.late < prompt for state in event.copies + reported.copies
+    )
 
 
 def is_at_rest(core: Core) -> bool:

@@ -5,8 +5,8 @@ answers may be waiting in its sockets. A little of each stall does count, so tha
 notices failures.
 
 In a large cluster many nodes share a host, so a stall is a sign that other nodes are short of CPU too. So is a late
-answer of a voter. New links and elections would add to that load. For a while the node therefore gives the peers to
-which it is connected more time, and repeats its requests less often.
+answer of a voter, and so is the loss of peers, because all nodes deal with that at once. New links and competing
+elections would add to the load. For a while the node therefore gives the peers to which it is connected more time.
 """
 
 from __future__ import annotations
@@ -21,13 +21,17 @@ STALL_SECONDS = 0.2
 """A node that is this late, or a tenth of the node timeout if that is less, has stood still."""
 _MOST_EXTRA_TIMEOUTS = 8
 _PATIENCE_PER_STALL = 10
+_STALL_PER_LOST_PEER = 0.025
+
+
+def overload_delay(core: Core) -> float:
+    """Return how many more seconds than usual other nodes may take. That is at most eight node timeouts."""
+    return core.overload_seconds if core.now < core.overloaded_until else 0.0
 
 
 def extra_patience(core: Core, peer: Peer) -> float:
     """Return how many more seconds than usual a peer may be silent."""
-    if core.now < core.overloaded_until and (peer.links.is_up or peer.links.is_accepted):
-        return core.overload_seconds
-    return 0.0
+    return overload_delay(core) if peer.links.is_up or peer.links.is_accepted else 0.0
 
 
 def note_overload(core: Core, seconds: float) -> None:
@@ -36,6 +40,12 @@ def note_overload(core: Core, seconds: float) -> None:
         most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
         core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
         core.overloaded_until = core.now + core.overload_seconds
+
+
+def note_lost_peer(core: Core) -> None:
+    """A link has broken, or a node has failed. Voters ignore that, because they must find the other failed nodes."""
+    if core.view.myself not in core.view.voter_list.ids:
+        note_overload(core, _STALL_PER_LOST_PEER)
 
 
 def discount_stall(core: Core, deadline: float) -> None:

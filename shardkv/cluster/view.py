@@ -34,7 +34,7 @@ from .voters.records import NO_LIST, Holder, VoterList
 
 State: TypeAlias = Literal["ok", "fail"]
 
-_FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "majority_of_nodes", "shard_mates")
+_FOUND_OUT = ("me", "my_shard_primary", "owners", "assigned", "size", "majority_of_nodes", "shard_mates", "_replicas")
 """The cached properties that are computed from the nodes."""
 
 _MANY = 100
@@ -165,7 +165,14 @@ class ClusterView:
 
     def replicas_of(self, primary: NodeId) -> list[Node]:
         """The replicas of a primary, in the order in which they were met."""
-        return [node for node in self.nodes.values() if node.primary == primary]
+        return list(self._replicas.get(primary, ()))
+
+    @cached_property
+    def _replicas(self) -> dict[NodeId | None, list[Node]]:
+        by_primary: dict[NodeId | None, list[Node]] = {}
+        for node in self.nodes.values():
+            by_primary.setdefault(node.primary, []).append(node)
+        return by_primary
 
     @cached_property
     def shard_mates(self) -> list[Node]:

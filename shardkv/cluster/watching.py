@@ -17,6 +17,7 @@ from .front import serving
 from .nodes import FAIL, NodeId
 from .peers import Peer
 from .retries import RENEWAL
+from .stalls import overload_delay
 from .summary import differing_groups, group_of
 
 if TYPE_CHECKING:
@@ -88,11 +89,11 @@ def compare_with_voter(core: Core, voter: Peer) -> None:
         state.disagreements.pop(voter.id, None)
         return
     since, earlier = state.disagreements.get(voter.id, (0.0, set()))
-    if core.now < since + core.settings.node_timeout * RENEWAL:
+    if core.now < since + core.settings.node_timeout * RENEWAL + overload_delay(core):
         return
     groups = differing_groups(mine, voter.announced.summary)
     state.disagreements[voter.id] = core.now, groups
-    if (lasting := groups & earlier) and not core.pacing.waiting and core.now >= core.overloaded_until:
+    if (lasting := groups & earlier) and not core.pacing.waiting:
         disputed = [peer for peer in core.peers.values() if group_of(peer.id) in lasting]
         for peer in core.rng.sample(disputed, min(len(disputed), _DISPUTED_AT_ONCE)):
             core.watch_peer(peer)

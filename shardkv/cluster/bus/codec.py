@@ -225,4 +225,12 @@ def _writer(names: list[str], writes: list[Check]) -> Check:
         return lambda record: (writes[0](pick(record)),)
     if all(write is _same for write in writes):
         return pick
-    return lambda record: tuple([write(value) for write, value in zip(writes, pick(record), strict=True)])
+    nested = [(place, write) for place, write in enumerate(writes) if write is not _same]
+
+    def write_record(record: Any) -> tuple[Any, ...]:
+        values = list(pick(record))
+        for place, write in nested:
+            values[place] = write(values[place])
+        return tuple(values)
+
+    return write_record

@@ -10,7 +10,8 @@ winner's config epoch. These rules differ from Redis's:
 - A candidate does not wait for a fixed time. In Redis it waits half a second or more, so that the FAIL message can
   spread and the other replicas can report their offsets. Here the candidate sends FAIL ahead of its vote request on the
   same links, and replicas exchange their offsets as soon as their primary is silent (``primary_watch``). A candidate
-  waits only ``RANK_STEP`` for each sibling that has more data, or equal data and a smaller ID.
+  waits only ``RANK_STEP`` for each sibling that has more data, or equal data and a smaller ID. While the
+  cluster is short of CPU (``stalls.py``), it waits longer for a sibling to which it is connected.
 - A replica estimates how stale its data are (``replica_staleness``), and does not stand for election beyond a limit,
   which is small by default. If the shard has an in-sync set, membership in that set decides instead.
 - A vote counts for a second from the time when it was requested, and the candidate keeps asking. A voter repeats
@@ -28,6 +29,7 @@ winner's config epoch. These rules differ from Redis's:
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -37,8 +39,9 @@ from ..gossip import ping_without_gossip
 from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
-from ..retries import next_attempt
+from ..retries import is_backlogged, next_attempt
 from ..slot_claims import announce
+from ..stalls import extra_patience, overload_delay
 from ..voters.ballots import ballot_refusal, cast_vote
 from .state import Candidacy
 from .tail import wait_for_tail
@@ -78,6 +81,9 @@ def campaign(core: Core) -> None:
     if not candidacy.epoch:
         _reconsider(core, candidacy)
         if core.now >= candidacy.election_at:
+            if _waits_for_slow_sibling(core, candidacy):
+                election.due = core.now + _ASK_AGAIN
+                return
             if (until := wait_for_tail(core)) is not None:
                 election.due = until
                 return
@@ -160,16 +166,23 @@ def _queue_before(core: Core, primary: NodeId) -> int:
 
 
 def rank_of(core: Core, primary: NodeId) -> int:
-    """Return how many siblings stand for election before this replica. Those are the ones with more data, or with equal
-    data and a smaller ID. A sibling outside the in-sync set cannot stand."""
+    """Return how many siblings stand for election before this replica."""
+    return sum(1 for _ in _better_siblings(core, primary))
+
+
+def _better_siblings(core: Core, primary: NodeId) -> Iterator[Peer]:
+    """Yield those with more data, or with equal data and a smaller ID. One outside the in-sync set cannot stand."""
     mine, noted = (-core.data.offset, core.view.myself), guarding_set(core)
-    rank = 0
     for node in core.view.replicas_of(primary):
         peer = core.peers.get(node.id)
         may_win = not node.flags & (FAIL | NOFAILOVER) and (noted is None or noted.names(node.id))
         if peer is not None and may_win and (-peer.announced.offset, node.id) < mine:
-            rank += 1
-    return rank
+            yield peer
+
+
+def _waits_for_slow_sibling(core: Core, candidacy: Candidacy) -> bool:
+    siblings = () if core.manual.ordered else _better_siblings(core, candidacy.primary)
+    return any(core.now < candidacy.election_at + extra_patience(core, sibling) for sibling in siblings)
 
 
 def _reconsider(core: Core, candidacy: Candidacy) -> None:
@@ -191,13 +204,14 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
 def _become_candidate(core: Core, candidacy: Candidacy) -> None:
     candidacy.epoch = _choose_epoch(core, core.view.nodes[candidacy.primary])
     candidacy.asked_at = core.now
+    candidacy.vote_seconds = max(candidacy.vote_seconds, min(overload_delay(core), _LONGEST_VOTE_LIFE) / 2)
     core.set_view(core.view.but(current_epoch=candidacy.epoch))
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
     primary = core.peers[candidacy.primary]
     if core.view.nodes[primary.id].flags & FAIL and primary.pings.acked <= primary.failure.failed_at:
         # FAIL may not have reached every voter, so send it ahead of the vote request. Skip that if the primary has
         # answered since: nodes that cleared FAIL would set it again.
-        for node in core.view.voter_list.ids if candidacy.defeats and core.is_large else core.peers:
+        for node in core.view.voter_list.ids if core.is_large else core.peers:
             core.send_to(node, Fail(core.header, primary.id))
     _request(core, candidacy)
 
@@ -214,6 +228,8 @@ def _request(core: Core, candidacy: Candidacy) -> None:
         votes[view.myself] = core.now + seconds
     for peer in core.peers.values():
         if view.votes(view.nodes[peer.id]) and core.now >= votes.get(peer.id, 0.0) - seconds / 2:
+            if core.now > candidacy.asked_at and is_backlogged(core, peer.id):
+                continue
             if proof is not None:
                 core.send_to(peer.id, proof)
             core.send_to(peer.id, message)

@@ -29,6 +29,7 @@ from ..peers import Peer
 from ..phases import Phase
 from ..quorum.durability import guarding_set, is_member, is_standby, standbys
 from ..quorum.in_sync import Copy
+from ..stalls import overload_delay
 from .manual_failover import fail_over
 
 if TYPE_CHECKING:
@@ -86,7 +87,7 @@ def resign_if_unfollowed(core: Core) -> None:
     if noted is None or not core.leadership.term or core.data.full_syncs or core.now < resignation.asked_at + _TURN:
         return
     patience = _UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
-    if core.now < max(core.replies.lacking_since + patience, core.overloaded_until):
+    if core.now < core.replies.lacking_since + patience + overload_delay(core):
         return
     replicas = [core.peers[node.id] for node in core.view.shard_mates if not node.failing]
     heard = [peer for peer in replicas if core.now < peer.arrivals.last_on_outbound + timeout / 2]

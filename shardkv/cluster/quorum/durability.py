@@ -117,10 +117,14 @@ def receive_sync_request(core: Core, leader: Peer, request: SyncRequest, link: i
 
 
 def _answer(core: Core, link: int, request: SyncRequest, *, agreed: bool) -> None:
-    """Send the ``SyncAck``. A change of the set that is not on disk yet is confirmed later, but its lease at once."""
+    """Send the ``SyncAck``. A change of the set that is not on disk yet is confirmed later, but its lease at once. In a
+    large cluster the voters' lease is enough, so the other nodes answer early only if they are asked again."""
     shard, number = request.header.shard_id, request.number
     if agreed and not is_recorded(core, shard, (request.term, request.header.sender, number)):
+        is_first = shard not in core.recording.owed
         core.recording.owed[shard], number = (link, request), 1
+        if is_first and core.is_large and not core.view.votes(core.view.me):
+            return
     known = None if agreed else core.view.in_sync.get(shard)
     numbers = (request.term, number, request.sent)
     core.send(link, SyncAck(core.header, *numbers, agreed, core.data.copy_id, known, knows_standby=True))

@@ -15,8 +15,8 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING
-from ..retries import RENEWAL, ask, next_attempt, next_renewal
-from ..stalls import extra_patience
+from ..retries import RENEWAL, ask, is_renewal_due, next_attempt, next_renewal
+from ..stalls import extra_patience, overload_delay
 from .durability import evidence, guarding_set, learn
 from .in_sync import Copy, InSync
 from .lease import backed_by_most_nodes, count_answer, forget_answers, leads_until, shorten_lease, update_lease
@@ -112,6 +112,7 @@ def receive_sync_ack(core: Core, sender: Peer, ack: SyncAck) -> None:
     """Handle the reply to a ``SyncRequest``."""
     lead = core.leadership
     sender.knows_standby, sender.copy_id = ack.knows_standby, ack.copy_id
+    sender.answered_request = max(sender.answered_request, ack.sent)
     if ack.known is not None:
         learn(core, core.view.me.shard_id, ack.known)
     elif ack.agreed and core.view.me.owns_slots and ack.term == (lead.term or lead.claim):
@@ -160,7 +161,7 @@ def _ask_the_rest(core: Core, request: SyncRequest, since: float) -> None:
             continue  # Its promise would delay the successor of a leader that can send, but not receive.
         if core.backing.answers.get(peer.id, (-1,))[0] < request.number:
             ask(core, peer.id, request)
-            if core.now > max(since + core.settings.watch_interval, core.overloaded_until):
+            if core.now > since + core.settings.watch_interval + overload_delay(core):
                 core.watch_peer(peer)
 
 
@@ -219,14 +220,15 @@ def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
     view, backing = core.view, core.backing
     request = _request_for(core, noted, core.settings.node_timeout)
     if not backing.is_by_voters:
-        is_overdue = is_backed or core.now > core.leadership.waiting_since + core.settings.watch_interval
+        waited = core.now - core.leadership.waiting_since
+        is_overdue = waited >= overload_delay(core) + (0.0 if is_backed else core.settings.watch_interval)
         for peer in core.peers.values():
             ask(core, peer.id, request)
-            if is_overdue and core.now > core.overloaded_until:
+            if is_overdue:
                 core.watch_peer(peer)
         return
     for node in dict.fromkeys((*view.voter_list.ids, *(node.id for node in view.shard_mates))):
-        if is_backed or backing.answers.get(node, (0,))[0] >= noted.number:
+        if is_backed or (is_renewal_due(core, node) and backing.answers.get(node, (0,))[0] >= noted.number):
             ask(core, node, request)
     if not is_backed:
         _ask_the_rest(core, request, core.leadership.waiting_since)

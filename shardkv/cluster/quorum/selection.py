@@ -7,6 +7,8 @@ fails or announces that it stops, A takes C in its place.
 
 However slow they are, the set keeps the replicas that the shard needs. It needs at least one, and as many as
 ``min-replicas-to-write`` asks for. It also needs one that may be elected, and one on another host.
+
+Every node writes each change to its disk. So in a large cluster a member must stay behind for longer before it leaves.
 """
 
 from __future__ import annotations
@@ -17,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from ..busy import is_busy
 from ..nodes import NOFAILOVER
-from ..stalls import STALL_SECONDS
+from ..stalls import STALL_SECONDS, overload_delay
 from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:
@@ -32,6 +34,10 @@ _LONGEST_TRIAL: Final = 32.0
 _FORGIVEN: Final = 120.0
 #: Seconds after which a replica that has caught up, but is too slow to join, counts as a standby.
 _STANDBY_AFTER: Final = 1.0
+#: In a large cluster, a member may be behind for this many seconds for each node. It has recovered when it has kept
+#: pace for the second number of seconds.
+_TOLERANCE_PER_NODE: Final = 0.005
+_RECOVERED: Final = 0.2
 
 
 def usable(core: Core, members: tuple[Copy, ...]) -> list[CopyState]:
@@ -54,6 +60,9 @@ def _follows_slow_write(core: Core, state: CopyState) -> bool:
 
 def choose(core: Core, members: tuple[Copy, ...], replicas: list[CopyState]) -> list[CopyState]:
     """Return those of the usable replicas that should be in the set."""
+    since = core.selection.behind_since
+    slow = [state.copy.node for state in replicas if state.behind or state.steady < _RECOVERED]
+    core.selection.behind_since = {node: since.get(node, core.now) for node in slow}
     chosen = [state for state in replicas if _is_welcome(core, state, is_member=state.copy in members)]
     if len(chosen) == len(replicas):
         return chosen
@@ -72,9 +81,14 @@ def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
     peer = core.peers.get(state.copy.node)
     if peer is None or not peer.knows_standby or peer.id == core.manual.pausing_for:
         return True  # a version before 0.6.0 would report itself as unhealthy, and a successor must be a member
-    if state.behind or _is_leaving(core, state.copy):
+    if (state.behind and not (is_member and _is_tolerated(core, state.copy))) or _is_leaving(core, state.copy):
         return False
     return is_member or state.steady >= _trial(core, state.copy)
+
+
+def _is_tolerated(core: Core, copy: Copy) -> bool:
+    seconds = len(core.peers) * _TOLERANCE_PER_NODE + overload_delay(core)
+    return core.is_large and core.now < core.selection.behind_since[copy.node] + seconds
 
 
 def _is_leaving(core: Core, copy: Copy) -> bool:

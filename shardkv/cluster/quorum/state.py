@@ -115,6 +115,8 @@ class Selection:
     """Those of them that are left out only because of their speed."""
     departures: dict[NodeId, tuple[int, float]] = field(default_factory=dict)
     """How often each node was dropped because of its speed, and when that last happened."""
+    behind_since: dict[NodeId, float] = field(default_factory=dict)
+    """The replicas that keep falling behind, and since when."""
     leaving: dict[NodeId, float] = field(default_factory=dict)
     """The replicas that have announced that they stop, and until when each announcement counts."""
 
@@ -124,7 +126,7 @@ class Selection:
 
     def forget_standbys(self) -> None:
         """Call this when the node stops leading."""
-        self.outside, self.standby = {}, ()
+        self.outside, self.standby, self.behind_since = {}, (), {}
 
 
 @dataclass(slots=True)

@@ -22,7 +22,7 @@ from ..bus.messages import LeaseGrant, LeaseRequest
 from ..migration.losses import prepare_to_serve
 from ..nodes import Node, NodeId
 from ..promises import LEASE_MAX
-from ..retries import RENEWAL, next_attempt, on_beat
+from ..retries import RENEWAL, is_backlogged, next_attempt, on_beat
 from .records import Holder
 
 if TYPE_CHECKING:
@@ -55,7 +55,8 @@ def renew_lease(core: Core) -> None:
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
     is_leader = core.leadership.recorded and core.now < backed_until(core)  # Its SyncRequest asks for the lease.
     for voter in () if is_leader else view.voter_list.ids:
-        core.send_to(voter, request)
+        if core.now == leases.since or core.now < backed_until(core) or not is_backlogged(core, voter):
+            core.send_to(voter, request)
     leases.due = next_attempt(core, leases.since)
     _await_renewal(core)
 
