@@ -413,6 +413,8 @@ class Node:
             side_task("Handling a signal", self._handle_signals, signals)
             nursery.start_soon(self._load_and_start, nursery)
             await self.world.stopping.wait()
+            if self.cluster is not None:
+                self.cluster.send_published()
             nursery.cancel_scope.cancel()
 
     async def _load_and_start(self, nursery: trio.Nursery) -> None:

@@ -124,6 +124,11 @@ class Reactor:
         """How many clients are connected."""
         return len(self._connections.by_fd)
 
+    @property
+    def has_woken(self) -> bool:
+        """Whether a session waits for ``flush_woken``."""
+        return bool(self._woken)
+
     def commit_to(self, aof: Committer | None) -> None:
         """Write this AOF before each round's replies are sent. None: there is no AOF."""
         self._sender.commit = None if aof is None else aof.commit
@@ -175,7 +180,7 @@ class Reactor:
                     self.tick()
                 if busy or stats.commands != commands:
                     commands, active_until = stats.commands, stopwatch() + WAIT_MOST
-                if not (self._waits_itself(active_until) and self._stands_in_for_trio()):
+                if not (self._waits_itself(active_until) and self._stands_in_for_trio(active_until)):
                     break
             if (seconds := self._last_round_seconds()) > 2 * ROUNDS_SECONDS:
                 await self._let_others_catch_up(seconds / 4)
@@ -201,16 +206,26 @@ class Reactor:
             if stopwatch() >= until:
                 return
 
-    def _stands_in_for_trio(self) -> bool:
+    def _stands_in_for_trio(self, active_until: float) -> bool:
         """If readers and periodic jobs are all that trio would call next, call them, which saves a pass through it."""
         others, rounds = self._others, self.rounds
         if others is None or rounds is None or not others.watched or not self._wait or self._postponed:
             return False
-        if others.runnable or (rounds.tasks_have_io and (not call_ready_readers() or others.have_io())):
+        has_io, now = rounds.tasks_have_io, stopwatch()
+        between = partial(self._serve_between_jobs, now + ROUNDS_SECONDS) if now < active_until else tuple
+        if others.runnable or (has_io and (not call_ready_readers() or others.have_io())):
             return False
-        if not call_due_jobs() and not rounds.tasks_have_io:
+        if not (call_due_jobs(between) or has_io) or self._postponed or rounds.round_seconds > 2 * ROUNDS_SECONDS:
             return False
         return bool(self._wait) and not others.runnable and others.seconds_to_deadline() > 0
+
+    def _serve_between_jobs(self, until: float) -> None:
+        """Run one round, so that a request waits for one periodic job rather than for all."""
+        assert self.rounds is not None
+        if stopwatch() < until and not self._postponed:
+            self._serving = True
+            self.rounds.serve_ready()
+            self._serving = False
 
     async def _watch_other_tasks(self, active: bool) -> bool:
         """Let the compiled rounds do all waiting while clients are active. Returns whether they do."""

@@ -34,8 +34,10 @@ Stream: TypeAlias = "trio.SocketStream | trio.SSLStream[trio.SocketStream]"
 RECORD: Final = 16384
 #: Seconds between checks of whether automatic reloading has been turned on.
 _IDLE_SECONDS: Final = 1.0
-#: INFO repeats the trial handshake after so many seconds, or when a certificate has expired.
-_TRIAL_SECONDS: Final = 60
+#: INFO repeats the trial handshake after so many seconds, or when a certificate has expired. After a failure it does
+#: so sooner, because a certificate may become valid.
+_TRIAL_SECONDS: Final = 600
+_RETRIAL_SECONDS: Final = 60
 _VERSIONS: Final = {
     "tlsv1": ssl.OP_NO_TLSv1,
     "tlsv1.1": ssl.OP_NO_TLSv1_1,
@@ -125,6 +127,8 @@ class SecureSocket:
     def recv(self, most: int) -> bytes:
         """Records that have arrived, up to about ``most`` bytes and the first short one; empty at the end."""
         piece = self.read_record()
+        if len(piece) < RECORD:
+            return piece
         pieces = [piece]
         with suppress(BlockingIOError):
             while len(piece) == RECORD and len(pieces) * RECORD < most:
@@ -308,7 +312,8 @@ class Tls:
         ):
             return ""
         now = time.time()
-        turn = (now + os.getpid()) // _TRIAL_SECONDS  # The nodes of a host should not all try in the same second.
+        period = _RETRIAL_SECONDS if self._trial[1] else _TRIAL_SECONDS
+        turn = (now + os.getpid()) // period  # The nodes of a host should not all try in the same second.
         circumstances = self._server, turn, [moment + 1 < now for moment in self._expiry.values()]
         if circumstances != self._trial[0]:
             refusal = try_handshake(self._server, self._client)

@@ -31,6 +31,7 @@ from .bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link
 from .dialling import dial, unwrapped
 
 RECEIVE_SIZE = 16 * 1024  # per turn, so that a flood on one link cannot stall clients
+_GATHERED_BYTES = 8 * 1024  # per link
 QUIET = 10.0  # seconds before the same warning about the same address is logged again
 WARNINGS_MAX = 256  # warnings remembered for that
 
@@ -75,7 +76,8 @@ class Bus:
         self._accepted = 0
         self._packed: tuple[Message | None, Header | None, bytes] = (None, None, b"")
         self._ready: set[Link] = set()
-        self._writing: set[Link] = set()  # the links whose writing tasks have work
+        self._writing: set[Link] = set()  # the links that have a writing task
+        self._gathered: dict[Link, None] | None = None  # the links with messages that wait for the end of ``gather``
         self._tellings: dict[str, float] = {}
         self._sent = dict.fromkeys(COUNTER_NAMES.values(), 0)
         self._received = dict.fromkeys(COUNTER_NAMES.values(), 0)
@@ -101,6 +103,7 @@ class Bus:
         """Close a link or cancel its connect, and drop its queue. Does nothing if it is already closed."""
         link = self._links.pop(number, None)
         if link is not None:
+            self._flush(link)
             link.dropped = True
             link.scope.cancel()
 
@@ -136,21 +139,39 @@ class Bus:
         link.queue += [frame(payload)] if size <= TOGETHER else [length(payload), payload]
         link.queued += size
         self._sent[COUNTER_NAMES[type(message)]] += 1
-        self._flush(link)
+        if self._gathered is None or link.queued > _GATHERED_BYTES or self.limits.sendbuf:
+            self._flush(link)
+        else:
+            self._gathered[link] = None
+
+    def gather(self, work: Callable[[], object]) -> None:
+        """Call ``work``, and send each link's messages together afterwards."""
+        outer = self._gathered
+        gathered = self._gathered = {}
+        try:
+            work()
+        finally:
+            self._gathered = outer
+            for link in gathered:
+                self._flush(link)
 
     def _flush(self, link: Link) -> None:
-        """Send a short queue at once, because waking the writing task costs more than the system call."""
-        if link.sock is not None and link not in self._writing and 0 < link.queued <= TOGETHER:
-            data, sent = link.next(), 0
-            with suppress(OSError):  # the writing task waits for buffer space, or gets the same error
+        """Send a short queue at once, because a writing task costs more than the system call."""
+        if link.sock is None or link.nursery is None or link in self._writing or not link.queued:
+            return
+        if link.queued <= TOGETHER:
+            data = link.next()
+            try:
                 sent = link.sock.send(data)
+            except OSError:
+                sent = 0  # The writing task waits for buffer space, or gets the same error.
             link.queued -= sent
             self._bytes_sent += sent
-            if link.queued:
-                link.queue.append(data[sent:])
-        if link.queued:
-            self._writing.add(link)
-            link.wake.set()
+            if not link.queued:
+                return
+            link.queue.append(data[sent:])
+        self._writing.add(link)
+        link.nursery.start_soon(self._write, link, link.sock)
 
     def use_secrets(self, secret: bytes, accepted: bytes) -> None:
         """Prove ``secret`` on new links, and accept either. Links that rest on another secret are closed."""
@@ -304,16 +325,17 @@ class Bus:
 
     async def _serve(self, link: Link, sock: Polled, early: bytes) -> None:
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._write, link, sock, nursery.cancel_scope)
-            link.sock = sock
+            link.sock, link.nursery = sock, nursery
             self._ready.add(link)
+            self._flush(link)
             try:
                 if self._take_in(link, early):
                     await read_until(sock.fileno(), partial(self._read, link, sock))
             finally:
-                link.sock = None
+                link.sock = link.nursery = None
                 self._ready.discard(link)
-            nursery.cancel_scope.cancel()
+            if link in self._writing:
+                nursery.cancel_scope.cancel()
 
     def _read(self, link: Link, sock: Polled) -> bool:
         """Read once. Returns whether the link has ended."""
@@ -329,12 +351,11 @@ class Bus:
         reader = link.reader
         assert reader is not None
         skipped = reader.skipped
-        for message in reader.feed(data):
-            if self._links.get(link.number) is not link:
-                break  # the machine closed it because of the message before
-            link.node = message.header.sender
-            self._received[COUNTER_NAMES[type(message)]] += 1
-            self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
+        messages = reader.feed(data)
+        if len(messages) > 1:
+            self.gather(partial(self._deliver_each, link, messages))
+        else:
+            self._deliver_each(link, messages)
         self._after_messages()
         self._skipped += reader.skipped - skipped
         if reader.fault is not None:
@@ -342,21 +363,26 @@ class Bus:
             self._warn("warning", link.peer_ip, reader.fault)
         return reader.fault is None and self._links.get(link.number) is link
 
-    async def _write(self, link: Link, sock: Polled, scope: trio.CancelScope) -> None:
-        while True:
-            await link.wake.wait()
-            link.wake = trio.Event()
-            while link.queue:
-                data = link.next()
-                try:
-                    await send_all(sock, data)
-                except OSError:
-                    scope.cancel()
-                    return
-                link.queued -= len(data)
-                self._bytes_sent += len(data)
-                await trio.lowlevel.checkpoint()
-            self._writing.discard(link)
+    def _deliver_each(self, link: Link, messages: list[Message]) -> None:
+        for message in messages:
+            if self._links.get(link.number) is not link:
+                break  # the machine closed it because of the message before
+            link.node = message.header.sender
+            self._received[COUNTER_NAMES[type(message)]] += 1
+            self._deliver(Received(link.number, message, link.peer_ip, link.local_ip, link.credential))
+
+    async def _write(self, link: Link, sock: Polled) -> None:
+        while link.queue:
+            data = link.next()
+            try:
+                await send_all(sock, data)
+            except OSError:
+                link.scope.cancel()
+                return
+            link.queued -= len(data)
+            self._bytes_sent += len(data)
+            await trio.lowlevel.checkpoint()
+        self._writing.discard(link)
 
     def _warn(self, level: Level, ip: str, why: str) -> None:
         """Log a warning about a peer, rate-limited because a misconfigured peer keeps reconnecting."""

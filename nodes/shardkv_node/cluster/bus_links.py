@@ -85,7 +85,7 @@ class Link:
     secret: bytes = field(default=b"", repr=False)  # the one that was proven, if any
     queue: deque[bytes] = field(default_factory=deque)
     queued: int = 0  # bytes in the queue and in the send under way
-    wake: trio.Event = field(default_factory=trio.Event)
+    nursery: trio.Nursery | None = None  # for the task that waits while the socket is full
     reader: FrameReader | None = None
     shortens_headers: bool = False
     last_header: Header | None = None  # the last one sent, if the peer reads shortened headers

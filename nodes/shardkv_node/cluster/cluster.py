@@ -107,6 +107,7 @@ class ClusterNode:
         self._awaiting: list[Callable[[], None]] = []
         self._taking: list[tuple[int, Callable[[], None]]] = []  #: see ``when_taken``
         self._routed: ClusterView | None = None
+        self._advances_seen = 0
         self._loading = True
         self._demoting = False  #: writes are paused until nodes.conf says that this node is a replica
         self._ordering = False  #: a CLUSTER command is running
@@ -146,7 +147,7 @@ class ClusterNode:
             )
         self.bus = Bus(
             deliver=self._deliver,
-            after_messages=self._reactor.flush_woken,
+            after_messages=self._send_replies,
             log=self._log,
             clock=self._clock,
             secret=secret,
@@ -172,6 +173,7 @@ class ClusterNode:
             deliver=self._publish,
             log=self._log,
             clock=self._clock,
+            gather=self.bus.gather,
         )
         self._published = PublishBatches(self.driver.order, self._clock)
         self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
@@ -295,6 +297,10 @@ class ClusterNode:
             self._report_progress()
             await trio.sleep(HURRIED_SECONDS)
 
+    def send_published(self) -> None:
+        """Send the messages of PUBLISH that wait for their batch. Call this before the bus stops."""
+        self._published.flush()
+
     def close(self) -> None:
         """Write nodes.conf a last time and release the lock."""
         self._file.write(self.machine.view, urgent=True)
@@ -323,6 +329,12 @@ class ClusterNode:
         if self.machine.failover_pending:
             self._progress_needed.set()
         if message is None:
+            self._reactor.flush_woken()
+
+    def _send_replies(self) -> None:
+        """Most messages are routine, and give the clients nothing."""
+        if self._advances_seen != self.machine.advances or self._reactor.has_woken:
+            self._advances_seen = self.machine.advances
             self._reactor.flush_woken()
 
     def _take_hint(self, data: bytes) -> None:
@@ -481,7 +493,6 @@ class ClusterNode:
 
     def depart(self) -> None:
         """See ``ClusterPort``."""
-        self._published.flush()
         self.driver.depart()
 
     def when_persisted(self, callback: Callable[[], None]) -> None:

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from operator import call
 from typing import Protocol
 
 from shardkv.cluster.bus.messages import Message
@@ -88,9 +89,10 @@ class ClusterDriver:
         deliver: Callable[[bytes, bytes, bool], None],
         log: Callable[[Level, str], None],
         clock: Callable[[], float],
+        gather: Callable[[Callable[[], object]], object] = call,
     ) -> None:
         """``deliver(channel, payload, sharded)`` is for subscribers here. ``clock``: seconds since the epoch, never
-        jumping."""
+        jumping. ``gather`` is ``Bus.gather``."""
         self._machine = machine
         self._bus = bus
         self._order = EffectOrder(records)
@@ -106,6 +108,7 @@ class ClusterDriver:
         self._publish = deliver
         self._log = log
         self._clock = clock
+        self._gather = gather
         self._events: deque[Event] = deque()
         self._busy = False
         self._tickets = 0
@@ -120,7 +123,7 @@ class ClusterDriver:
     def _on_alarm(self) -> None:
         self._sleeps_until = 0.0
         if self._clock() >= self._machine.deadline:
-            self.submit(Tick())
+            self._gather(lambda: self.submit(Tick()))
         self._set_alarm()
 
     def _set_alarm(self) -> None:
@@ -148,7 +151,7 @@ class ClusterDriver:
     def on_written(self) -> None:
         """A view is on disk: perform the effects held for it. Not for use from within an effect."""
         if not self._busy:  # else it was written at once, and nothing waits
-            self._work()
+            self._gather(self._work)
 
     def _work(self) -> list[Answer]:
         answers: list[Answer] = []

@@ -49,6 +49,7 @@ class SlowRequests:
         self._may_start = is_compiled("..clients.hint_thread", __package__)
         self._chain = [b""]
         self._configured: object = None
+        self._addresses: tuple[object, list[tuple[str, int]]] = None, []  #: with the token of a view, if they are final
         self._update_at = 0.0
         self.last_hint = b""
         engine.statistics.instruments.on_long_command = self._finish_command
@@ -91,9 +92,7 @@ class SlowRequests:
         if len(self._chain) - sent <= most:
             self._chain, sent = make_chain(secrets.token_bytes(VALUE_SIZE), 2 * most), 0
             thread.set_values(b"".join(self._chain[1:]))
-        peers = [node for node in view.nodes.values() if self._machine.takes_hints(node.id)]
-        peers.sort(key=lambda node: (node.shard_id != view.me.shard_id, not view.votes(node)))
-        addresses = [(node.ip, node.bus_port) for node in peers]
+        addresses = self._addresses_of_peers()
         wanted = (MAGIC + view.myself.encode(), addresses, self._config.bind_source_addr, interval, most)
         if wanted != self._configured:
             self._configured = wanted
@@ -101,3 +100,13 @@ class SlowRequests:
         if self._chain[sent] != self.last_hint:
             self.last_hint = self._chain[sent]
             self._announce()
+
+    def _addresses_of_peers(self) -> list[tuple[str, int]]:
+        """Return where the hints go, the most important nodes first."""
+        view = self._machine.view
+        if self._addresses[0] is not view.token:
+            peers = [node for node in view.nodes.values() if self._machine.takes_hints(node.id)]
+            peers.sort(key=lambda node: (node.shard_id != view.me.shard_id, not view.votes(node)))
+            is_final = len(peers) + 1 == len(view.nodes)
+            self._addresses = view.token if is_final else None, [(node.ip, node.bus_port) for node in peers]
+        return self._addresses[1]

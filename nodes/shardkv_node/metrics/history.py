@@ -103,7 +103,8 @@ def _new_durations(engine: Engine) -> Durations:
     """The durations of all commands since the last sample."""
     total = Durations()
     for stats in engine.statistics.stats.by_command.values():
-        stats.durations.add_new_to(total)
+        if stats.durations.fine or stats.durations.coarse:
+            stats.durations.add_new_to(total)
     return total
 
 

@@ -131,13 +131,13 @@ class _Scheduler:
             self._sleep = None
             self.call_due()
 
-    def call_due(self) -> bool:
+    def call_due(self, between: Callable[[], object] = tuple) -> bool:
         now = trio.current_time()
         if self._next_due() > now + _TOLERANCE:
             return False
-        self._call(self._alarms, now, now)
+        self._call(self._alarms, now, now, between)
         # Slowed jobs run along with any alarm.
-        self._call_jobs(now, max(self.shortest - 4 * _TOLERANCE, self._early))
+        self._call_jobs(now, max(self.shortest - 4 * _TOLERANCE, self._early), between)
         self.set_deadline()
         return True
 
@@ -145,20 +145,21 @@ class _Scheduler:
         if self._call_jobs(trio.current_time(), self._early):
             self.set_deadline()
 
-    def _call_jobs(self, now: float, early: float) -> bool:
+    def _call_jobs(self, now: float, early: float, between: Callable[[], object] = tuple) -> bool:
         """Call the jobs that are due within ``early`` seconds, and return whether there were any."""
         if self._jobs_due > now + early:
             return False
-        self._call(self._jobs, now, now + early)
+        self._call(self._jobs, now, now + early, between)
         self._jobs_due = min([job.due for job in self._jobs.values()], default=inf)
         return True
 
-    def _call(self, jobs: dict[Task, Job], now: float, horizon: float) -> None:
+    def _call(self, jobs: dict[Task, Job], now: float, horizon: float, between: Callable[[], object]) -> None:
         for task, job in list(jobs.items()):
             if job.due <= horizon and task in jobs:  # a job may cancel tasks
                 job.schedule(max(now, job.due), self.shortest)
                 if job.finishes() and jobs.pop(task, None) is not None:
                     trio.lowlevel.reschedule(task)
+                between()
 
 
 _scheduler: Final = RunVar[_Scheduler | None]("periodic")
@@ -191,9 +192,10 @@ def still_idle() -> bool:
     return bool(scheduler.shortest)
 
 
-def call_due_jobs() -> bool:
-    """Call the jobs and alarms that are due from the current task, which is awake anyway. Returns whether any were."""
-    return _current().call_due()
+def call_due_jobs(between: Callable[[], object] = tuple) -> bool:
+    """Call the jobs and alarms that are due from the current task, which is awake anyway. Returns whether any were.
+    ``between`` is called after each."""
+    return _current().call_due(between)
 
 
 def call_jobs_early() -> None:
