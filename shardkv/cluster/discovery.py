@@ -23,6 +23,7 @@ from .events import Received
 from .gossip import may_gossip, ping
 from .nodes import HANDSHAKE, Node
 from .pacing import is_paced
+from .peers import Peer
 
 if TYPE_CHECKING:
     from .core import Core
@@ -49,8 +50,7 @@ def search(core: Core) -> None:
     if not core.settings.seeds:
         state.due = float("inf")
         return
-    missing = [core.view.nodes[peer.id] for peer in core.peers.values() if not peer.links.is_up]
-    missing = [node for node in missing if not (node.flags & HANDSHAKE or is_paced(core, core.peers[node.id]))]
+    missing = _missing_nodes(core)
     for link, since in list(state.dialled.items()):
         if not missing or core.now >= since + _PATIENCE:
             _close_probe(core, link)
@@ -65,7 +65,26 @@ def search(core: Core) -> None:
         state.ask_at = core.now + state.pause
         core.out.append(Resolve(_hosts(core, missing)))
     state.missing = len(missing)
-    state.due = min(state.ask_at, core.now + _LOOK_EVERY) if missing else core.now + _LOOK_EVERY
+    state.due = min(state.ask_at, core.now + _LOOK_EVERY) if missing else core.next_random_ping
+
+
+def _missing_nodes(core: Core) -> list[Node]:
+    """A node of a large cluster misses nobody while it reaches most voters, because they tell it of new addresses.
+    Otherwise a failed host would have all nodes search at once."""
+    view = core.view
+    if core.is_large:
+        voters = filter(None, map(core.peers.get, view.voter_list.ids))
+        if sum(voter.links.is_up or voter.links.is_accepted for voter in voters) + view.votes(view.me) >= view.quorum:
+            return []
+    unlinked = (peer for peer in core.peers.values() if not (peer.links.is_up or _is_new(core, peer)))
+    return [view.nodes[peer.id] for peer in unlinked if not is_paced(core, peer)]
+
+
+def _is_new(core: Core, peer: Peer) -> bool:
+    """Whether a peer's address has only just been learned, and no dial of it has failed."""
+    is_untried = peer.born > core.started and not (peer.links.redials or peer.links.silent_links)
+    node = core.view.nodes[peer.id]
+    return bool(node.flags & HANDSHAKE) or (is_untried and bool(node.ip))
 
 
 def _hosts(core: Core, missing: list[Node]) -> tuple[tuple[str, int], ...]:

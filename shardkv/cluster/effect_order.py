@@ -13,11 +13,23 @@ from collections import deque
 from collections.abc import Iterator
 from typing import Protocol
 
-from .effects import Answer, AwaitCopies, Deliver, DropSlots, Effect, Log, PauseWrites, Persist, Resolve, Route
+from .effects import (
+    Answer,
+    AwaitCopies,
+    Deliver,
+    DropSlots,
+    Effect,
+    Log,
+    PauseWrites,
+    Persist,
+    ProbeLink,
+    Resolve,
+    Route,
+)
 from .events import Stored
 from .view import ClusterView
 
-_SAFE = (PauseWrites, DropSlots, Resolve, Deliver, Answer, Log)
+_SAFE = (PauseWrites, DropSlots, Resolve, ProbeLink, Deliver, Answer, Log)
 
 
 class Records(Protocol):

@@ -89,6 +89,13 @@ class Connect:
 
 
 @dataclass(frozen=True, slots=True)
+class ProbeLink:
+    """Report ``LinkWorks`` at once, if the other host's TCP acknowledges what is sent on this outbound link."""
+
+    link: LinkId
+
+
+@dataclass(frozen=True, slots=True)
 class Disconnect:
     """Close this link, outbound or inbound."""
 
@@ -181,6 +188,7 @@ Effect: TypeAlias = (
     Persist
     | Connect
     | Disconnect
+    | ProbeLink
     | Send
     | Route
     | Follow

@@ -47,6 +47,13 @@ class Received:
 
 
 @dataclass(frozen=True, slots=True)
+class LinkWorks:
+    """The answer to ``ProbeLink``. The peer is only slow, so a new link would not help."""
+
+    link: LinkId
+
+
+@dataclass(frozen=True, slots=True)
 class LinkAccepted:
     """The TCP connection of an outbound link exists. The bus limits how long its handshake may take."""
 
@@ -177,6 +184,7 @@ Event: TypeAlias = (
     | Received
     | LinkAccepted
     | LinkUp
+    | LinkWorks
     | LinkLost
     | Ordered
     | Progress

@@ -86,7 +86,8 @@ def trust_elected(core: Core, peer: Peer) -> None:
 
 
 def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
-    """Mark a PFAIL node FAIL and broadcast that, if a majority agrees."""
+    """Mark a PFAIL node FAIL and broadcast that, if a majority agrees. In a large cluster only voters broadcast it,
+    because the others may get their reports long after the node has returned."""
     node = core.view.nodes[peer.id]
     if not node.flags & PFAIL or node.flags & FAIL or core.now < core.health.silent_until:
         return
@@ -94,7 +95,8 @@ def mark_failed_if_agreed(core: Core, peer: Peer) -> None:
         return
     core.log("notice", f"Marking node {node.id} ({node.human_nodename}) as failing (quorum reached).")
     mark_failed(core, peer)
-    core.broadcast(Fail(core.header, node.id))
+    if core.view.votes(core.view.me) or not core.is_large:
+        core.broadcast(Fail(core.header, node.id))
 
 
 def mark_failed(core: Core, peer: Peer) -> None:

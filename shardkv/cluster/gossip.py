@@ -92,14 +92,15 @@ def ping_random_peer(core: Core) -> Peer | None:
 
 def _subjects(core: Core, to: NodeId) -> Iterable[NodeId]:
     """Return the next few nodes of a shuffled list. With voters gossip is rare, so add the receiver's primary and some
-    of the nodes about which the receiver disagrees."""
+    of the nodes about which the receiver disagrees, above all the voters."""
     peers = core.peers
     dealt = core.deal(min(max(3, (len(peers) + 1) // 10), len(peers)))
     if not core.watching.by_voters or to not in peers:
         return dealt
     groups = differing_groups(core.summary.of(core.view), peers[to].announced.summary)
     disputed = [node for node in peers if group_of(node) in groups] if groups else []
-    more = (core.view.nodes[to].primary or "", *core.rng.sample(disputed, min(len(disputed), len(dealt))))
+    voters = (node for node in core.view.voter_list.ids if group_of(node) in groups)
+    more = (core.view.nodes[to].primary or "", *voters, *core.rng.sample(disputed, min(len(disputed), len(dealt))))
     return dict.fromkeys((*dealt, *(node for node in more if node in peers)))
 
 

@@ -10,7 +10,9 @@ With a node timeout T, the rules are these:
   of five random peers. A primary also pings a voter that has not answered its last lease request, and a voter pings a
   primary whose next request is overdue.
 - It replaces a link older than 0.7 T on which nothing has arrived for T/2 since an unanswered ping. What the peer sends
-  on its own link says nothing about this one. While new links bring no answer, they are kept ever longer.
+  on its own link says nothing about this one. While new links bring no answer, they are kept ever longer. In a
+  large cluster a link is kept for up to 8 T while the other host's TCP answers, because the handshakes of all nodes
+  would overwhelm a peer that is only slow.
 - It suspects a peer that is silent on both links for T since an unanswered ping. A voter expects a primary to speak
   by itself, so it counts from that primary's last message.
 - It abandons a handshake after T or one second, whichever is longer, and retries every second until then. If the
@@ -27,14 +29,15 @@ from heapq import heappop
 from typing import TYPE_CHECKING
 
 from .admission import forget_proof
+from .effects import ProbeLink
 from .failure_detection import suspect
 from .gossip import has_news_for, may_gossip, ping, ping_random_peer, ping_without_gossip, report_suspicion
 from .nodes import FAIL, FAILING, HANDSHAKE, NOADDR, Node
 from .pacing import is_paced, next_turn, note_dial_ended, request_dial, take_turn
 from .peers import Peer
 from .retries import RENEWAL, next_renewal, on_beat
-from .stalls import extra_patience, note_lost_peer, overload_delay
-from .watching import choose_watched, is_only_listened_to, is_watched
+from .stalls import extra_patience, note_backlog, note_lost_peer, note_overload, overload_delay
+from .watching import choose_watched, is_only_listened_to, is_watched, ping_interval
 from .write_lease import partners
 
 if TYPE_CHECKING:
@@ -43,6 +46,7 @@ if TYPE_CHECKING:
 _PING_EVERY = 1.0
 _GREET_EVERY = 1.0
 _SLOW_HANDSHAKE = 60.0
+_MOST_SILENT_TIMEOUTS = 8
 _UNWATCHED_REDIAL = 30.0
 """Seconds between two dials of an unreachable node that is not watched. That node dials this one when it returns."""
 _NEVER = float("inf")
@@ -54,6 +58,7 @@ _AGAIN = 0.01
 
 def tend(core: Core) -> None:
     """Run the checks that are due."""
+    note_backlog(core, min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER))
     choose_watched(core)
     if core.now >= core.next_random_ping:
         core.next_random_ping = (core.now // _PING_EVERY + 1) * _PING_EVERY
@@ -112,6 +117,15 @@ def link_lost(core: Core, link: int) -> None:
         if peer.links.is_up:
             note_lost_peer(core)
     core.lose(link)
+
+
+def link_works(core: Core, link: int) -> None:
+    """Keep a silent link for a while. A voter gives the peer itself no more time, because it may be frozen."""
+    if (peer := core.peers.get(core.links.get(link, ""))) is None:
+        return
+    peer.failed_probe, peer.link_kept_until = None, core.now + core.settings.node_timeout / 2
+    if not (core.view.votes(core.view.me) or core.view.nodes[peer.id].failing):
+        note_overload(core, (core.now - _unanswered_since(peer)) / 2)
 
 
 def _look(core: Core, peer: Peer) -> None:
@@ -174,10 +188,19 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
         else:
             ping_without_gossip(core, peer)
     elif peer.links.outbound is not None and core.now >= _link_stale_at(core, peer, timeout):
-        core.cut(peer.links.outbound)
-        peer.links.allow_redial(core.now)
+        _replace_link(core, peer, peer.links.outbound)
     elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout / 2 + extra_patience(core, peer):
         ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
+
+
+def _replace_link(core: Core, peer: Peer, link: int) -> None:
+    is_young = core.now < _unanswered_since(peer) + _MOST_SILENT_TIMEOUTS * core.settings.node_timeout
+    if core.is_large and peer.links.is_up and is_young and peer.failed_probe != link:
+        peer.failed_probe, peer.link_kept_until = link, core.now + _AGAIN
+        core.out.append(ProbeLink(link))
+    else:
+        core.cut(link)
+        peer.links.allow_redial(core.now)
 
 
 def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
@@ -186,10 +209,11 @@ def _ping_due(core: Core, peer: Peer, timeout: float) -> float:
         return _NEVER
     due = peer.pings.pong_received + timeout / 2
     if is_only_listened_to(core, peer) and not core.view.nodes[peer.id].flags & FAILING:
-        due = max(peer.pings.pong_received, peer.arrivals.last) + timeout * (0.5 + _LATE)
+        due = max(peer.pings.pong_received, peer.arrivals.last) + ping_interval(core, peer) + timeout * _LATE
         due += min(extra_patience(core, peer), timeout)
     elif core.watching.by_voters:
-        due = on_beat(core, due)
+        is_failing = core.view.nodes[peer.id].flags & FAILING
+        due = on_beat(core, due if is_failing else peer.pings.pong_received + ping_interval(core, peer))
     if _expects_lease_requests(core, peer):
         due = min(due, peer.arrivals.last + timeout * (RENEWAL + _LATE))
     if peer.id in core.view.voter_list.ids and core.view.me.slots:
@@ -218,9 +242,10 @@ def _silent_since(core: Core, peer: Peer, timeout: float) -> float:
 
 def _link_stale_at(core: Core, peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
-        return peer.links.dialled_at + max(timeout, _SLOW_HANDSHAKE * peer.links.is_accepted)
+        return peer.links.dialled_at + max(timeout + overload_delay(core), _SLOW_HANDSHAKE * peer.links.is_accepted)
     life = 0.7 * timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
-    return max(peer.links.dialled_at + life, _unanswered_since(peer) + timeout / 2 + extra_patience(core, peer))
+    silent_until = _unanswered_since(peer) + timeout / 2 + extra_patience(core, peer)
+    return max(peer.links.dialled_at + life, silent_until, peer.link_kept_until)
 
 
 def _next_look(core: Core, node: Node, peer: Peer, timeout: float) -> float:

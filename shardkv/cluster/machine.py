@@ -72,6 +72,7 @@ from .events import (
     LinkAccepted,
     LinkLost,
     LinkUp,
+    LinkWorks,
     Ordered,
     Progress,
     Received,
@@ -84,7 +85,7 @@ from .events import (
 from .failover.manual_failover import confirm_pause, time_out
 from .failover.position import Position
 from .failure_detection import is_lost_alone, reports
-from .links import deadline, link_lost, link_up, tend
+from .links import deadline, link_lost, link_up, link_works, tend
 from .message_handling import handle_message
 from .migration.handover import inherit_offers, stage_of, tend_offers
 from .migration.losses import follow_successor, keep
@@ -315,6 +316,8 @@ class ClusterMachine:
         elif isinstance(event, LinkLost):
             link_lost(core, event.link)
             lose(core, event.link)
+        elif isinstance(event, LinkWorks):
+            link_works(core, event.link)
         elif isinstance(event, Resolved):
             ask(core, event.places)
         elif isinstance(event, Ordered):

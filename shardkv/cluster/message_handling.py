@@ -162,7 +162,8 @@ def _note_sender(core: Core, peer: Peer, link: int, header: Header) -> None:
     silence, peer.arrivals.last = core.now - peer.arrivals.last, core.now
     if link == peer.links.outbound:
         peer.arrivals.last_on_outbound = core.now
-        if core.watching.by_voters and not core.view.nodes[peer.id].flags & FAILING:
+        needs_pong = core.view.nodes[peer.id].flags & FAILING or core.now < peer.links.watched_until
+        if core.watching.by_voters and not needs_pong:
             peer.pings.postpone(core.now)
     peer.announced.summary = header.summary
     if peer.id in core.view.voter_list.ids:
@@ -313,13 +314,15 @@ def _identify(core: Core, event: Received, header: Header) -> bool:
             return False
         role = header.flags & (MASTER | SLAVE | NOFAILOVER)
         shard = header.shard_id or header.sender
-        met = replace(node, id=header.sender, flags=role, shard_id=shard, config_epoch=0)
+        met = replace(node, id=header.sender, flags=role, shard_id=shard, config_epoch=0, tls_port=header.tls_port)
         peer = core.recognise(about, met)
         core.log("verbose", f"Handshake with node {header.sender} completed.")
         peer.arrivals.last = core.now
         peer.announced.offset = header.offset
         peer.announced.knows_voters = header.voters is not None
         learn_epochs(core, core.view.nodes[header.sender], header)
+        if header.voters is not None and header.voters > core.view.voter_list:
+            adopt_list(core, header.voters)  # Otherwise this node would dial all the nodes in the gossip at once.
         return True
     if about == header.sender:
         return True

@@ -6,7 +6,7 @@ would starve the voters, on which the leases depend. So a node dials at once onl
 
 The node times the first handshake of each turn. If that is prompt, the next turn follows at once, with twice as many
 dials. If it takes much longer than the network explains, a host is short of CPU. The node then dials one at a time,
-with pauses that grow with the square of that delay.
+with pauses that grow with the square of that delay. They are longer still while the voters answer late.
 """
 
 from __future__ import annotations
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 
 from .nodes import FAILING, HANDSHAKE, NOADDR
 from .peers import Peer
+from .stalls import overload_delay
 
 if TYPE_CHECKING:
     from .core import Core
@@ -25,6 +26,7 @@ _PROMPT = 0.015
 _ROUND_TRIPS = 5
 _CONNECT_SECONDS = 0.25
 """The next turn waits this long for a host that does not accept the connection."""
+_SLOW_DIAL = 1.0
 _PAUSE_PER_NODE = 0.04
 """This bounds the pause, so that all nodes together still open about 25 links a second."""
 
@@ -61,6 +63,8 @@ def take_turn(core: Core) -> None:
     def rank(peer: Peer) -> tuple[bool, bool, float]:
         return peer.links.inbound is None, bool(nodes[peer.id].flags & FAILING), pacing.waiting[peer.id]
 
+    if is_slow := _is_slow(core):
+        pacing.dials = 1
     pacing.timed_link = None
     for peer in sorted(map(core.peers.__getitem__, pacing.waiting), key=rank)[: pacing.dials]:
         del pacing.waiting[peer.id]
@@ -68,8 +72,14 @@ def take_turn(core: Core) -> None:
             core.dial(peer)
             pacing.timed_link = pacing.timed_link or peer.links.outbound
         core.schedule_check(peer, core.now)
-    pacing.next_turn = core.now + _CONNECT_SECONDS
+    pacing.next_turn = core.now + _CONNECT_SECONDS + is_slow * (_longest_pause(core) + overload_delay(core))
     pacing.dials = 2 * pacing.dials if pacing.waiting else 1
+
+
+def _is_slow(core: Core) -> bool:
+    """A node that is short of CPU notices late that its connections are accepted, which looks like a distant host."""
+    since, dials = core.now - _SLOW_DIAL, (peer.links for peer in core.peers.values() if not peer.links.is_up)
+    return bool(overload_delay(core)) or any(links.is_accepted and links.dialled_at < since for links in dials)
 
 
 def note_accepted(core: Core, peer: Peer) -> None:
@@ -78,7 +88,7 @@ def note_accepted(core: Core, peer: Peer) -> None:
     peer.links.mark_accepted()
     peer.round_trip = min(peer.round_trip, seconds)
     if peer.links.outbound == pacing.timed_link:
-        pacing.next_turn = core.now + core.settings.node_timeout + _longest_pause(core)
+        pacing.next_turn = core.now + core.settings.node_timeout + _longest_pause(core) + overload_delay(core)
         pacing.dials_if_prompt, pacing.dials = pacing.dials, 1
 
 
@@ -90,11 +100,11 @@ def note_dial_ended(core: Core, peer: Peer) -> None:
     pacing.timed_link, pacing.next_turn = None, core.now
     if peer.links.is_accepted:
         round_trip = min(each.round_trip for each in core.peers.values() if nodes[each.id].ip == nodes[peer.id].ip)
-        delay = core.now - peer.links.dialled_at - _ROUND_TRIPS * round_trip
+        delay = core.now - peer.links.dialled_at - _ROUND_TRIPS * round_trip * (not _is_slow(core))
         if delay <= _PROMPT:
             pacing.dials = pacing.dials_if_prompt
         else:
-            pacing.next_turn += min(delay**2 / _PROMPT, _longest_pause(core))
+            pacing.next_turn += min(delay**2 / _PROMPT, _longest_pause(core)) + delay + overload_delay(core) / 2
 
 
 def _longest_pause(core: Core) -> float:

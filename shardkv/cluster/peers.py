@@ -237,6 +237,10 @@ class Peer:
     """The peer's silence counts from this time at the earliest, because this node has stood still (``stalls.py``)."""
     round_trip: float = float("inf")
     """The shortest time in which the peer's host has accepted a connection (``pacing.py``)."""
+    failed_probe: int | None = None
+    """The link whose last probe has had no answer (``links.py``)."""
+    link_kept_until: float = 0.0
+    """Until this time a silent link is kept because of a probe (``links.py``)."""
     last_request: tuple[object, float] = (None, 0.0)
     """What the last ``SyncRequest`` to the peer was about, and when it was sent (``retries.py``)."""
     answered_request: float = 0.0

@@ -6,7 +6,7 @@ notices failures.
 
 In a large cluster many nodes share a host, so a stall is a sign that other nodes are short of CPU too. So is a late
 answer of a voter, and so is the loss of peers, because all nodes deal with that at once. New links and competing
-elections would add to the load. For a while the node therefore gives the peers to which it is connected more time.
+elections would add to the load. For a while the node therefore gives its peers more time.
 """
 
 from __future__ import annotations
@@ -30,8 +30,10 @@ def overload_delay(core: Core) -> float:
 
 
 def extra_patience(core: Core, peer: Peer) -> float:
-    """Return how many more seconds than usual a peer may be silent."""
-    return overload_delay(core) if peer.links.is_up or peer.links.is_accepted else 0.0
+    """Return how many more seconds than usual a peer may be silent. One that cannot be dialled gets none."""
+    links = peer.links
+    is_reachable = links.is_up or links.is_accepted or links.inbound is not None or not links.redials
+    return overload_delay(core) if is_reachable else 0.0
 
 
 def note_overload(core: Core, seconds: float) -> None:
@@ -40,6 +42,12 @@ def note_overload(core: Core, seconds: float) -> None:
         most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
         core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
         core.overloaded_until = core.now + core.overload_seconds
+
+
+def note_backlog(core: Core, due: float) -> None:
+    """A node that has too many messages never stands still, but its checks of the peers come late."""
+    if core.now > core.stalled_until:
+        note_overload(core, core.now - due - STALL_SECONDS)
 
 
 def note_lost_peer(core: Core) -> None:

@@ -71,6 +71,8 @@ class Watching:
     """The cluster has voters, which watch all nodes on behalf of the others."""
     needed: set[NodeId] = field(default_factory=set)
     """The nodes that this one always watches."""
+    close: set[NodeId] = field(default_factory=set)
+    """Those of them that it pings as often in a large cluster as in a small one."""
     watches_all: bool = True
     chosen_in: object = None
     """The token of the view from which they were chosen."""

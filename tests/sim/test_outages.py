@@ -8,8 +8,10 @@ from random import Random
 import pytest
 
 from shardkv.cluster import links, machine, message_handling, serving
+from shardkv.cluster.bus.messages import AuthRequest
 from shardkv.cluster.failover import election, manual_failover, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
+from shardkv.cluster.orders import Failover
 from shardkv.cluster.quorum import leading, replies
 from shardkv.cluster.view import ClusterView
 from shardkv.replication.stuck_link import SilenceWatch
@@ -112,6 +114,19 @@ def test_a_replica_does_not_become_stale_while_its_restarted_primary_serves_nobo
     world.crash("n0")
     world.wait(2 * NODE_TIMEOUT)
     assert world.has_written_since(world.now - search.LONGEST_PAUSE) == is_discounted
+
+
+def test_a_primary_that_is_cut_off_as_it_outranks_a_lost_successor_does_not_displace_the_next(seed):
+    world = search.healthy_world(Case(seed, "local", "failover"))
+    world.drops = lambda sender, _, message: isinstance(message, AuthRequest)
+    world.order("n1", Failover())
+    epoch = world.view("n0").me.config_epoch
+    assert world.run_until(lambda: world.view("n0").me.config_epoch > epoch, world.now + 5 * NODE_TIMEOUT)
+    world.heal()
+    faults.vanish(world, "n0")
+    world.wait(3 * NODE_TIMEOUT)
+    [successor] = world.serving(0)
+    assert world.view(successor).me.config_epoch > world.view("n0").me.config_epoch
 
 
 def shrink_the_set_freely(patch):

@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from shardkv.cluster.bus.messages import AuthRequest
 from shardkv.cluster.effects import Connect, Disconnect
 from shardkv.cluster.events import LinkAccepted, LinkUp, Tick
 from shardkv.cluster.machine import ClusterMachine
@@ -17,6 +18,17 @@ from tests.sim.outages.world import OutageWorld
 
 IDS = [f"{number:040x}" for number in range(60)]
 VOTERS, START = IDS[1:4], 1000.0
+
+
+def large_world(seed, *, quorum=False):
+    """n3 is the primary of n9 and n15. None of them is a voter."""
+    world = OutageWorld(seed, quorum=quorum, shards=6)
+    world.keys.clear()
+    return world
+
+
+def count_lines(world, text):
+    return sum(text in line for host in world.hosts.values() for line in host.logs)
 
 
 class AmongSilentPeers:
@@ -70,6 +82,18 @@ def test_a_node_that_has_stood_still_keeps_silent_links_longer_but_not_for_ever(
     assert node.closed
 
 
+def test_a_node_whose_checks_wait_behind_other_events_keeps_silent_links_longer():
+    node = AmongSilentPeers(0.0002, 0.005)
+    node.run(0.1)
+    for _ in range(200):
+        node.now += 0.01
+        node.machine.handle(LinkAccepted(-1), node.now)
+    node.run(NODE_TIMEOUT)
+    assert not node.closed
+    node.run(9 * NODE_TIMEOUT)
+    assert node.closed
+
+
 @pytest.mark.extended
 def test_two_replicas_do_not_keep_defeating_each_other_while_the_voters_are_slow(seed):
     world = OutageWorld(seed, quorum=False, shards=2)
@@ -81,11 +105,62 @@ def test_two_replicas_do_not_keep_defeating_each_other_while_the_voters_are_slow
 
 @pytest.mark.extended
 def test_a_node_of_a_large_cluster_learns_of_a_failure_that_it_has_missed_and_of_the_return(seed):
-    world = OutageWorld(seed, quorum=False, shards=6)
-    world.keys.clear()
+    world = large_world(seed)
     world.crash("n10", "n11")
     world.wait(2 * NODE_TIMEOUT)
     world.restart("n10")
     world.until(lambda: world.failed("n11", "n10"), 6 * NODE_TIMEOUT, "n10 knows of the failure")
     world.restart("n11")
     world.until(world.agreed, 3 * NODE_TIMEOUT, "all know that both are back")
+
+
+@pytest.mark.extended
+def test_a_lost_host_causes_one_election_for_each_primary_and_no_search_for_addresses(seed, monkeypatch):
+    world, searches = large_world(seed), []
+    monkeypatch.setattr(world, "_resolve", lambda *details: searches.append(details))
+    for name in world.hosts:
+        world.reconfigure(name, seeds=(("seed", 17000),))
+    world.wait(NODE_TIMEOUT)
+    faults.crash(world, "n0")
+    world.delay = 0.1 * NODE_TIMEOUT
+    world.until(lambda: count_lines(world, "election won") == 2, 4 * NODE_TIMEOUT, "both shards have a primary")
+    assert count_lines(world, "Starting a failover election") == 2
+    assert not searches
+
+
+@pytest.mark.extended
+def test_a_replica_does_not_wait_for_ever_for_a_sibling_that_gets_no_votes(seed):
+    world = large_world(seed)
+    world.wait(NODE_TIMEOUT)
+    better, other = sorted(("n9", "n15"), key=world.id)
+    world.drops = lambda sender, _, message: sender == better and isinstance(message, AuthRequest)
+    world.crash("n3")
+    for second in range(30):
+        world.after(second, world.freeze, other, 0.7)
+    world.until(lambda: world.view(other).me.slots, 12 * NODE_TIMEOUT, "the other replica has won")
+
+
+@pytest.mark.extended
+def test_a_replica_of_a_large_cluster_leaves_the_set_only_if_it_stays_behind(seed):
+    world = large_world(seed, quorum=True)
+    world.keys.append(8192)
+    world.wait(1)
+    changes = count_lines(world, "In-sync set")
+    world.freeze("n9", 0.08)
+    world.wait(1)
+    assert count_lines(world, "In-sync set") == changes
+    world.freeze("n9", 0.7)
+    world.until(lambda: world.machine("n3").copies_in_sync == 2, 0.6, "it has left the set")
+
+
+@pytest.mark.extended
+def test_a_frozen_primary_is_replaced_in_time_although_its_links_are_kept_for_a_while(seed):
+    world = large_world(seed)
+    world.wait(NODE_TIMEOUT)
+    host = world.hosts["n3"]
+    accepted = host.accepted
+    world.freeze("n3", 20 * NODE_TIMEOUT)
+    world.until(lambda: count_lines(world, "election won"), 2 * NODE_TIMEOUT, "a replica has won")
+    world.wait(NODE_TIMEOUT)
+    assert host.accepted == accepted
+    world.until(lambda: host.accepted > accepted, 12 * NODE_TIMEOUT, "a link is replaced")

@@ -73,3 +73,12 @@ def test_a_publisher_replaces_its_dead_links(world):
 def test_no_node_counts_as_failed_when_a_partition_of_all_hosts_ends(world):
     world.wait(faults.split_network(world, "n0") + 3 * NODE_TIMEOUT)
     assert [line for host in world.hosts.values() for line in host.logs if "as failing" in line] == []
+
+
+@pytest.mark.parametrize("name", ["n0", "n7"])
+def test_all_nodes_learn_a_new_port_of_a_node_that_does_not_ping_them(world, name):
+    def is_known():
+        return all(world.view(other).nodes[world.id(name)].tls_port == 7443 for other in world.hosts)
+
+    world.reconfigure(name, announce_tls_port=7443)
+    world.until(is_known, 5 * NODE_TIMEOUT, "all know the port")

@@ -108,3 +108,20 @@ def test_an_alarm_is_punctual_and_takes_slowed_jobs_along() -> None:
     trio.run(main, clock=MockClock(autojump_threshold=0))
     assert rings == pytest.approx([0.3, 0.7, 1.1, 1.5, 1.9])
     assert calls == pytest.approx([0.3, 1.1])
+
+
+def test_a_task_that_calls_the_jobs_gets_a_turn_after_each() -> None:
+    calls: list[str] = []
+    clock = MockClock(autojump_threshold=0)
+
+    async def main() -> None:
+        async with trio.open_nursery() as nursery:
+            for _ in range(2):
+                nursery.start_soon(repeat, 1, lambda: calls.append("job"))
+            await trio.sleep(0.5)
+            clock.jump(0.5)
+            call_due_jobs(lambda: calls.append("turn"))
+            nursery.cancel_scope.cancel()
+
+    trio.run(main, clock=clock)
+    assert calls == 2 * ["job", "turn"]

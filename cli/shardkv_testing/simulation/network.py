@@ -32,6 +32,7 @@ from shardkv.cluster.effects import (
     Follow,
     Log,
     PauseWrites,
+    ProbeLink,
     Resolve,
     Route,
     Send,
@@ -41,6 +42,7 @@ from shardkv.cluster.events import (
     KeysLeft,
     LinkLost,
     LinkUp,
+    LinkWorks,
     Ordered,
     Received,
     Reconfigured,
@@ -78,6 +80,8 @@ class Cluster:
         self.cuts: dict[tuple[str, str], None] = {}
         self.drops: Callable[[str, str, Message], bool] | None = None
         """Whether a message from one node to another is lost."""
+        self.lossy_links: set[Link] = set()
+        """The links that have lost a message. They fail every later probe."""
         self.trace = 0
         self.events = 0
         self.messages = self.bytes = 0
@@ -400,6 +404,9 @@ class Cluster:
             self._at(self._wire(), self._dial, host, host.lives, effect)
         elif isinstance(effect, Disconnect):
             self._close(host, effect.link)
+        elif isinstance(effect, ProbeLink):
+            if effect.link in host.links and host.links[effect.link] not in self.lossy_links:
+                self._at(self.now, self._inform, host, host.lives, LinkWorks(effect.link))
         elif isinstance(effect, Route):
             host.routed = effect.view
             if not self.meddled:
@@ -463,9 +470,9 @@ class Cluster:
         if link is None:
             return
         there, number = link.other(host.name)
-        if (host.name, there) in self.cuts or (self.loss and self.rng.random() < self.loss):
-            return
-        if self.drops is not None and self.drops(host.name, there, send.message):
+        is_lost = (host.name, there) in self.cuts or (self.loss and self.rng.random() < self.loss)
+        if is_lost or (self.drops is not None and self.drops(host.name, there, send.message)):
+            self.lossy_links.add(link)
             return
         # A link keeps the order, as TCP does.
         when = link.latest[there] = max(self._wire(), link.latest.get(there, 0.0))

@@ -25,6 +25,7 @@ class OtherTasks(trio.abc.Instrument):
         self.fd = fd  #: of trio's epoll: readable when a task has I/O
         self.runnable: set[Task] = set()
         self.watched = False
+        self.on_step: Callable[[], object] = tuple  #: is called before each step of a task
         self._ready = select.poll()
         self._ready.register(fd, select.POLLIN)
 
@@ -69,3 +70,4 @@ class OtherTasks(trio.abc.Instrument):
     def before_task_step(self, task: Task) -> None:
         """See Instrument."""
         self.runnable.discard(task)
+        self.on_step()

@@ -232,6 +232,7 @@ class Reactor:
         others, rounds = self._others, self.rounds
         if others is None or rounds is None:
             return False
+        others.on_step = self.on_turn  # One pass through trio can have dozens of TLS handshakes.
         if active != others.watched:
             rounds.watch(others if active else None)
             if active:

@@ -21,11 +21,12 @@ from shardkv.cluster.bus.headers import FIRST_VERSION, LinkDecoder, pack_after
 from shardkv.cluster.bus.messages import COUNTER_NAMES, Header, Message, Publish, PublishPart, PublishShard
 from shardkv.cluster.bus.wire import HEADER, FrameReader, frame, length
 from shardkv.cluster.effects import Connect, Level
-from shardkv.cluster.events import Event, LinkAccepted, LinkId, LinkLost, LinkUp, Received
+from shardkv.cluster.events import Event, LinkAccepted, LinkId, LinkLost, LinkUp, LinkWorks, Received
 
 from ..clients.polled import Polled, receive, send_all
 from ..clients.readers import read_until
 from ..clients.tls import Tls
+from ..platforms import seconds_unanswered
 from ..process.faults import start_unless_stopping
 from .bus_links import SENDBUF_CEILING, TOGETHER, BusLimits, BusStatistics, Link, by_peer
 from .dialling import dial, unwrapped
@@ -106,6 +107,14 @@ class Bus:
             self._flush(link)
             link.dropped = True
             link.scope.cancel()
+
+    def probe(self, number: LinkId) -> None:
+        """Report ``LinkWorks`` if the other host's TCP acknowledges what is sent on a link."""
+        link = self._links.get(number)
+        if link is None or link.sock is None or link.node in self.unreachable:
+            return
+        if not seconds_unanswered(link.sock.fileno()):
+            self._deliver(LinkWorks(number))
 
     def send(self, number: LinkId, message: Message) -> None:
         """Queues a message. Dropped if the link isn't there; a link whose queue would overflow is closed."""

@@ -30,6 +30,7 @@ from shardkv.cluster.effects import (
     Level,
     Log,
     PauseWrites,
+    ProbeLink,
     Resolve,
     Route,
     Send,
@@ -64,6 +65,9 @@ class Links(Protocol):
 
     def disconnect(self, number: LinkId) -> None:
         """Closes a link."""
+
+    def probe(self, number: LinkId) -> None:
+        """Reports ``LinkWorks`` if that is so."""
 
     def send(self, number: LinkId, message: Message) -> None:
         """Queues a message."""
@@ -193,6 +197,8 @@ class ClusterDriver:
             case Disconnect(link):
                 self.bus_effects += 1
                 self._bus.disconnect(link)
+            case ProbeLink(link):
+                self._bus.probe(link)
             case Route(view):
                 self._route(view)
             case Follow(primary):

@@ -18,6 +18,7 @@ from shardkv.commands import TABLE
 from shardkv.engine.engine import Engine
 
 from ..process import clock
+from ..process.periodic import repeat
 from .documents import DOCUMENTS
 from .history import STEP_SECONDS, History
 from .http import UNAUTHORIZED, Answer, credentials, refusal
@@ -44,13 +45,17 @@ class Dashboard:
 
     async def record(self, wanted: Callable[[], bool]) -> None:
         """Take samples while the dashboard is enabled, until cancelled."""
-        while True:
+
+        def sample() -> None:
             if wanted():
                 self._engine.time.begin(clock.unix_ms())
                 self._history.sample(self._engine, clock.stopwatch())
             else:
                 self._history.pause()
-            await trio.sleep(STEP_SECONDS)
+
+        sample()
+        await trio.sleep(STEP_SECONDS / 2)
+        await repeat(STEP_SECONDS, sample)
 
     async def answer(self, request: h11.Request) -> Answer | None:
         """The response for a dashboard path; None for other paths."""

@@ -11,7 +11,7 @@ winner's config epoch. These rules differ from Redis's:
   spread and the other replicas can report their offsets. Here the candidate sends FAIL ahead of its vote request on the
   same links, and replicas exchange their offsets as soon as their primary is silent (``primary_watch``). A candidate
   waits only ``RANK_STEP`` for each sibling that has more data, or equal data and a smaller ID. While the
-  cluster is short of CPU (``stalls.py``), it waits longer for a sibling to which it is connected.
+  cluster is short of CPU (``stalls.py``), it waits longer for a sibling that it can reach.
 - A replica estimates how stale its data are (``replica_staleness``), and does not stand for election beyond a limit,
   which is small by default. If the shard has an in-sync set, membership in that set decides instead.
 - A vote counts for a second from the time when it was requested, and the candidate keeps asking. A voter repeats

@@ -74,6 +74,8 @@ def watch(core: Core) -> None:
 
 def _alert(core: Core, primary: str) -> None:
     header = core.header
+    for needed in sorted(core.watching.needed & core.peers.keys()) if core.is_large else ():
+        core.watch_peer(core.peers[needed])
     for node in core.view.nodes.values():
         peer = core.peers.get(node.id)
         if peer is None or peer.links.outbound is None or not peer.links.is_up or node.id == primary:

@@ -216,7 +216,7 @@ def _maintain_set(core: Core) -> None:
 
 
 def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
-    """Ask for the lease. The shard's replicas are asked too, because the request tells them of the standbys."""
+    """Ask for the lease."""
     view, backing = core.view, core.backing
     request = _request_for(core, noted, core.settings.node_timeout)
     if not backing.is_by_voters:
@@ -227,11 +227,21 @@ def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
             if is_overdue:
                 core.watch_peer(peer)
         return
-    for node in dict.fromkeys((*view.voter_list.ids, *(node.id for node in view.shard_mates))):
+    for node in dict.fromkeys((*view.voter_list.ids, *_replicas_to_ask(core, noted))):
         if is_backed or (is_renewal_due(core, node) and backing.answers.get(node, (0,))[0] >= noted.number):
             ask(core, node, request)
     if not is_backed:
         _ask_the_rest(core, request, core.leadership.waiting_since)
+
+
+def _replicas_to_ask(core: Core, noted: InSync) -> list[NodeId]:
+    """A renewal tells the replicas of the standbys, and shows which of them the leader can reach. A large cluster
+    saves that while they all follow as members, and know it."""
+    replicas, answers = [node.id for node in core.view.shard_mates if not node.failing], core.backing.answers
+    are_members = all(noted.names(node) and answers.get(node, (0,))[0] >= noted.number for node in replicas)
+    if core.is_large and are_members and not core.replies.order.missing:
+        return []
+    return [node.id for node in core.view.shard_mates]
 
 
 def _await_replicas(core: Core) -> None:

@@ -36,7 +36,7 @@ _FORGIVEN: Final = 120.0
 _STANDBY_AFTER: Final = 1.0
 #: In a large cluster, a member may be behind for this many seconds for each node. It has recovered when it has kept
 #: pace for the second number of seconds.
-_TOLERANCE_PER_NODE: Final = 0.005
+_TOLERANCE_PER_NODE: Final = 0.01
 _RECOVERED: Final = 0.2
 
 

@@ -13,7 +13,7 @@ from math import inf
 from shardkv.cluster import busy
 from shardkv.cluster.bus.messages import needs_current_offset
 from shardkv.cluster.effects import Fetch, Follow
-from shardkv.cluster.events import Hinted, Received
+from shardkv.cluster.events import Hinted, LinkLost, Received
 from shardkv.cluster.write_lease import leased_until
 from shardkv.replication.replica import ReplicaLink, Settings, State
 from shardkv.replication.stuck_link import SilenceWatch
@@ -46,7 +46,7 @@ class OutageWorld(MigratingWorld):
         self.safe_writes = []  #: those that these nodes have acknowledged
         self.refusals = 0  #: how often the client has found no node that would take its write
         self._last_step = None
-        self._unread = set()
+        self._unread, self._inboxes = set(), {}
         self._watches = defaultdict(SilenceWatch)
         self._links = defaultdict(lambda: ReplicaLink(Settings(60, b"", b"", b"", 0), 0.0))
         self._chains = {name: iter(busy.make_chain(name.encode(), 200)) for name in self.nodes_on(*HOSTS)}
@@ -190,6 +190,31 @@ class OutageWorld(MigratingWorld):
     # ---- the bus
 
     def _handle(self, host, event):
+        if not (isinstance(event, Received | LinkLost) and self.seconds_per_message[host.name]):
+            self._handle_now(host, event)
+            return
+        if (host.name, host.lives) not in self._inboxes:
+            self.after(0, self._begin_reading, host, host.lives)
+        self._inboxes.setdefault((host.name, host.lives), []).append(event)
+
+    def _begin_reading(self, host, life):
+        """A slow node handles all messages that have arrived. Its clients and replicas get their turn after that, and
+        before the next messages, as in the real event loop."""
+        events = self._inboxes.pop((host.name, life))
+        if events and host.lives == life:
+            self._inboxes[host.name, life] = []
+            self.freeze(host.name, len(events) * self.seconds_per_message[host.name])
+            self._finish_reading(host, life, events)
+
+    def _finish_reading(self, host, life, events):
+        if self.is_frozen(host.name):
+            self._at(self.stores[host.name].frozen_until, self._finish_reading, host, life, events)
+        elif host.lives == life and host.machine is not None:
+            for event in events:
+                self._handle_now(host, event)
+            self.after(1.1 * STEP, self._begin_reading, host, life)
+
+    def _handle_now(self, host, event):
         if self.is_frozen(host.name):
             super()._handle(host, event)
             return
@@ -203,8 +228,6 @@ class OutageWorld(MigratingWorld):
             self._count_handover_step()
         elif changed or isinstance(event, Received):
             self.events_seen.update(HOSTS if changed else [host.name])
-        if isinstance(event, Received) and self.seconds_per_message[host.name]:
-            self.freeze(host.name, self.seconds_per_message[host.name])
 
     def _count_handover_step(self):
         """The steps are those of the two tasks, and each change of the slot's owner on one of their disks."""
@@ -216,6 +239,8 @@ class OutageWorld(MigratingWorld):
     def _send(self, host, send):
         if host.links.get(send.link) not in self.dead_links:
             super()._send(host, send)
+        else:
+            self.lossy_links.add(host.links[send.link])
 
     def _close(self, host, number):
         if host.links.get(number) in self.dead_links:

@@ -172,3 +172,10 @@ def test_a_table_that_was_cut_short_is_refused_with_one_line_and_stays_as_it_is(
     assert table.read_bytes() == whole[: len(whole) // 2]
     table.write_bytes(whole)
     two.start()
+
+
+def test_a_burst_of_messages_reaches_other_nodes_although_its_node_stops_at_once(pair: list[Node]) -> None:
+    with pair[0].client() as publisher, pair[1].client() as subscriber:
+        subscriber.must("SUBSCRIBE", "news")
+        publisher.send_bytes(b"PUBLISH news text\r\n" * 20 + b"SHUTDOWN NOSAVE\r\n")
+        assert [subscriber.read() for _ in range(20)] == [[b"message", b"news", b"text"]] * 20
