@@ -151,7 +151,9 @@ def document(design: ClusterPlan, result: str) -> dict[str, object]:
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @click.option("--dry-run", is_flag=True, help="Verify the nodes and show the plan, change nothing.")
 @access_options
-@wait_option(60.0, "Timeout for the nodes to meet, to agree, and to sync.")
+@wait_option(
+    60.0, "Timeout for the nodes to meet, to agree, and to sync. A large cluster gets it again while it makes progress."
+)
 @json_option
 def create_cluster(
     addresses: tuple[Address, ...],

@@ -43,7 +43,8 @@ async def form(design: ClusterPlan, access: Access, wait: float, progress: Progr
         await set_voters([voter.address for voter in voters], [voter.id for voter in voters], access, force=True)
         await _meet(members, design.meetings_with_voters(), access, wait, progress)
         await send_in_turn("Replicas attached", design.attachments(), access, progress)
-        await send_in_turn("Slots", design.slots(), access, progress)
+        # A primary is busier until all slots are served, and the voters have the least time to spare.
+        await send_in_turn("Slots", sorted(design.slots(), key=lambda step: step.member in voters), access, progress)
     else:
         await send("Slots and epochs", design.claims(), access, progress)
         await _meet(members, design.meetings(), access, wait, progress)
@@ -193,7 +194,8 @@ def by_view(missing: Callable[[Signature, str], str | None]) -> Judge:
 async def poll_members(
     phase: str, members: Sequence[Member], access: Access, wait: float, progress: Progress, judge: Judge
 ) -> None:
-    """Asks the nodes until ``judge`` finds nothing missing at any of them; raises Failure after ``wait`` seconds."""
+    """Asks the nodes until ``judge`` finds nothing missing at any of them; raises Failure after ``wait`` seconds.
+    A large cluster gets that time again for as long as less is missing."""
     missing: dict[Member, str] = dict.fromkeys(members, "has not been checked")
 
     async def look(member: Member) -> None:
@@ -213,15 +215,22 @@ async def poll_members(
     async def are_ready() -> bool:
         # Ready nodes are not rechecked: nothing else changes a cluster during its creation.
         # In a large cluster, asking all the others again and again would take the CPU time that they need.
-        while asked := list(missing)[:FEW_NODES]:
+        count = 1 if len(members) > FEW_NODES else FEW_NODES
+        while asked := list(missing)[:count]:
             all_or_first_failure(await each(asked, look))
             if any(member in missing for member in asked):
                 await trio.sleep(POLL_SECONDS * (len(members) // FEW_NODES))
                 return False
+            count = min(2 * count, FEW_NODES)
         return True
 
-    try:
-        await until("all nodes are ready", are_ready, wait)
-    except TimedOut:
-        member, verdict = next(iter(missing.items()))
-        raise Failure(f"after {wait:g} s {member.address} still {verdict}") from None
+    before = None
+    while True:
+        with suppress(TimedOut):
+            await until("all nodes are ready", are_ready, wait)
+            return
+        lack = len(missing), sum(map(len, missing.values()))
+        if len(members) <= FEW_NODES or (before is not None and lack >= before):
+            member, verdict = next(iter(missing.items()))
+            raise Failure(f"after {wait:g} s {member.address} still {verdict}")
+        before = lack
