@@ -105,7 +105,7 @@ from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
-from .stalls import discount_stall
+from .stalls import discount_stall, overload_delay
 from .view import ClusterView
 from .voters.changes import change_voters
 from .voters.leases import renew_lease_now
@@ -471,6 +471,11 @@ class ClusterMachine:
         """Return how many seconds before the last event another node was last heard on the bus."""
         peer = self._core.peers.get(node)
         return float("inf") if peer is None else self._core.now - peer.arrivals.last
+
+    @property
+    def overload_delay(self) -> float:
+        """How many more seconds than usual other nodes may take (``stalls.py``)."""
+        return overload_delay(self._core)
 
     def takes_hints(self, node: NodeId) -> bool:
         """Whether another node's release knows busy hints."""

@@ -28,7 +28,7 @@ _CONNECT_SECONDS = 0.25
 """The next turn waits this long for a host that does not accept the connection."""
 _SLOW_DIAL = 1.0
 _PAUSE_PER_NODE = 0.04
-"""This bounds the pause, so that all nodes together still open about 25 links a second."""
+"""With this pause, all nodes together open about 25 links a second."""
 
 
 def is_paced(core: Core, peer: Peer) -> bool:
@@ -72,7 +72,7 @@ def take_turn(core: Core) -> None:
             core.dial(peer)
             pacing.timed_link = pacing.timed_link or peer.links.outbound
         core.schedule_check(peer, core.now)
-    pacing.next_turn = core.now + _CONNECT_SECONDS + is_slow * (_longest_pause(core) + overload_delay(core))
+    pacing.next_turn = core.now + _CONNECT_SECONDS + is_slow * (_slow_pause(core) + _pause_for_overload(core))
     pacing.dials = 2 * pacing.dials if pacing.waiting else 1
 
 
@@ -88,7 +88,7 @@ def note_accepted(core: Core, peer: Peer) -> None:
     peer.links.mark_accepted()
     peer.round_trip = min(peer.round_trip, seconds)
     if peer.links.outbound == pacing.timed_link:
-        pacing.next_turn = core.now + core.settings.node_timeout + _longest_pause(core) + overload_delay(core)
+        pacing.next_turn = core.now + core.settings.node_timeout + _slow_pause(core) + _pause_for_overload(core)
         pacing.dials_if_prompt, pacing.dials = pacing.dials, 1
 
 
@@ -104,8 +104,12 @@ def note_dial_ended(core: Core, peer: Peer) -> None:
         if delay <= _PROMPT:
             pacing.dials = pacing.dials_if_prompt
         else:
-            pacing.next_turn += min(delay**2 / _PROMPT, _longest_pause(core)) + delay + overload_delay(core) / 2
+            pacing.next_turn += min(delay**2 / _PROMPT, _slow_pause(core)) + delay + _pause_for_overload(core) / 2
 
 
-def _longest_pause(core: Core) -> float:
+def _slow_pause(core: Core) -> float:
     return len(core.peers) * _PAUSE_PER_NODE
+
+
+def _pause_for_overload(core: Core) -> float:
+    return min(overload_delay(core), 4 * _slow_pause(core))

@@ -284,7 +284,8 @@ class OutageWorld(MigratingWorld):
             machine.offset_of(host.following) > len(store.log),
             self.now - machine.silence_of(host.following),
         )
-        if self._watches[host.name].finds_dead(link, self.now, NODE_TIMEOUT, is_behind=is_behind, heard_at=heard_at):
+        timeout = NODE_TIMEOUT + machine.overload_delay
+        if self._watches[host.name].finds_dead(link, self.now, timeout, is_behind=is_behind, heard_at=heard_at):
             self._redial(host.name)
 
     def _redial(self, name):
