@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
@@ -60,9 +61,9 @@ def is_serving(machine: ClusterMachine) -> bool:
 class Trimming:
     """Counts the deletions of the keys of slots that have left. Each call for more slots is a job."""
 
+    count_left: Callable[[], int] = int  #: is called only on demand, because it visits every remaining slot
     running: int = 0
-    keys: int = 0  #: of the running or the last jobs
-    trimmed: int = 0  #: how many of these keys are deleted
+    trimmed: int = 0  #: the deleted keys of the running or the last jobs
     started: int = 0
     completed: int = 0
     cancelled: int = 0
@@ -73,7 +74,7 @@ def info_fields(tasks: list[MigrationTask], trimming: Trimming) -> list[tuple[st
     counts = {
         "active_tasks": sum(task.end_time < 0 for task in tasks),
         "active_trim_running": trimming.running,
-        "active_trim_current_job_keys": trimming.keys,
+        "active_trim_current_job_keys": trimming.trimmed + trimming.count_left(),
         "active_trim_current_job_trimmed": trimming.trimmed,
         "stats_active_trim_started": trimming.started,
         "stats_active_trim_completed": trimming.completed,

@@ -27,28 +27,29 @@ class SlotDeleter:
     """The slots that are still to be emptied."""
 
     def __init__(self, engine: Engine, changed: Callable[[], None]) -> None:
-        """``changed`` is called when ``slots`` changes."""
+        """``changed`` is called when ``slots`` has shrunk."""
         self._engine = engine
         self._changed = changed
         self._wake = trio.Event()
         self.slots: dict[int, None] = {}
-        self.trimming = Trimming()
+        self.trimming = Trimming(self._count_left)
 
     def begin(self, slots: Iterable[int]) -> None:
         """Empty these slots soon."""
         live = chain.from_iterable(database.live for database in self._engine.keys.databases.opened)
         filled = sorted(set(slots).intersection(live))
         if filled:
-            self._count_job([slot for slot in filled if slot not in self.slots])
+            self._count_job()
             self.slots.update(dict.fromkeys(filled))
-            self._changed()
             self._wake.set()
 
-    def _count_job(self, slots: list[int]) -> None:
+    def _count_left(self) -> int:
+        return sum(sum(map(database.count_in_slot, self.slots)) for database in self._engine.keys.databases.opened)
+
+    def _count_job(self) -> None:
         counts = self.trimming
         if not counts.running:
-            counts.keys = counts.trimmed = 0
-        counts.keys += sum(sum(map(database.count_in_slot, slots)) for database in self._engine.keys.databases.opened)
+            counts.trimmed = 0
         counts.running += 1
         counts.started += 1
 
