@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import tempfile
 import time
 from collections.abc import Iterator
@@ -18,7 +19,9 @@ from .figures import Figure
 from .measure import Plan
 
 NODES_PER_HOST: Final = 32
+WRITES_PER_SECOND: Final = 4
 _PATIENCE: Final = 300
+_FORMING_SECONDS: Final = 3600
 
 
 class Writes:
@@ -50,7 +53,7 @@ class Writes:
             found[key] = f"{host.decode()}:{port}"
         return found
 
-    def write_to_all(self) -> bool:
+    def write_to_all(self, pause: float = 0.0) -> bool:
         """Return whether every shard has acknowledged a write."""
         errors, owners = self.errors, self.owners()
         for (key, place), number in zip(owners.items(), self._numbers, strict=False):
@@ -58,6 +61,7 @@ class Writes:
                 self.acknowledged.setdefault(key, set()).add(number)
             else:
                 self.errors += 1
+            time.sleep(pause)
         return bool(owners) and self.errors == errors
 
     def seconds_until_served(self, since: float) -> float:
@@ -76,6 +80,11 @@ def _failovers(folder: Path) -> int:
     return sum(log.read_text().count("Failover election won") for log in folder.glob("*/*/node.log"))
 
 
+def _cpu_seconds(cluster: Launched) -> float:
+    records = [json.loads((host.folder / "launch.json").read_text()) for host in cluster.hosts]
+    return sum(time.clock_gettime(~node["pid"] << 3 | 2) for record in records for node in record["nodes"])
+
+
 def figures(plan: Plan) -> Iterator[Figure]:
     nodes = plan.size(NODES_PER_HOST, 5)
     with tempfile.TemporaryDirectory() as folder, Launched(Path(folder), most_nodes=nodes) as cluster:
@@ -83,13 +92,16 @@ def figures(plan: Plan) -> Iterator[Figure]:
             cluster.start(cluster.add_host(ip, f"bind {ip}\nbind-source-addr {ip}\n", nodes=nodes))
         began, writes = time.monotonic(), Writes(cluster)
         places = [place for host in cluster.hosts for place in host.nodes]
-        cluster.admin("create-cluster", *places, "--replicas", 2, "--yes", "--timeout", 30, "--wait", _PATIENCE)
+        options = ("--replicas", 2, "--yes", "--timeout", 30)
+        cluster.run(*cluster.admin_words("create-cluster", *places, *options), timeout=_FORMING_SECONDS)
         yield Figure(f"create-cluster of {len(places)} nodes", "s", writes.seconds_until_served(began), most=120)
         failovers, errors, until = _failovers(cluster.folder), writes.errors, time.monotonic() + plan.size(600, 2)
         yield Figure("failovers meanwhile", "", failovers)
+        began, used = time.monotonic(), _cpu_seconds(cluster)
         while time.monotonic() < until:
-            writes.write_to_all()
-            time.sleep(1)
+            writes.write_to_all(1 / WRITES_PER_SECOND)
+        share = (_cpu_seconds(cluster) - used) / (time.monotonic() - began) / len(places)
+        yield Figure("under light writes: CPU of a node", "% of a core", 100 * share)
         yield Figure("under light writes: failovers", "", _failovers(cluster.folder) - failovers, most=0)
         yield Figure("under light writes: errors", "", writes.errors - errors, most=0)
         began = time.monotonic()

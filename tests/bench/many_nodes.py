@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
+from statistics import quantiles
 from typing import Final
 
 from tests.support.forks import run_admin
@@ -16,6 +17,7 @@ from .measure import Plan, cpu_seconds
 
 SIZES: Final = (9, 18, 48)
 MOST_RATIO: Final = 3
+MOST_P99_MS: Final = {("GET", "key"): 1, ("SET", "key", "value"): 3}
 #: Nodes wake up less often when they have had no request for some seconds.
 SETTLE_SECONDS: Final = 6
 REQUESTS: Final = 500
@@ -59,7 +61,25 @@ def _measure(plan: Plan, kind: type[Server], size: int, **options: str) -> dict[
         return found
 
 
+def _latencies(plan: Plan) -> Iterator[Figure]:
+    """What the bus and the periodic jobs cost a client of three nodes that pauses for a millisecond each time."""
+    with ExitStack() as stack:
+        servers = _start(stack, Node, 3, {"durability": "quorum", "appendonly": "yes", "maxmemory": "1gb"})
+        clients = [stack.enter_context(server.client()) for server in servers]
+        primary = next(client for client in clients if client.must("ROLE")[0] == b"master")
+        times: dict[tuple[str, ...], list[float]] = {words: [] for words in MOST_P99_MS}
+        for words in list(times) * plan.size(4000, 100):
+            time.sleep(0.001)
+            began = time.perf_counter()
+            primary.must(*words)
+            times[words].append(1000 * (time.perf_counter() - began))
+    for words, each in times.items():
+        yield Figure(f"3 nodes, quorum: p99 of {words[0]}", "ms", quantiles(each, n=100)[-1], most=MOST_P99_MS[words])
+
+
 def figures(plan: Plan) -> Iterator[Figure]:
+    if plan.cases in "3 nodes":
+        yield from _latencies(plan)
     for size in (size for size in SIZES[: 1 if plan.quick else None] if plan.cases in f"{size} nodes"):
         theirs = _measure(plan, Redis88, size)
         for durability, appendonly in (("local", "no"), ("quorum", "yes")):

@@ -66,7 +66,9 @@ class LaunchedHost:
         return (self.folder / "output").read_text()
 
     def wait_ready(self) -> None:
-        wait_for_start(lambda: "node(s) answer" in self.output or self.launcher.poll() is not None, 90)
+        wait_for_start(
+            lambda: "node(s) answer" in self.output or self.launcher.poll() is not None, 90 + 5 * len(self.nodes)
+        )
         assert self.launcher.poll() is None, self.output
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
@@ -153,10 +155,10 @@ class Launched:
         self.context.verify_flags |= ssl.VERIFY_X509_STRICT  # the default from Python 3.13 on
         self.context.load_cert_chain(self.folder / "client.crt", self.folder / "client.key")
 
-    def run(self, *words: object, answers: str = "") -> str:
+    def run(self, *words: object, answers: str = "", timeout: float = 300) -> str:
         """Run a command that must succeed, and return what it prints, in one line."""
         with self.begin(*words) as process:
-            said = process.communicate(answers, timeout=300)[0]
+            said = process.communicate(answers, timeout=timeout)[0]
         assert process.returncode == 0, f"{words}: {said}"
         return " ".join(said.split())
 
