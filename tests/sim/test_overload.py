@@ -143,6 +143,7 @@ def test_a_replica_does_not_wait_for_ever_for_a_sibling_that_gets_no_votes(seed)
 @pytest.mark.extended
 def test_a_replica_of_a_large_cluster_leaves_the_set_only_if_it_stays_behind(seed):
     world = large_world(seed, quorum=True)
+    world.jitter = 0  # Otherwise replicas also fall behind at random.
     world.keys.append(8192)
     world.wait(1)
     changes = count_lines(world, "In-sync set")
