@@ -153,7 +153,7 @@ def _votes_by_shard(core: Core) -> bool:
     return all(core.peers[node].announced.is_since_0_8 for node in core.view.reachable_voters() if node in core.peers)
 
 
-def _choose_epoch(core: Core, primary: Node) -> int:
+def choose_epoch(core: Core, primary: Node) -> int:
     """Return the next epoch of this shard. The shards take turns in the order of their slots."""
     view, first = core.view, core.view.current_epoch + 1
     turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
@@ -202,7 +202,7 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
 
 
 def _become_candidate(core: Core, candidacy: Candidacy) -> None:
-    candidacy.epoch = _choose_epoch(core, core.view.nodes[candidacy.primary])
+    candidacy.epoch = choose_epoch(core, core.view.nodes[candidacy.primary])
     candidacy.asked_at = core.now
     candidacy.vote_seconds = max(candidacy.vote_seconds, min(overload_delay(core), _LONGEST_VOTE_LIFE) / 2)
     core.set_view(core.view.but(current_epoch=candidacy.epoch))

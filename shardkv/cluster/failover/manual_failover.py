@@ -24,7 +24,7 @@ from ..quorum.selection import usable
 from ..slot_claims import announce, bump_without_consensus
 from ..voters.changes import drop_lost_voters
 from ..voters.leases import backed_until, end_of_lease, renew_lease_now
-from .election import become_primary
+from .election import become_primary, choose_epoch
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -91,7 +91,7 @@ def time_out(core: Core) -> None:
     if core.manual.until is not None and core.now >= core.manual.until:
         core.log("warning", "Manual failover timed out.")
         if core.manual.paused and core.view.voter_list.ids and guarding_set(core) is None:
-            _reserve_epoch(core)
+            _ask_voters(core, reserved_epoch=0)
         reset_manual_failover(core)
 
 
@@ -116,25 +116,26 @@ def tend_manual(core: Core) -> None:
         _request_pause(core, me.primary)
 
 
-def _reserve_epoch(core: Core) -> None:
-    """Tell the voters of a new epoch before this primary takes it, so that later elections are in greater ones. It
-    lies beyond the epoch of an election that this node has missed."""
-    core.manual.resumed_at, core.manual.reserved_epoch = core.now, core.view.next_epoch + core.view.size
-    core.set_view(core.view.in_epoch(core.manual.reserved_epoch))
+def _ask_voters(core: Core, *, reserved_epoch: int) -> None:
+    core.manual.resumed_at, core.manual.reserved_epoch = core.now, reserved_epoch
     renew_lease_now(core)
 
 
 def _outrank_lost_successor(core: Core, resumed_at: float) -> None:
     """The replica may have won its election just before it was cut off. On its return it would replace this primary,
-    and discard all writes since. A new lease shows that the voters know of no winner, so take a greater epoch then."""
+    and discard all writes since. So the primary takes a greater epoch, after two renewals of its lease. The first
+    tells it the epoch of that election. The second tells the voters of the new epoch, so that later elections are in
+    greater ones, and shows that they know of no winner."""
     if not (core.view.me.owns_slots and core.view.voter_list.ids) or core.manual.pausing_for is not None:
         core.manual.resumed_at = None
     elif backed_until(core) >= end_of_lease(core, resumed_at):
-        if core.view.max_epoch > core.manual.reserved_epoch:
-            _reserve_epoch(core)
+        if not core.manual.reserved_epoch:
+            core.set_view(core.view.in_epoch(choose_epoch(core, core.view.me)))
+            _ask_voters(core, reserved_epoch=core.view.current_epoch)
             return
         core.manual.resumed_at = None
-        core.set_view(core.view.amend(core.view.myself, config_epoch=core.manual.reserved_epoch))
+        epoch = max(core.manual.reserved_epoch, core.view.me.config_epoch)
+        core.set_view(core.view.amend(core.view.myself, config_epoch=epoch))
         announce(core)
 
 

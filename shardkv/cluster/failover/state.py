@@ -106,7 +106,7 @@ class ManualFailover:
     resumed_at: float | None = None
     """When this primary's pause has timed out, until the voters have confirmed that it has no successor."""
     reserved_epoch: int = 0
-    """The config epoch that it takes then."""
+    """The config epoch that it takes then, or 0 until it has chosen one."""
     pausing_since: float = 0.0
     successor_process: int = 0
     """The process of that replica, which forgets the failover if it restarts."""
