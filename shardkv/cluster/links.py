@@ -36,7 +36,7 @@ from .nodes import FAIL, FAILING, HANDSHAKE, NOADDR, Node
 from .pacing import is_paced, next_turn, note_dial_ended, request_dial, take_turn
 from .peers import Peer
 from .retries import RENEWAL, next_renewal, on_beat
-from .stalls import extra_patience, note_backlog, note_lost_peer, note_overload, overload_delay
+from .stalls import delay_of_wait, extra_patience, note_backlog, note_lost_peer, note_overload, overload_delay
 from .watching import choose_watched, is_only_listened_to, is_watched, ping_interval
 from .write_lease import partners
 
@@ -242,7 +242,8 @@ def _silent_since(core: Core, peer: Peer, timeout: float) -> float:
 
 def _link_stale_at(core: Core, peer: Peer, timeout: float) -> float:
     if not peer.links.is_up:
-        return peer.links.dialled_at + max(timeout + overload_delay(core), _SLOW_HANDSHAKE * peer.links.is_accepted)
+        since = peer.links.dialled_at
+        return since + max(timeout + delay_of_wait(core, since), _SLOW_HANDSHAKE * peer.links.is_accepted)
     life = 0.7 * timeout * 2.0 ** min(max(peer.links.silent_links - 1, 0), 3)
     silent_until = _unanswered_since(peer) + timeout / 2 + extra_patience(core, peer)
     return max(peer.links.dialled_at + life, silent_until, peer.link_kept_until)

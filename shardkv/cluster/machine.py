@@ -105,7 +105,7 @@ from .routine import is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
-from .stalls import discount_stall, overload_delay
+from .stalls import delay_of_wait, discount_stall
 from .view import ClusterView
 from .voters.changes import change_voters
 from .voters.leases import renew_lease_now
@@ -135,7 +135,8 @@ class ClusterMachine:
         inherit_offers(self._core, view.offers)
         self._started = False
         self._deadline = now
-        self._is_at_rest = False
+        self.is_at_rest = False
+        """Whether this node is healthy, and takes part in no failover, migration or change of voters."""
         self.events = 0
         """How many events the machine has handled. Nothing that it tells changes between two of them."""
         self.advances = 0
@@ -238,7 +239,7 @@ class ClusterMachine:
     def steady(self) -> bool:
         """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
         core, settings = self._core, self._core.settings
-        if not self._is_at_rest or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
+        if not self.is_at_rest or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
             return False
         if core.view.me.is_replica:
             return not (core.watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
@@ -339,7 +340,7 @@ class ClusterMachine:
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
         is_on_time = core.now < self._deadline + _LATE_TICK and core.now > core.stalled_until
-        if self._is_at_rest and core.view is before and is_on_time and is_routine(core, event, reported):
+        if self.is_at_rest and core.view is before and is_on_time and is_routine(core, event, reported):
             self._deadline = self._next_deadline()
             effects, core.out = core.out, []
             return effects
@@ -356,7 +357,7 @@ class ClusterMachine:
             tend_offers(core)
         tend_succession(core, before)
         tend_strays(core, before)
-        self._deadline, self._is_at_rest = self._next_deadline(), is_at_rest(core)
+        self._deadline, self.is_at_rest = self._next_deadline(), is_at_rest(core)
         return self._effects(before, starting)
 
     def _reconfigure(self, settings: Settings) -> None:
@@ -472,10 +473,9 @@ class ClusterMachine:
         peer = self._core.peers.get(node)
         return float("inf") if peer is None else self._core.now - peer.arrivals.last
 
-    @property
-    def overload_delay(self) -> float:
-        """How many more seconds than usual other nodes may take (``stalls.py``)."""
-        return overload_delay(self._core)
+    def delay_of_wait(self, waited: float) -> float:
+        """Return how many more seconds than usual a wait may last that has taken so many already (``stalls.py``)."""
+        return delay_of_wait(self._core, self._core.now - waited)
 
     def takes_hints(self, node: NodeId) -> bool:
         """Whether another node's release knows busy hints."""

@@ -2,8 +2,8 @@
 
 After an event, the machine normally asks each of its rules whether it has a step to take. On a node at rest the rules
 wait only for their deadlines, for a change of the view, and for trouble with replication. So they need not be asked
-after a ping, a published message, a greater offset, or a renewal of a lease that the engine need not hear of, unless
-the view changes.
+after a ping, a published message, a repeated FAIL, a greater offset, or a renewal of a lease that the engine need not
+hear of, unless the view changes.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from .bus.messages import (
     DISCOVERED,
+    Fail,
     LeaseGrant,
     LeaseRequest,
     Ping,
@@ -35,7 +36,9 @@ from .retries import RENEWAL
 if TYPE_CHECKING:
     from .core import Core
 
-_MESSAGES = frozenset({Ping, Pong, Publish, PublishShard, PublishBatch, Receipt, LeaseRequest, LeaseGrant, SyncRequest})
+_MESSAGES = frozenset(
+    {Ping, Pong, Fail, Publish, PublishShard, PublishBatch, Receipt, LeaseRequest, LeaseGrant, SyncRequest}
+)
 _PHASES = (Phase.SERVING, Phase.FOLLOWING, Phase.IDLE)
 _ADVANCING = ("offset", "keys", "silence", "position", "copies")
 _other_fields = attrgetter(*(field.name for field in fields(Progress) if field.name not in _ADVANCING))

@@ -62,7 +62,16 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
         if core.view.nodes[sender].slots & ~node.slots:
             trust_elected(core, core.peers[sender])
         settle_losses(core, core.view.nodes[sender])
+    elif _names_unknown_owner(core, header, claimed):
+        receive_update(core, Update(header, header.primary or "", header.config_epoch, header.slots))
     return not _correct(core, speaks_for.id, header.config_epoch, claimed, link)
+
+
+def _names_unknown_owner(core: Core, header: Header, claimed: int) -> bool:
+    """Whether a replica of another shard tells who has slots that lack an owner here. With voters this node does not
+    ping that primary, so it could take the cluster for down long after it has missed one broadcast."""
+    is_foreign = header.shard_id != core.view.me.shard_id
+    return core.watching.by_voters and is_foreign and bool(claimed) and not claimed & core.view.assigned
 
 
 def _note_release(core: Core, sender: NodeId, header: Header, claimed: int) -> None:

@@ -6,7 +6,8 @@ notices failures.
 
 In a large cluster many nodes share a host, so a stall is a sign that other nodes are short of CPU too. So is a late
 answer of a voter, and so is the loss of peers, because all nodes deal with that at once. New links and competing
-elections would add to the load. For a while the node therefore gives its peers more time.
+elections would add to the load. For a while the node therefore puts off work that is not urgent. It also waits longer
+for a silent peer, but only for the delays that begin during that wait. So an overload that is over delays no failover.
 """
 
 from __future__ import annotations
@@ -29,11 +30,17 @@ def overload_delay(core: Core) -> float:
     return core.overload_seconds if core.now < core.overloaded_until else 0.0
 
 
+def delay_of_wait(core: Core, since: float) -> float:
+    """Return how many more seconds than usual a wait may last that began at this time."""
+    most = overload_delay(core)
+    return most and min(most, _PATIENCE_PER_STALL * sum(seconds for began, seconds in core.delays if began > since))
+
+
 def extra_patience(core: Core, peer: Peer) -> float:
     """Return how many more seconds than usual a peer may be silent. One that cannot be dialled gets none."""
     links = peer.links
     is_reachable = links.is_up or links.is_accepted or links.inbound is not None or not links.redials
-    return overload_delay(core) if is_reachable else 0.0
+    return delay_of_wait(core, max(peer.arrivals.last_on_outbound, peer.excused_until)) if is_reachable else 0.0
 
 
 def note_overload(core: Core, seconds: float) -> None:
@@ -42,6 +49,7 @@ def note_overload(core: Core, seconds: float) -> None:
         most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
         core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
         core.overloaded_until = core.now + core.overload_seconds
+        core.delays.append((core.now - seconds, seconds))
 
 
 def note_backlog(core: Core, due: float) -> None:

@@ -431,7 +431,9 @@ class DurableWorld(Cluster):
 
     def _catch_up(self, host: Host, life: int) -> None:
         """After a slow request a node looks at its lease, before the round's replies reach the queue."""
-        if host.lives == life and host.machine is not None:
+        if self.is_frozen(host.name):  # Another fault has made the request longer.
+            self._at(self.stores[host.name].frozen_until, self._catch_up, host, life)
+        elif host.lives == life and host.machine is not None:
             self._handle(host, Tick())
             store = self.stores[host.name]
             replies = list(store.unanswered)

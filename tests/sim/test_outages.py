@@ -55,6 +55,7 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
     "case",
     [
         "3 1 quorum cancellation n1 split_network 8",
+        "6 1 quorum migration n0 split_network 10",
         "3 1 quorum change n2 forget_connections 23",
         "3 1 quorum standby n1 lose_incoming_packets 17",
         "3 1 local migration n0 lose_one_peer 4",
@@ -64,6 +65,12 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
 )
 def test_writes_resume_when_only_some_packets_get_through(case):
     assert not run(search.find_violation, Case.parse(case))
+
+
+@pytest.mark.extended
+@pytest.mark.parametrize("fault", ["vanish 0", "lose_data_port 10", "forget_all_connections 6"])
+def test_an_earlier_stall_delays_no_failover_in_a_large_cluster(fault):
+    assert not run(search.find_violation, Case.parse(f"6 1 quorum stalled n0 {fault}"))
 
 
 def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):
@@ -127,6 +134,20 @@ def test_a_primary_that_is_cut_off_as_it_outranks_a_lost_successor_does_not_disp
     world.wait(3 * NODE_TIMEOUT)
     [successor] = world.serving(0)
     assert world.view(successor).me.config_epoch > world.view("n0").me.config_epoch
+
+
+def test_primaries_whose_manual_failovers_time_out_together_do_not_keep_outbidding_each_other(seed):
+    world = search.healthy_world(Case(seed, "local", "failover", shards=3))
+    world.keys.clear()
+    world.drops = lambda sender, _, message: isinstance(message, AuthRequest)
+    before = world.view("n0").max_epoch
+    for name in ("n3", "n4", "n5"):
+        world.order(name, Failover())
+    world.wait(world.hosts["n0"].settings.manual_failover_timeout + 0.1)
+    epoch = max(world.view(name).max_epoch for name in world.hosts)
+    world.wait(1)
+    for name in ("n0", "n1", "n2"):
+        assert before < world.view(name).me.config_epoch < epoch + 12
 
 
 def shrink_the_set_freely(patch):

@@ -72,13 +72,11 @@ def test_the_voters_are_dialled_at_once_and_the_others_as_fast_as_their_hosts_al
     assert least < max(node.dialled.values()) < most
 
 
-def test_a_node_that_has_stood_still_keeps_silent_links_longer_but_not_for_ever():
+def test_a_single_stall_does_not_make_a_node_keep_silent_links_longer():
     node = AmongSilentPeers(0.0002, 0.005)
     node.run(0.1)
-    node.now += 2
-    node.run(3 * NODE_TIMEOUT)
-    assert not node.closed
-    node.run(7 * NODE_TIMEOUT)
+    node.now += 3
+    node.run(NODE_TIMEOUT)
     assert node.closed
 
 

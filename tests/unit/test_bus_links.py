@@ -20,7 +20,7 @@ from shardkv.cluster.bus.handshake import Handshake, Role
 from shardkv.cluster.bus.messages import AuthAck, Fail, Header, Message, Ping, Publish
 from shardkv.cluster.bus.wire import FRAME_LIMIT, FrameReader, encode
 from shardkv.cluster.effects import Answer, Connect, Disconnect, Effect, Follow, Log, Persist, Route, Send
-from shardkv.cluster.events import Event, LinkAccepted, LinkLost, LinkUp, Ordered, Received, Tick
+from shardkv.cluster.events import Event, LinkAccepted, LinkLost, LinkUp, LinkWorks, Ordered, Received, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import ALL_SLOTS, SLOTS, Node
 from shardkv.cluster.orders import AddSlots, BumpEpoch, MeetNode, SaveConfig, SetConfigEpoch
@@ -142,6 +142,20 @@ def test_a_node_with_another_secret_gets_no_link_and_both_logs_say_why(
             assert tells in b.lines[0]
             assert LinkUp(1) not in a.events
             assert b.events == []
+
+    trio.run(main)
+
+
+def test_a_probe_confirms_only_a_link_that_reaches_its_peer() -> None:
+    async def main() -> None:
+        async with Peer("a").running() as a, Peer("b").running() as b:
+            await connected(a, b)
+            await until(lambda: a.bus.probe(1) or LinkWorks(1) in a.events)
+            a.events.clear()
+            a.bus.unreachable = frozenset({"?"})
+            a.bus.probe(1)
+            a.bus.probe(2)
+            assert not a.events
 
     trio.run(main)
 

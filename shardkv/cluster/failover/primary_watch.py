@@ -17,7 +17,7 @@ from ..gossip import ping, ping_without_gossip
 from ..nodes import FAIL
 from ..peers import Peer
 from ..retries import next_renewal
-from ..stalls import overload_delay
+from ..stalls import delay_of_wait
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -34,7 +34,7 @@ def _relies_on_voters(core: Core) -> bool:
     """Frequent pongs also tell a replica whether a silent stream is dead (``replication/stuck_link.py``)."""
     primary, data = core.peers.get(core.view.me.primary or ""), core.data
     is_current = data.linked and primary is not None and data.offset >= primary.announced.offset
-    return core.watching.by_voters and (is_current or bool(overload_delay(core)))
+    return core.watching.by_voters and (is_current or bool(delay_of_wait(core, core.now - (data.silence or 0.0))))
 
 
 def primary_answered(core: Core, primary: Peer) -> None:

@@ -29,7 +29,7 @@ from ..peers import Peer
 from ..phases import Phase
 from ..quorum.durability import guarding_set, is_member, is_standby, standbys
 from ..quorum.in_sync import Copy
-from ..stalls import overload_delay
+from ..stalls import delay_of_wait
 from .manual_failover import fail_over
 
 if TYPE_CHECKING:
@@ -86,8 +86,10 @@ def resign_if_unfollowed(core: Core) -> None:
         return
     if noted is None or not core.leadership.term or core.data.full_syncs or core.now < resignation.asked_at + _TURN:
         return
+    if core.now < core.health.silent_until:
+        return  # This node has been cut off, and its replicas may be about to reconnect.
     patience = _UNFOLLOWED * timeout * 2 ** min(len(resignation.unfollowed_terms - {core.leadership.term}), 6)
-    if core.now < core.replies.lacking_since + patience + overload_delay(core):
+    if core.now < core.replies.lacking_since + patience + delay_of_wait(core, core.replies.lacking_since):
         return
     replicas = [core.peers[node.id] for node in core.view.shard_mates if not node.failing]
     heard = [peer for peer in replicas if core.now < peer.arrivals.last_on_outbound + timeout / 2]

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import SyncAck, SyncRequest
 from ..nodes import FAILING
 from ..retries import RENEWAL, ask, is_renewal_due, next_attempt, next_renewal
-from ..stalls import extra_patience, overload_delay
+from ..stalls import delay_of_wait, extra_patience
 from .durability import evidence, guarding_set, learn
 from .in_sync import Copy, InSync
 from .lease import backed_by_most_nodes, count_answer, forget_answers, leads_until, shorten_lease, update_lease
@@ -161,7 +161,7 @@ def _ask_the_rest(core: Core, request: SyncRequest, since: float) -> None:
             continue  # Its promise would delay the successor of a leader that can send, but not receive.
         if core.backing.answers.get(peer.id, (-1,))[0] < request.number:
             ask(core, peer.id, request)
-            if core.now > since + core.settings.watch_interval + overload_delay(core):
+            if core.now > since + core.settings.watch_interval + delay_of_wait(core, since):
                 core.watch_peer(peer)
 
 
@@ -220,8 +220,8 @@ def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
     view, backing = core.view, core.backing
     request = _request_for(core, noted, core.settings.node_timeout)
     if not backing.is_by_voters:
-        waited = core.now - core.leadership.waiting_since
-        is_overdue = waited >= overload_delay(core) + (0.0 if is_backed else core.settings.watch_interval)
+        since = core.now - core.settings.node_timeout if is_backed else core.leadership.waiting_since
+        is_overdue = core.now >= since + core.settings.watch_interval + delay_of_wait(core, since)
         for peer in core.peers.values():
             ask(core, peer.id, request)
             if is_overdue:

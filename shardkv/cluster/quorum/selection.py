@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Final
 
 from ..busy import is_busy
 from ..nodes import NOFAILOVER
-from ..stalls import STALL_SECONDS, overload_delay
+from ..stalls import STALL_SECONDS, delay_of_wait
 from .in_sync import Copy, CopyState
 
 if TYPE_CHECKING:
@@ -87,8 +87,8 @@ def _is_welcome(core: Core, state: CopyState, *, is_member: bool) -> bool:
 
 
 def _is_tolerated(core: Core, copy: Copy) -> bool:
-    seconds = len(core.peers) * _TOLERANCE_PER_NODE + overload_delay(core)
-    return core.is_large and core.now < core.selection.behind_since[copy.node] + seconds
+    since = core.selection.behind_since[copy.node]
+    return core.is_large and core.now < since + len(core.peers) * _TOLERANCE_PER_NODE + delay_of_wait(core, since)
 
 
 def _is_leaving(core: Core, copy: Copy) -> bool:

@@ -15,8 +15,8 @@ import click
 
 from tests.sim.outages import search
 
-#: With more than three shards, the search runs only this many single faults.
-LARGE_SAMPLE = 20
+#: With more than three shards, the search runs only this many cases.
+LARGE_SAMPLE = 40
 
 
 class Forks:
@@ -43,7 +43,8 @@ class Forks:
 def list_cases(forks, stories, with_pairs, count):
     for story, events in list(forks.map(search.count_events, stories)):
         yield from search.single_faults(story, events, count)
-        for first, changes in forks.map(search.count_changes, search.first_of_pairs(story, events) * with_pairs):
+        firsts = search.first_of_pairs(story, events) * with_pairs
+        for first, changes in forks.map(search.count_changes, [each for each in firsts if search.is_paired(each)]):
             yield from search.pairs(first, changes, count)
 
 
@@ -64,7 +65,7 @@ def print_logs(case):
 @click.option("--seed", default=1)
 @click.option("--durability", type=click.Choice(["quorum", "local"]), multiple=True, default=["quorum", "local"])
 @click.option("--shards", "shard_counts", type=int, multiple=True, default=[1, 3, 10])
-@click.option("--pairs/--no-pairs", "with_pairs", default=True, help="Also run pairs of faults, on one shard.")
+@click.option("--pairs/--no-pairs", "with_pairs", default=True, help="Also run pairs of faults.")
 @click.option("--events", default=1, help="Let each fault strike at this many events of a story; 0: at all.")
 @click.option("--only", default="", help="Run the cases that match this regular expression.")
 @click.option("--sample", type=int, help="Run this many random cases for each size and durability.")
@@ -78,11 +79,7 @@ def main(seed, durability, shard_counts, with_pairs, events, only, sample, proce
     for shards, each in product(shard_counts, durability):
         stories = search.stories(seed, each, shards)
         forks = Forks(search.healthy_world(stories[0]), processes)
-        cases = [
-            case
-            for case in list_cases(forks, stories, with_pairs and shards == 1, events or inf)
-            if re.search(only, str(case))
-        ]
+        cases = [case for case in list_cases(forks, stories, with_pairs, events or inf) if re.search(only, str(case))]
         Random(seed).shuffle(cases)
         cases = cases[: sample or (LARGE_SAMPLE if shards > 3 else None)]
         pairs = sum(bool(case.second) for case in cases)

@@ -170,6 +170,12 @@ def first_of_pairs(story, events):
     ]
 
 
+def is_paired(first):
+    """Pairs run on one shard. In a large cluster they also follow the faults that look like an overload."""
+    looks_overloaded = first.first in ("stall_for_long", "run_slow_requests", "lack_cpu")
+    return first.shards == 1 or (first.shards > 5 and first.story == "steady" and looks_overloaded)
+
+
 def pairs(first, changes, count=inf):
     """At each change, the second fault is once a crash, and once another fault that the seed chooses."""
     dice = Random(str(first))

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from shardkv.cluster.orders import Failover, SetSlotStable
+from tests.sim.outages.faults import stall_all
 from tests.sim.outages.world import HOSTS, MOVING
 
 
@@ -44,6 +45,11 @@ def restart_the_primary(world):
     world.restart(*world.nodes_on("n0"))
 
 
+def have_stood_still(world):
+    """All hosts have stood still a moment ago, as for a snapshot of their volumes, and are healthy again."""
+    world.wait(stall_all(world, None) + 1)
+
+
 def move_a_slot(world):
     """A slot moves from the first shard to the second, and straight back."""
 
@@ -68,6 +74,7 @@ STORIES = {
     "standby": Story(have_a_standby, 0.4),
     "failover": Story(fail_over, 0.2, keeps_primary=False),
     "restart": Story(restart_the_primary, 0.4, victims=("n0",), keeps_primary=False),
+    "stalled": Story(have_stood_still, 0.5, victims=("n0",)),
     "migration": Story(move_a_slot, 0.9, moves_slot=True),
     "cancellation": Story(cancel_the_move, 0.4, victims=("n1",), moves_slot=True),
 }
