@@ -110,18 +110,23 @@ def test_an_alarm_is_punctual_and_takes_slowed_jobs_along() -> None:
     assert calls == pytest.approx([0.3, 1.1])
 
 
-def test_a_task_that_calls_the_jobs_gets_a_turn_after_each() -> None:
-    calls: list[str] = []
+def test_a_busy_task_calls_the_jobs_in_slices_until_they_are_overdue() -> None:
+    calls: list[float] = []
     clock = MockClock(autojump_threshold=0)
+
+    def job() -> None:
+        calls.append(trio.current_time())
+        clock.jump(0.001)
 
     async def main() -> None:
         async with trio.open_nursery() as nursery:
-            for _ in range(2):
-                nursery.start_soon(repeat, 1, lambda: calls.append("job"))
+            for _ in range(5):
+                nursery.start_soon(repeat, 1, job)
             await trio.sleep(0.5)
-            clock.jump(0.5)
-            call_due_jobs(lambda: calls.append("turn"))
+            for seconds, count in ((0.5, 1), (0.001, 1), (0.003, 2), (0.05, 5), (0.1, 5)):
+                clock.jump(seconds)
+                call_due_jobs(in_slices=True)
+                assert len(calls) == count
             nursery.cancel_scope.cancel()
 
     trio.run(main, clock=clock)
-    assert calls == 2 * ["job", "turn"]

@@ -211,21 +211,13 @@ class Reactor:
         others, rounds = self._others, self.rounds
         if others is None or rounds is None or not others.watched or not self._wait or self._postponed:
             return False
-        has_io, now = rounds.tasks_have_io, stopwatch()
-        between = partial(self._serve_between_jobs, now + ROUNDS_SECONDS) if now < active_until else tuple
+        has_io = rounds.tasks_have_io
         if others.runnable or (has_io and (not call_ready_readers() or others.have_io())):
             return False
-        if not (call_due_jobs(between) or has_io) or self._postponed or rounds.round_seconds > 2 * ROUNDS_SECONDS:
+        has_worked = call_due_jobs(in_slices=stopwatch() < active_until) or has_io
+        if not has_worked or self._postponed or rounds.round_seconds > 2 * ROUNDS_SECONDS:
             return False
         return bool(self._wait) and not others.runnable and others.seconds_to_deadline() > 0
-
-    def _serve_between_jobs(self, until: float) -> None:
-        """Run one round, so that a request waits for one periodic job rather than for all."""
-        assert self.rounds is not None
-        if stopwatch() < until and not self._postponed:
-            self._serving = True
-            self.rounds.serve_ready()
-            self._serving = False
 
     async def _watch_other_tasks(self, active: bool) -> bool:
         """Let the compiled rounds do all waiting while clients are active. Returns whether they do."""

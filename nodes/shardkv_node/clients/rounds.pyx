@@ -224,20 +224,6 @@ cdef class Rounds(ClientTable):
         finally:
             self.flush_stats()
 
-    def serve_ready(self):
-        """Run one round if any descriptor is ready now."""
-        cdef epoll_event[ROUND] events
-        cdef int ready = epoll_wait(self.epoll, events, ROUND, 0)
-        cdef double began = clock_seconds(CLOCK_BOOTTIME)
-        if ready <= 0:
-            return
-        self.fast_path.called_python = True
-        try:
-            self.run_round(events, ready)
-        finally:
-            self.round_seconds = max(self.round_seconds, clock_seconds(CLOCK_BOOTTIME) - began)
-            self.flush_stats()
-
     cdef inline double spare_seconds(self, double now) except? -1:
         """Return the seconds until another task has something to do."""
         if self.runnable is None or self.runnable or self.tasks_have_io or not self.wait or self.received > BUSY_INPUT:

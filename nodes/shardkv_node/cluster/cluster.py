@@ -82,6 +82,8 @@ if TYPE_CHECKING:
 #: Seconds between ``Progress`` events: normally, and during a manual failover.
 PROGRESS_SECONDS = 0.1
 HURRIED_SECONDS = 0.001
+#: The regular ticks of a busy replica come late by one to five times this, depending on its ID.
+STAGGER_SECONDS = 0.006
 
 
 class ClusterNode:
@@ -174,6 +176,7 @@ class ClusterNode:
             log=self._log,
             clock=self._clock,
             gather=self.bus.gather,
+            stagger=self._stagger,
         )
         self._published = PublishBatches(self.driver.order, self._clock)
         self._lease = EngineLease(self._engine, self.machine, self._clock, self.driver.submit)
@@ -211,6 +214,14 @@ class ClusterNode:
 
     def _submit(self, event: Event) -> None:
         self.driver.submit(event)
+
+    def _stagger(self) -> float:
+        """All nodes have their regular ticks at the same moments, which saves idle ones a wake-up. The clients of a
+        busy primary would wait for all those messages in a row, so its replicas send theirs a little later."""
+        me = self.machine.view.me
+        if is_slowed() or not (me.is_replica and self.machine.is_at_rest):
+            return 0.0
+        return STAGGER_SECONDS * (1 + int(me.id[:2], 16) / 64)
 
     def _relay_key_of(self, node: NodeId) -> bytes | None:
         return self.machine.relay_key(node)

@@ -44,6 +44,7 @@ from shardkv.resp.replies import Reply
 from ..process.periodic import Alarm
 
 SHORTEST_SLEEP = 0.001  # s: a machine whose deadline is always past must not starve the clients
+_URGENT = 0.05  # A tick that is due within this many seconds comes on time.
 
 
 class Machine(Protocol):
@@ -94,9 +95,11 @@ class ClusterDriver:
         log: Callable[[Level, str], None],
         clock: Callable[[], float],
         gather: Callable[[Callable[[], object]], object] = call,
+        stagger: Callable[[], float] = float,
     ) -> None:
         """``deliver(channel, payload, sharded)`` is for subscribers here. ``clock``: seconds since the epoch, never
-        jumping. ``gather`` is ``Bus.gather``."""
+        jumping. ``gather`` is ``Bus.gather``. ``stagger`` returns by how many seconds a tick that is not urgent should
+        come late."""
         self._machine = machine
         self._bus = bus
         self._order = EffectOrder(records)
@@ -113,6 +116,7 @@ class ClusterDriver:
         self._log = log
         self._clock = clock
         self._gather = gather
+        self._stagger = stagger
         self._events: deque[Event] = deque()
         self._busy = False
         self._tickets = 0
@@ -132,7 +136,8 @@ class ClusterDriver:
 
     def _set_alarm(self) -> None:
         self._sleeps_until = self._machine.deadline
-        self._alarm.set(max(self._sleeps_until - self._clock(), SHORTEST_SLEEP))
+        seconds = max(self._sleeps_until - self._clock(), SHORTEST_SLEEP)
+        self._alarm.set(seconds + self._stagger() if seconds > _URGENT else seconds)
 
     def submit(self, event: Event) -> list[Answer]:
         """Handle an event and perform its effects. Returns the answers produced meanwhile.
