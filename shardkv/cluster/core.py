@@ -10,7 +10,6 @@ replaces. All modules add to ``out``, the effects that the current event has had
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Mapping
 from heapq import heappush
 from math import ceil
@@ -42,7 +41,6 @@ if TYPE_CHECKING:
 
 _LONGEST_REDIAL = 1.0
 _FEW_PEERS = 16
-_DELAYS_KEPT = 64
 _OPEN_SLOTS_TOLD = 256
 """The most migrating or importing slots that a header lists. Manual resharding does not open more at once."""
 
@@ -114,8 +112,8 @@ class Core:
         self.overload_seconds = 0.0
         self.overloaded_until = float("-inf")
         """Until this time this node takes the cluster for overloaded (``stalls.py``)."""
-        self.delays: deque[tuple[float, float]] = deque(maxlen=_DELAYS_KEPT)
-        """The beginning and the length of the latest delays that this node has taken for signs of overload."""
+        self.last_delay_began = float("-inf")
+        """When the latest delay began that this node has taken for a sign of overload."""
         self.refused_at = float("-inf")
         """When this node last logged that another node cannot join."""
         self.clone_logged_at = float("-inf")

@@ -7,12 +7,14 @@ notices failures.
 In a large cluster many nodes share a host, so a stall is a sign that other nodes are short of CPU too. So is a late
 answer of a voter, and so is the loss of peers, because all nodes deal with that at once. New links and competing
 elections would add to the load. For a while the node therefore puts off work that is not urgent. It also waits longer
-for a silent peer, but only for the delays that begin during that wait. So an overload that is over delays no failover.
+for a silent peer, but only if such a sign appears during that wait. So an overload that is over delays no failover.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
+
+from .nodes import FAIL
 
 if TYPE_CHECKING:
     from .core import Core
@@ -32,8 +34,14 @@ def overload_delay(core: Core) -> float:
 
 def delay_of_wait(core: Core, since: float) -> float:
     """Return how many more seconds than usual a wait may last that began at this time."""
-    most = overload_delay(core)
-    return most and min(most, _PATIENCE_PER_STALL * sum(seconds for began, seconds in core.delays if began > since))
+    delay = overload_delay(core)
+    return delay if delay and (core.last_delay_began > since or _has_lost_voter(core)) else 0.0
+
+
+def _has_lost_voter(core: Core) -> bool:
+    """The loss of a host is a sign that lasts, but not for the voters (see ``note_lost_peer``)."""
+    nodes, voters = core.view.nodes, core.view.voter_list.ids
+    return core.view.myself not in voters and any(nodes[voter].flags & FAIL for voter in voters if voter in nodes)
 
 
 def extra_patience(core: Core, peer: Peer) -> float:
@@ -49,7 +57,7 @@ def note_overload(core: Core, seconds: float) -> None:
         most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
         core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
         core.overloaded_until = core.now + core.overload_seconds
-        core.delays.append((core.now - seconds, seconds))
+        core.last_delay_began = max(core.last_delay_began, core.now - seconds)
 
 
 def note_backlog(core: Core, due: float) -> None:

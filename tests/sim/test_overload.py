@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from shardkv.cluster.bus.messages import AuthRequest
+from shardkv.cluster.bus.messages import AuthAck, AuthRequest
 from shardkv.cluster.effects import Connect, Disconnect
 from shardkv.cluster.events import LinkAccepted, LinkUp, Tick
 from shardkv.cluster.machine import ClusterMachine
@@ -163,3 +163,18 @@ def test_a_frozen_primary_is_replaced_in_time_although_its_links_are_kept_for_a_
     world.wait(NODE_TIMEOUT)
     assert host.accepted == accepted
     world.until(lambda: host.accepted > accepted, 12 * NODE_TIMEOUT, "a link is replaced")
+
+
+def test_votes_that_come_after_their_election_make_the_next_one_longer(seed, monkeypatch):
+    """With a backlog, the pong of an earlier ping looks as if the voter had passed over the request for its vote."""
+    world = OutageWorld(seed, quorum=False)
+    world.keys.clear()
+    world.reconfigure("n2", no_failover=True)
+    send = world._send
+
+    def delay_votes(host, effect):
+        world.after(1.5 * NODE_TIMEOUT * isinstance(effect.message, AuthAck), send, host, effect)
+
+    world.crash("n0")
+    monkeypatch.setattr(world, "_send", delay_votes)
+    world.until(lambda: world.view("n1").me.slots, 12 * NODE_TIMEOUT, "the replica has won")

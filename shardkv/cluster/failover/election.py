@@ -239,9 +239,10 @@ def _request(core: Core, candidacy: Candidacy) -> None:
 
 
 def _is_lost(core: Core, candidacy: Candidacy) -> bool:
-    """Whether this epoch cannot be won any more. Rounds are short, because siblings can split the votes."""
+    """Whether this epoch cannot be won any more. Rounds are short, because siblings can split the votes. They
+    grow with the life of a vote while the voters are slow."""
     view, shortest = core.view, min(max(_SHORTEST_ROUND, core.settings.node_timeout / 2), _VOTE_LIFE)
-    if core.now < candidacy.asked_at + shortest:
+    if core.now < candidacy.asked_at + max(shortest, candidacy.vote_seconds - _VOTE_LIFE):
         return False
     refused = possible = 0
     for node in filter(view.votes, view.nodes.values()):
@@ -255,15 +256,16 @@ def _is_lost(core: Core, candidacy: Candidacy) -> bool:
 
 
 def receive_vote(core: Core, voter: Peer, vote: AuthAck) -> None:
-    """Count a vote if it is valid."""
+    """Count a vote if it is valid. A late one asks for longer votes, even if its election is over."""
     candidacy = core.election.candidacy
-    if candidacy is None or not candidacy.epoch or (vote.epoch or vote.header.current_epoch) != candidacy.epoch:
+    if candidacy is None or not core.view.votes(core.view.nodes[voter.id]):
         return
     sent = vote.sent or candidacy.asked_at
-    if core.view.votes(core.view.nodes[voter.id]) and candidacy.asked_at <= sent <= core.now:
+    if core.now > sent + vote.seconds / 2:
+        candidacy.vote_seconds = max(candidacy.vote_seconds, min(2 * vote.seconds, _LONGEST_VOTE_LIFE))
+    is_current = candidacy.epoch and (vote.epoch or vote.header.current_epoch) == candidacy.epoch
+    if is_current and candidacy.asked_at <= sent <= core.now:
         candidacy.votes[voter.id] = max(sent + vote.seconds, candidacy.votes.get(voter.id, 0.0))
-        if core.now > sent + vote.seconds / 2:
-            candidacy.vote_seconds = max(candidacy.vote_seconds, min(2 * vote.seconds, _LONGEST_VOTE_LIFE))
         voter.pings.record_answer(sent)
         _count(core, candidacy)
 
