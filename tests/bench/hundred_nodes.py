@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import tempfile
 import time
 from collections.abc import Iterator
@@ -11,12 +10,14 @@ from itertools import count
 from pathlib import Path
 from typing import Final
 
+from shardkv_cli.launcher.processes import read_record
+
 from shardkv.keyspace.slots import key_slot
 from tests.support.launched import Launched
 from tests.support.wire import Client
 
 from .figures import Figure
-from .measure import Plan
+from .measure import Plan, cpu_seconds
 
 NODES_PER_HOST: Final = 32
 WRITES_PER_SECOND: Final = 4
@@ -81,8 +82,7 @@ def _failovers(folder: Path) -> int:
 
 
 def _cpu_seconds(cluster: Launched) -> float:
-    records = [json.loads((host.folder / "launch.json").read_text()) for host in cluster.hosts]
-    return sum(time.clock_gettime(~node["pid"] << 3 | 2) for record in records for node in record["nodes"])
+    return cpu_seconds(*(node for host in cluster.hosts for _, node in read_record(host.folder).nodes))
 
 
 def figures(plan: Plan) -> Iterator[Figure]:
