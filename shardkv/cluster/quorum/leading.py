@@ -236,12 +236,15 @@ def _renew(core: Core, noted: InSync, *, is_backed: bool) -> None:
 
 def _replicas_to_ask(core: Core, noted: InSync) -> list[NodeId]:
     """A renewal tells the replicas of the standbys, and shows which of them the leader can reach. A large cluster
-    saves that while they all follow as members, and know it."""
-    replicas, answers = [node.id for node in core.view.shard_mates if not node.failing], core.backing.answers
-    are_members = all(noted.names(node) and answers.get(node, (0,))[0] >= noted.number for node in replicas)
-    if core.is_large and are_members and not core.replies.order.missing:
-        return []
-    return [node.id for node in core.view.shard_mates]
+    saves that while they all follow as members, and know it. It seldom checks those links, so a leader that cannot
+    receive would keep binding its successor through them. That leader stops when the voters fall silent."""
+    replicas, answers = core.view.shard_mates, core.backing.answers
+    if core.is_large:
+        running = (node.id for node in replicas if not node.failing)
+        are_members = all(noted.names(node) and answers.get(node, (0,))[0] >= noted.number for node in running)
+        if (are_members and not core.replies.order.missing) or not _hears_voters(core):
+            return []
+    return [node.id for node in replicas]
 
 
 def _await_replicas(core: Core) -> None:

@@ -86,8 +86,10 @@ def run_slow_request(world, name):
 
 @_of_each_node
 def run_slow_requests(world, name):
+    """A second series takes turns with the first."""
     world.compute_in_series(name, 1.25 * NODE_TIMEOUT, 3)
-    return 3.75 * NODE_TIMEOUT
+    world.series_ends[name] = max(world.series_ends[name], world.now) + 3.75 * NODE_TIMEOUT
+    return world.series_ends[name] - world.now
 
 
 @_of_each_node

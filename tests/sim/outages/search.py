@@ -79,9 +79,8 @@ def find_violation(case, world):
     if case.durability != "quorum" and case.story == "failover":
         deadline += world.hosts["n0"].settings.manual_failover_timeout
     world.wait(deadline + NODE_TIMEOUT - world.now)
-    longest = LONGEST_PAUSE * (4 if "lack_cpu" in (case.first, case.second) else 1)  # Requests queue behind the bus.
     for key in world.keys:
-        if (pause := world.longest_pause(key, deadline - LONGEST_PAUSE)) > longest:
+        if (pause := world.longest_pause(key, deadline - LONGEST_PAUSE)) > _allowed_pause(case):
             reasons = {name: reason for name in world.up() if (reason := world.machine(name).standing.reason)}
             return f"writes to slot {key} pause for {pause:.2f} s: {reasons}"
     is_harmless = _is_harmless(case)
@@ -96,6 +95,14 @@ def find_violation(case, world):
         if wrong:
             return wrong
     return next(iter(world.overlaps), "")
+
+
+def _allowed_pause(case):
+    """On a host that stays short of CPU, requests queue behind the bus. After a second fault, a voter of a large
+    cluster has hundreds of messages in that queue."""
+    if "lack_cpu" not in (case.first, case.second):
+        return LONGEST_PAUSE
+    return NODE_TIMEOUT if case.second and case.shards > 1 else NODE_TIMEOUT / 2
 
 
 def _is_harmless(case):

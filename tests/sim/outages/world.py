@@ -39,6 +39,7 @@ class OutageWorld(MigratingWorld):
         self.dead_links = set()  #: bus links that lose every packet, and that neither end has closed
         self.dead_streams = set()  #: the replicas whose replication links are in that state
         self.without_data_port = set()  #: the hosts that can use only the bus
+        self.series_ends = defaultdict(float)
         self.seconds_per_message = defaultdict(float)
         self.events_seen = Counter()  #: by node, the messages that have arrived there and the changes of any view
         self.changes_seen = 0  #: only the changes
