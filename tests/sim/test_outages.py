@@ -74,6 +74,10 @@ def test_an_earlier_stall_delays_no_failover_in_a_large_cluster(fault):
     assert not run(search.find_violation, Case.parse(f"6 1 quorum stalled n0 {fault}"))
 
 
+def test_a_successor_keeps_a_slot_whose_claim_was_still_on_its_way_to_the_disk():
+    assert not run(search.find_violation, Case.parse("3 7 quorum migration n0 slow_down_disk 7"))
+
+
 def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):
     """Only the standby gets the last write of a primary, which then restarts without data and steps aside."""
     world = search.healthy_world(Case(seed, "quorum", "standby"))

@@ -15,11 +15,11 @@ header.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
-from ..nodes import Node, NodeId
+from ..nodes import Node, NodeId, bitmap_of
 from ..quorum.leading import leads
 from ..slot_claims import announce, take_slots
 from ..view import ClusterView
@@ -142,7 +142,7 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
 def _succeed(core: Core, state: SlotState) -> None:
     """Continue the handovers of slots that the former primary had begun."""
     view = core.view
-    for node, slots in state.taking.items():
+    for node, slots in (*state.taking.items(), *_unreleased(core, state)):
         if node in core.peers:
             shards = (view.nodes[node].shard_id, state.shard)
             held = sum(other.slots for other in view.nodes.values() if other.shard_id in shards)
@@ -157,6 +157,17 @@ def _succeed(core: Core, state: SlotState) -> None:
     inherit_offers(core, state.offers)
     if grown:
         announce(core)
+
+
+def _unreleased(core: Core, state: SlotState) -> Iterator[tuple[NodeId, int]]:
+    """Yield the slots that the former primary has taken, by previous owner. That owner may have won them back in this
+    replica's view, because the primary's new epoch had not arrived on the bus. Without quorum durability the state can
+    be outdated, so a greater epoch than the primary's still counts."""
+    view = core.view
+    for node, slots in state.taken.items():
+        if node in core.peers:
+            is_outdated = not core.settings.quorum and view.successor_of(view.nodes[node]).config_epoch > state.epoch
+            yield node, 0 if is_outdated else slots & state.slots & ~bitmap_of(state.migrating)
 
 
 # Headers ------------------------------------------------------------------------------------------------------------

@@ -240,4 +240,4 @@ HARMLESS = (
     *(stall, run_slow_request, run_slow_requests, run_slow_read_on_replicas, lack_cpu),
     *(slow_down_disk, forget_streams, stall_all, slow_down_all_disks),
 )
-AT_EVERY_STEP = (crash, restart, stall_for_long, run_slow_request, vanish_for_a_while, lose_data_port)
+AT_EVERY_STEP = (crash, restart, stall_for_long, run_slow_request, vanish_for_a_while, lose_data_port, slow_down_disk)
