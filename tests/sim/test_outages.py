@@ -74,8 +74,9 @@ def test_an_earlier_stall_delays_no_failover_in_a_large_cluster(fault):
     assert not run(search.find_violation, Case.parse(f"6 1 quorum stalled n0 {fault}"))
 
 
-def test_a_successor_keeps_a_slot_whose_claim_was_still_on_its_way_to_the_disk():
-    assert not run(search.find_violation, Case.parse("3 7 quorum migration n0 slow_down_disk 7"))
+@pytest.mark.parametrize(("story", "step"), [("3 7 quorum", 7), ("3 8 local", 12)])
+def test_a_successor_prevails_over_a_claim_that_was_still_on_its_way_to_the_disk(story, step):
+    assert not run(search.find_violation, Case.parse(f"{story} migration n0 slow_down_disk {step}"))
 
 
 def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):

@@ -155,9 +155,17 @@ def _votes_by_shard(core: Core) -> bool:
 
 def choose_epoch(core: Core, primary: Node) -> int:
     """Return the next epoch of this shard. The shards take turns in the order of their slots."""
-    view, first = core.view, core.view.current_epoch + 1
+    view, first = core.view, _last_epoch(core) + 1
     turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
     return first + (turn - first) % view.size if _votes_by_shard(core) else first
+
+
+def _last_epoch(core: Core) -> int:
+    """A primary that takes slots raises its epoch. Its replicas may know that only from its replication stream."""
+    view, state = core.view, core.succession.state
+    if state is None or state.shard != view.me.shard_id:
+        return view.current_epoch
+    return max(view.current_epoch, state.epoch) + bool(state.taking)
 
 
 def _queue_before(core: Core, primary: NodeId) -> int:
