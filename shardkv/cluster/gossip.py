@@ -137,6 +137,13 @@ def _entry(node: Node, peer: Peer) -> GossipEntry:
     return entry
 
 
+def _watches(core: Core, sender: Node, peer: Peer) -> bool:
+    """With voters, only they and a node's shard watch it. An answer to another node does not show that it serves,
+    because both may be on one host that is cut off."""
+    view = core.view
+    return not core.watching.by_voters or view.votes(sender) or sender.shard_id == view.nodes[peer.id].shard_id
+
+
 def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) -> None:
     """Process a gossip section. ``sender`` is None for an unknown node's MEET: its nodes are added, but its failure
     reports are ignored."""
@@ -152,7 +159,7 @@ def absorb(core: Core, sender: Node | None, entries: tuple[GossipEntry, ...]) ->
             continue
         failing = entry.flags & FAILING
         answered = 0.0 if offset is None or not entry.pong_received else entry.pong_received + offset
-        if peer.pings.seen_alive < answered <= now:
+        if peer.pings.seen_alive < answered <= now and sender is not None and _watches(core, sender, peer):
             peer.pings.seen_alive = answered
         if (failing or peer.failure.reports) and votes and sender is not None and peer.id != sender.id:
             receive_fail_report(core, sender, peer, entry.flags)

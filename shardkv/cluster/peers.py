@@ -88,7 +88,7 @@ class Pings:
     backed: float = 0.0
     """The same for the answers in which the peer counted this node as a working primary."""
     seen_alive: float = 0.0
-    """When the peer last answered any node according to gossip, including nodes that now consider it failed."""
+    """When the peer last answered a node that watches it, according to gossip. It may have failed since."""
     clock_offset: float | None = None
     """Adding this to a time on the peer's clock gives a time on this node's clock that is not later than the true one.
     It is None until the peer has reported its time."""
