@@ -68,10 +68,15 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
 
 
 def _names_unknown_owner(core: Core, header: Header, claimed: int) -> bool:
-    """Whether a replica of another shard tells who has slots that lack an owner here. With voters this node does not
-    ping that primary, so it could take the cluster for down long after it has missed one broadcast."""
-    is_foreign = header.shard_id != core.view.me.shard_id
-    return core.watching.by_voters and is_foreign and bool(claimed) and not claimed & core.view.assigned
+    """Whether a replica's header counts as an ``Update``, because this node may not hear from its primary soon. With
+    voters it does not ping the primaries of other shards, so their slots would stay without an owner here. And a
+    primary that cannot reach its successor would keep its lease."""
+    view = core.view
+    if not (core.watching.by_voters and claimed and header.primary in core.peers):
+        return False
+    if header.shard_id != view.me.shard_id:
+        return not claimed & view.assigned
+    return claimed == view.me.slots and header.config_epoch > view.me.config_epoch and header.primary in core.suspects
 
 
 def _note_release(core: Core, sender: NodeId, header: Header, claimed: int) -> None:

@@ -58,6 +58,7 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
         "6 1 quorum migration n0 split_network 10",
         pytest.param("10 7 quorum standby n1 lose_incoming_packets 28", marks=pytest.mark.long),
         "3 7 local migration n0 lose_incoming_packets 5",
+        "1 7 quorum failover n1 lose_one_peer_and_data_port 5",
         "3 1 quorum change n2 forget_connections 23",
         "3 1 quorum standby n1 lose_incoming_packets 17",
         "3 1 local migration n0 lose_one_peer 4",
