@@ -366,6 +366,8 @@ class ClusterMachine:
         self._announce_self()
         if (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port):
             announce(core)
+        if 0 < before.hint_chains < settings.hint_chains:  # The next slow request may begin before any other message.
+            announce(core)
         if before.node_timeout != settings.node_timeout:  # The next renewals and pings were timed by the old one.
             renew_lease_now(core)
             renew_with_new_timeout(core)

@@ -63,6 +63,8 @@ class Settings:
     """With ``quorum``: how many other copies must have a write (``min-replicas-to-write``)."""
     writable_delay: float = 2.0
     """How long a primary waits after startup before its state is ok, so that it learns of a failover first."""
+    hint_chains: int = 0
+    """How many chains of busy hints this process has made."""
 
     @property
     def handshake_timeout(self) -> float:

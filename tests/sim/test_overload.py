@@ -5,6 +5,7 @@ from random import Random
 import pytest
 
 from shardkv.cluster.bus.messages import AuthAck, AuthRequest
+from shardkv.cluster.busy import make_chain
 from shardkv.cluster.effects import Connect, Disconnect
 from shardkv.cluster.events import LinkAccepted, LinkUp, Tick
 from shardkv.cluster.machine import ClusterMachine
@@ -178,3 +179,15 @@ def test_votes_that_come_after_their_election_make_the_next_one_longer(seed, mon
     world.crash("n0")
     monkeypatch.setattr(world, "_send", delay_votes)
     world.until(lambda: world.view("n1").me.slots, 12 * NODE_TIMEOUT, "the replica has won")
+
+
+def test_a_new_chain_of_hints_counts_even_if_a_slow_request_follows_at_once(seed):
+    world = OutageWorld(seed, quorum=False)
+    world.reconfigure("n0", hint_chains=1)
+    world.jitter = 0  # An older header must not arrive after the new one.
+    world.wait(0.1)
+    world._chains["n0"] = chain = iter(make_chain(b"another secret", 100))
+    world.reconfigure("n0", last_hint=next(chain), hint_chains=2)
+    world.compute("n0", 2 * NODE_TIMEOUT)
+    world.wait(3 * NODE_TIMEOUT)
+    assert not count_lines(world, "election won")

@@ -447,7 +447,8 @@ class ClusterNode:
 
     def _reconfigure(self) -> None:
         settings = settings_of(self._config, self._relay_key, self.shared.digest, self.endpoint.listening.replica_port)
-        self.driver.submit(Reconfigured(replace(settings, last_hint=self._slow.last_hint)))
+        settings = replace(settings, last_hint=self._slow.last_hint, hint_chains=self._slow.chains)
+        self.driver.submit(Reconfigured(settings))
 
     def _options_changed(self, names: frozenset[str]) -> None:
         self._proxy.configure()

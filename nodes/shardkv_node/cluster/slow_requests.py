@@ -52,6 +52,7 @@ class SlowRequests:
         self._addresses: tuple[object, list[tuple[str, int]]] = None, []  #: with the token of a view, if they are final
         self._update_at = 0.0
         self.last_hint = b""
+        self.chains = 0  #: how many chains of hints have been made
         engine.statistics.instruments.on_long_command = self._finish_command
 
     def _finish_command(self, session: Session, command: Command, seconds: float) -> None:
@@ -91,6 +92,7 @@ class SlowRequests:
         most = min(int(settings.busy_timeout / interval), _MOST_HINTS)
         if len(self._chain) - sent <= most:
             self._chain, sent = make_chain(secrets.token_bytes(VALUE_SIZE), 2 * most), 0
+            self.chains += 1
             thread.set_values(b"".join(self._chain[1:]))
         addresses = self._addresses_of_peers()
         wanted = (MAGIC + view.myself.encode(), addresses, self._config.bind_source_addr, interval, most)
