@@ -116,7 +116,8 @@ end:
        late[s].sent = 1; late[s].claims = P.owns; late[s].settled = SETTLED(s);
        late[s].config_epoch = epoch[s]; late[s].current_epoch = current[s] }
 
-  /* The replica is elected, in an epoch above that of any request which its primary has replicated. */
+  /* The replica is elected, in an epoch above that of any request which its primary has replicated. It takes
+     its slots from the replication stream, whatever headers it has read (succession.py). */
   :: d_step { failovers[s] < FAILOVERS ->
        failovers[s]++; assign(P, replica[s]); new_process(); bump();
        if :: P.taking -> claim() :: else fi }

@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import pytest
 from shardkv_testing.simulation.network import Cluster
 
+from shardkv.cluster.events import Inherited
+from shardkv.cluster.migration.slot_state import SlotState
 from shardkv.cluster.nodes import slots_of
 from shardkv.cluster.orders import (
     AddSlots,
+    BumpEpoch,
     DelSlots,
     Replicate,
     SetConfigEpoch,
@@ -134,3 +138,20 @@ def test_a_replica_refuses_free_slots(pairs: Cluster) -> None:
     assert pairs.order("n3", DelSlots(((7, 7),))) == OK
     assert "A replica cannot own slots" in pairs.order("n3", AddSlots(((7, 7),))).text
     assert not pairs.view("n3").me.slots
+
+
+@pytest.mark.parametrize("is_outdated", [False, True])
+def test_a_successor_has_the_slots_of_a_claim_that_only_the_stream_has_brought(pairs, is_outdated):
+    """The previous owner's claim arrives later, and beats the epoch that the replica knows from the bus."""
+    pairs.order("n1", BumpEpoch())
+    pairs.until(pairs.agreed, 20, "all know the previous owner's epoch")
+    primary, source = pairs.view("n0").me, pairs.view("n1").me
+    slot = slots_of(source.slots)[0]
+    epoch = source.config_epoch + (-1 if is_outdated else 1)
+    pairs.crash("n0")
+    state = SlotState(primary.id, primary.shard_id, epoch, primary.slots | 1 << slot)
+    pairs._handle(pairs.hosts["n3"], Inherited(state))
+    pairs.until(lambda: pairs.view("n3").holder(slot) == source.id, 2, "the previous owner's claim wins")
+    pairs.until(lambda: pairs.view("n3").me.is_primary, 20, "the replica is elected")
+    assert pairs.view("n3").holder(slot) == pairs.id("n1" if is_outdated else "n3")
+    assert pairs.view("n3").me.config_epoch > epoch

@@ -41,7 +41,7 @@ from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
 from ..retries import is_backlogged, next_attempt
 from ..slot_claims import announce
-from ..stalls import extra_patience, overload_delay
+from ..stalls import delay_of_wait, extra_patience
 from ..voters.ballots import ballot_refusal, cast_vote
 from .state import Candidacy
 from .tail import wait_for_tail
@@ -155,17 +155,12 @@ def _votes_by_shard(core: Core) -> bool:
 
 def choose_epoch(core: Core, primary: Node) -> int:
     """Return the next epoch of this shard. The shards take turns in the order of their slots."""
-    view, first = core.view, _last_epoch(core) + 1
+    view, state = core.view, core.succession.state
+    first = 1 + (
+        state.last_epoch(view.current_epoch) if state and state.shard == view.me.shard_id else view.current_epoch
+    )
     turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
     return first + (turn - first) % view.size if _votes_by_shard(core) else first
-
-
-def _last_epoch(core: Core) -> int:
-    """A primary that takes slots raises its epoch. Its replicas may know that only from its replication stream."""
-    view, state = core.view, core.succession.state
-    if state is None or state.shard != view.me.shard_id:
-        return view.current_epoch
-    return max(view.current_epoch, state.epoch) + bool(state.taking)
 
 
 def _queue_before(core: Core, primary: NodeId) -> int:
@@ -212,10 +207,11 @@ def _reconsider(core: Core, candidacy: Candidacy) -> None:
 def _become_candidate(core: Core, candidacy: Candidacy) -> None:
     candidacy.epoch = choose_epoch(core, core.view.nodes[candidacy.primary])
     candidacy.asked_at = core.now
-    candidacy.vote_seconds = max(candidacy.vote_seconds, min(overload_delay(core), _LONGEST_VOTE_LIFE) / 2)
+    primary = core.peers[candidacy.primary]
+    delay = delay_of_wait(core, primary.arrivals.last_on_outbound)
+    candidacy.vote_seconds = max(candidacy.vote_seconds, min(delay, _LONGEST_VOTE_LIFE) / 2)
     core.set_view(core.view.but(current_epoch=candidacy.epoch))
     core.log("notice", f"Starting a failover election for epoch {candidacy.epoch}.")
-    primary = core.peers[candidacy.primary]
     if core.view.nodes[primary.id].flags & FAIL and primary.pings.acked <= primary.failure.failed_at:
         # FAIL may not have reached every voter, so send it ahead of the vote request. Skip that if the primary has
         # answered since: nodes that cleared FAIL would set it again.

@@ -41,6 +41,10 @@ class SlotState:
     term: int = 0
     strays: int = 0
 
+    def last_epoch(self, current: int) -> int:
+        """Return the greatest epoch that the primary may have, given the current one. Taking slots raises it."""
+        return max(current, self.epoch) + bool(self.taking)
+
     def packed(self) -> bytes:
         """A map of the fields that are not empty. Readers skip those that they do not know."""
         fields: dict[str, Any] = {"primary": self.primary, "shard": self.shard, "epoch": self.epoch}

@@ -6,6 +6,10 @@ on it, and snapshots contain it too. A replica that has received the deletion of
 received the state that says where the key went. With ``durability quorum``, ASK and MOVED wait for the in-sync replicas
 like any other reply, so every replica that can be elected knows of a redirection.
 
+The slot state can be ahead of the bus, because it does not wait for the primary's disk. A replica's view may then give
+a slot back to its previous owner. The replica must not spread a claim that a restart of its primary would undo, so it
+leaves its view as it is. When it is promoted, the slot state decides its slots and the least epoch of its election.
+
 Until every electable replica has the latest state, the primary sets the flag UNSETTLED in its header. Other nodes must
 then not treat the slots that it does not claim as released, because its successor might claim them.
 
@@ -15,7 +19,7 @@ header.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
@@ -142,7 +146,10 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
 def _succeed(core: Core, state: SlotState) -> None:
     """Continue the handovers of slots that the former primary had begun."""
     view = core.view
-    for node, slots in (*state.taking.items(), *_unreleased(core, state)):
+    for holder in core.view.nodes.values():
+        if regained := _regained_from(core, state, holder):
+            view = view.assign(view.myself, regained)
+    for node, slots in state.taking.items():
         if node in core.peers:
             shards = (view.nodes[node].shard_id, state.shard)
             held = sum(other.slots for other in view.nodes.values() if other.shard_id in shards)
@@ -159,15 +166,21 @@ def _succeed(core: Core, state: SlotState) -> None:
         announce(core)
 
 
-def _unreleased(core: Core, state: SlotState) -> Iterator[tuple[NodeId, int]]:
-    """Yield the slots that the former primary has taken, by previous owner. That owner may have won them back in this
-    replica's view, because the primary's new epoch had not arrived on the bus. Without quorum durability the state can
-    be outdated, so a greater epoch than the primary's still counts."""
-    view = core.view
-    for node, slots in state.taken.items():
-        if node in core.peers:
-            is_outdated = not core.settings.quorum and view.successor_of(view.nodes[node]).config_epoch > state.epoch
-            yield node, 0 if is_outdated else slots & state.slots & ~bitmap_of(state.migrating)
+def _regained_from(core: Core, state: SlotState, holder: Node) -> int:
+    """Return the slots that a node has in this view only because the former primary's last claim has not arrived. With
+    quorum durability the state is current, so a previous owner keeps no taken slot, whatever its epoch."""
+    nodes, slots = core.view.nodes, holder.slots & state.slots
+    if not slots or holder.id == core.view.myself:
+        return 0
+    slots &= ~bitmap_of(state.migrating)
+    taken = 0
+    for node, each in state.taken.items():
+        if node in nodes and holder.shard_id in (nodes[node].shard_id, state.shard):
+            taken |= each
+    if holder.config_epoch > state.epoch:
+        return slots & taken if core.settings.quorum else 0
+    is_ahead_of_bus = state.primary in nodes and nodes[state.primary].config_epoch < state.epoch
+    return slots if is_ahead_of_bus and holder.config_epoch < state.epoch else slots & taken
 
 
 # Headers ------------------------------------------------------------------------------------------------------------
