@@ -221,7 +221,8 @@ class ClusterNode:
         me = self.machine.view.me
         if is_slowed() or not (me.is_replica and self.machine.is_at_rest):
             return 0.0
-        return STAGGER_SECONDS * (1 + int(me.id[:2], 16) / 64)
+        scale = min(self.machine.settings.node_timeout, 1.0)  # A tenth of the node timeout would count as a stall.
+        return scale * STAGGER_SECONDS * (1 + int(me.id[:2], 16) / 64)
 
     def _relay_key_of(self, node: NodeId) -> bytes | None:
         return self.machine.relay_key(node)
