@@ -364,9 +364,9 @@ class ClusterMachine:
         core = self._core
         before, core.settings = core.settings, settings
         self._announce_self()
-        if (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port):
-            announce(core)
-        if 0 < before.hint_chains < settings.hint_chains:  # The next slow request may begin before any other message.
+        has_new_ports = (before.endpoint_port, before.replica_port) != (settings.endpoint_port, settings.replica_port)
+        has_new_hints = 0 < before.hint_chains < settings.hint_chains  # A slow request may precede the next message.
+        if has_new_ports or has_new_hints:
             announce(core)
         if before.node_timeout != settings.node_timeout:  # The next renewals and pings were timed by the old one.
             renew_lease_now(core)
@@ -475,7 +475,7 @@ class ClusterMachine:
         peer = self._core.peers.get(node)
         return float("inf") if peer is None else self._core.now - peer.arrivals.last
 
-    def delay_of_wait(self, waited: float) -> float:
+    def extra_time_after(self, waited: float) -> float:
         """Return how many more seconds than usual a wait may last that has taken so many already (``stalls.py``)."""
         return delay_of_wait(self._core, self._core.now - waited)
 

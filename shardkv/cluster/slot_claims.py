@@ -62,21 +62,25 @@ def receive_slot_claims(core: Core, sender: NodeId, header: Header, link: int) -
         if core.view.nodes[sender].slots & ~node.slots:
             trust_elected(core, core.peers[sender])
         settle_losses(core, core.view.nodes[sender])
-    elif _names_unknown_owner(core, header, claimed):
+    elif _counts_as_update(core, header, claimed):
         receive_update(core, Update(header, header.primary or "", header.config_epoch, header.slots))
     return not _correct(core, speaks_for.id, header.config_epoch, claimed, link)
 
 
-def _names_unknown_owner(core: Core, header: Header, claimed: int) -> bool:
+def _counts_as_update(core: Core, header: Header, claimed: int) -> bool:
     """Whether a replica's header counts as an ``Update``, because this node may not hear from its primary soon. With
-    voters it does not ping the primaries of other shards, so their slots would stay without an owner here. And a
-    primary that cannot reach its successor would keep its lease."""
-    view = core.view
+    voters it does not ping the primaries of other shards, so their slots would stay without an owner here."""
     if not (core.watching.by_voters and claimed and header.primary in core.peers):
         return False
-    if header.shard_id != view.me.shard_id:
-        return not claimed & view.assigned
-    return claimed == view.me.slots and header.config_epoch > view.me.config_epoch and header.primary in core.suspects
+    if header.shard_id == core.view.me.shard_id:
+        return _names_unreachable_successor(core, header, claimed)
+    return not claimed & core.view.assigned
+
+
+def _names_unreachable_successor(core: Core, header: Header, claimed: int) -> bool:
+    """A primary that never heard of its successor would keep its lease."""
+    me = core.view.me
+    return claimed == me.slots and header.config_epoch > me.config_epoch and header.primary in core.suspects
 
 
 def _note_release(core: Core, sender: NodeId, header: Header, claimed: int) -> None:

@@ -4,9 +4,10 @@ Two things show that a replica is current. One is data arriving on the replicati
 not announced a higher offset on the bus. The other is a bus message from the primary with an offset that the replica
 has reached, which also works when nobody writes.
 
-``staleness`` is the time between the last such sign and the moment when the primary last answered any node. The
-replica may lack the writes of that period. The time in which the primary has said that it serves no clients, as after
-its restart, does not count. Nor do the requests of a primary that hears nobody, which is as cut off as a silent one.
+``staleness`` is the time between the last such sign and the moment when the primary last answered a node that watches
+it. The replica may lack the writes of that period. The time in which the primary has said that it serves no clients, as
+after its restart, does not count. Nor do the requests of a primary that hears nobody, which is as cut off as a silent
+one.
 
 After a failover, a node that has exactly the new primary's offset is current even before it has connected to it. So it
 can take over if the new primary fails at once.

@@ -285,7 +285,7 @@ class OutageWorld(MigratingWorld):
             machine.offset_of(host.following) > len(store.log),
             self.now - machine.silence_of(host.following),
         )
-        timeout = NODE_TIMEOUT + machine.delay_of_wait(self.now - link.last_io)
+        timeout = NODE_TIMEOUT + machine.extra_time_after(self.now - link.last_io)
         if self._watches[host.name].finds_dead(link, self.now, timeout, is_behind=is_behind, heard_at=heard_at):
             self._redial(host.name)
 
