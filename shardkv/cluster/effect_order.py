@@ -17,6 +17,7 @@ from .effects import (
     Answer,
     AwaitCopies,
     Deliver,
+    DeliverBatch,
     DropSlots,
     Effect,
     Log,
@@ -29,7 +30,7 @@ from .effects import (
 from .events import Stored
 from .view import ClusterView
 
-_SAFE = (PauseWrites, DropSlots, Resolve, ProbeLink, Deliver, Answer, Log)
+_SAFE = (PauseWrites, DropSlots, Resolve, ProbeLink, Deliver, DeliverBatch, Answer, Log)
 
 
 class Records(Protocol):

@@ -44,7 +44,7 @@ sends requests on it, and replies return on the same link.
     From now on, hold replies until these copies have acknowledged the writes (``state/replication/quorum_acks.py``).
 ``Answer``
     The reply to an ``Ordered``.
-``Deliver``
+``Deliver``, ``DeliverBatch``
     Deliver another node's PUBLISH or SPUBLISH to local subscribers.
 ``Log``
     Log one line at this level.
@@ -177,6 +177,13 @@ class Deliver:
 
 
 @dataclass(frozen=True, slots=True)
+class DeliverBatch:
+    """Several messages of another node's PUBLISH, each with its channel and payload."""
+
+    messages: tuple[tuple[bytes, bytes], ...]
+
+
+@dataclass(frozen=True, slots=True)
 class Log:
     """One line for the node's log."""
 
@@ -200,5 +207,6 @@ Effect: TypeAlias = (
     | AwaitCopies
     | Answer
     | Deliver
+    | DeliverBatch
     | Log
 )

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from .bus.messages import Publish, PublishBatch, PublishPart, PublishShard, Receipt
-from .effects import Deliver
+from .effects import Deliver, DeliverBatch
 from .orders import SendPublish, SendPublishBatch
 from .peers import Peer
 
@@ -75,7 +75,7 @@ def confirm_receipt(core: Core, peer: Peer, link: int) -> None:
 def receive_publish(core: Core, message: Publish | PublishShard | PublishBatch) -> None:
     """Deliver what was published on another node."""
     if isinstance(message, PublishBatch):
-        core.out += [Deliver(channel, payload, False) for channel, payload in message.messages]
+        core.out.append(DeliverBatch(message.messages))
     else:
         core.out.append(Deliver(message.channel, message.payload, isinstance(message, PublishShard)))
 

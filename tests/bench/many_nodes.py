@@ -20,7 +20,8 @@ MOST_RATIO: Final = 3
 MOST_P99_MS: Final = {("GET", "key"): 1, ("SET", "key", "value"): 3}
 #: Nodes wake up less often when they have had no request for some seconds.
 SETTLE_SECONDS: Final = 6
-REQUESTS: Final = 500
+#: Fewer requests would cost Redis less than its idle CPU time varies.
+REQUESTS: Final = 3000
 _OPTIONS: Final = {"cluster_enabled": "yes", "cluster_node_timeout": 2000, "save": "", "repl_diskless_sync_delay": 0}
 
 

@@ -26,6 +26,7 @@ from shardkv.cluster.effects import (
     Connect,
     CountKeys,
     Deliver,
+    DeliverBatch,
     Disconnect,
     DropSlots,
     Effect,
@@ -430,6 +431,8 @@ class Cluster:
                 host.keys.pop(slot, None)
         elif isinstance(effect, Deliver):
             host.delivered.append(effect)
+        elif isinstance(effect, DeliverBatch):
+            host.delivered += [Deliver(*each, sharded=False) for each in effect.messages]
         elif isinstance(effect, CountKeys):
             host.counting = (host.counting or 0) | effect.slots
         elif isinstance(effect, Answer):

@@ -22,6 +22,7 @@ from shardkv.cluster.effects import (
     Connect,
     CountKeys,
     Deliver,
+    DeliverBatch,
     Disconnect,
     DropSlots,
     Effect,
@@ -196,6 +197,9 @@ class ClusterDriver:
                 self._bus.send(effect.link, effect.message)
             case Deliver():
                 self._publish(effect.channel, effect.payload, effect.sharded)
+            case DeliverBatch():
+                for channel, payload in effect.messages:
+                    self._publish(channel, payload, False)
             case Connect():
                 self.bus_effects += 1
                 self._bus.connect(effect)

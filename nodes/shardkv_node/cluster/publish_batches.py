@@ -11,7 +11,8 @@ from ..process.periodic import Alarm
 
 #: Messages that keep following each other sooner than this are sent together, this much later.
 BURST_SECONDS: Final = 0.005
-#: A batch also waits as long as it took to send the last one to all nodes, but no longer than this.
+#: Where sending to all nodes is slow, that time grows to a multiple of what the last sending took, up to a limit.
+DELAY_PER_SENDING: Final = 3
 LONGEST_DELAY: Final = 0.05
 #: So many messages are sent singly before that.
 SINGLE_MESSAGES: Final = 4
@@ -26,7 +27,8 @@ class PublishBatches:
         self._send = send
         self._clock = clock
         self._alarm = Alarm(self.flush)
-        self._burst_until = 0.0  #: each message moves this on
+        self._recent = 0.0  #: each message adds one, and each ``_delay`` that passes takes one away
+        self._counted_at = 0.0
         self._messages: list[tuple[bytes, bytes]] = []
         self._size = 0
         self._delay = BURST_SECONDS
@@ -38,9 +40,9 @@ class PublishBatches:
     def add(self, order: SendPublish) -> None:
         """Send a message now, or with the next batch."""
         now, size = self._clock(), len(order.channel) + len(order.payload) + _MESSAGE_OVERHEAD
-        is_burst = self._burst_until > now + (SINGLE_MESSAGES - 1) * BURST_SECONDS
-        self._burst_until = min(max(self._burst_until, now) + BURST_SECONDS, now + 2 * SINGLE_MESSAGES * BURST_SECONDS)
-        if order.sharded or size > _BATCH_BYTES or not is_burst:
+        recent = max(self._recent - (now - self._counted_at) / self._delay, 0.0)
+        self._recent, self._counted_at = min(recent + 1, 2 * SINGLE_MESSAGES), now
+        if order.sharded or size > _BATCH_BYTES or recent <= SINGLE_MESSAGES - 1:
             self.flush()
             self._send_timed(order)
             return
@@ -61,5 +63,5 @@ class PublishBatches:
         began = self._clock()
         self._send(order)
         seconds = self._clock() - began
-        self._burst_until += seconds  # The client could not have sent its next message meanwhile.
-        self._delay = min(max(seconds, BURST_SECONDS), LONGEST_DELAY)
+        self._counted_at += seconds  # The client could not have sent its next message meanwhile.
+        self._delay = min(max(DELAY_PER_SENDING * seconds, BURST_SECONDS), LONGEST_DELAY)

@@ -52,6 +52,15 @@ def _exactly(kind: type) -> Check:
     return check
 
 
+def _plain_row(kinds: tuple[type, ...]) -> Check:
+    def check(value: Any) -> Any:
+        if type(value) is tuple and tuple(map(type, value)) == kinds:
+            return value
+        raise Malformed(f"expected an array of {', '.join(kind.__name__ for kind in kinds)}")
+
+    return check
+
+
 def _none(value: Any) -> None:
     if value is not None:
         raise Malformed("expected nil")
@@ -86,6 +95,8 @@ class Compiler:
         origin, args = get_origin(hint), get_args(hint)
         if origin in (Union, types.UnionType):
             return self._optional(hint, args)
+        if origin is tuple and all(arg in (bytes, str, bool) for arg in args):
+            return _plain_row(args), _same
         if origin is tuple:
             return self._many(*self.hint(args[0])) if args[1:] == (...,) else self._row([self.hint(a) for a in args])
         if isinstance(hint, type) and issubclass(hint, enum.Enum):
