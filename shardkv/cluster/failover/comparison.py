@@ -77,6 +77,7 @@ def _compare_as_primary(core: Core) -> None:
         _step_aside(core, best)
     elif awaited:
         comparison.reason = f"waiting for a copy that may have more data: {', '.join(awaited)}"
+        _step_aside_through_replicas(core)
     elif core.data.loading or core.now < core.started + core.settings.writable_delay:
         comparison.reason = "it has just started"
     else:
@@ -216,3 +217,16 @@ def _step_aside(core: Core, peer: Peer) -> None:
         if (proof := evidence(core)) is not None:  # it may not know that it is in the set
             core.send(peer.links.outbound, proof)
         core.send(peer.links.outbound, StepAside(core.header))
+
+
+def _step_aside_through_replicas(core: Core) -> None:
+    """Have the replicas ask a member of the set that this node cannot reach. It takes over unless it has restarted."""
+    comparison, members = core.comparison, _other_members(core)
+    if core.now < max(comparison.insist_at, comparison.asked_since + core.settings.node_timeout / 2):
+        return
+    mates = [node for node in core.view.shard_mates if not node.flags & FAIL]
+    silent = [node.id for node in mates if node.id in members and node.id not in comparison.copy_ids]
+    for node in mates if silent else ():
+        if node.id in comparison.copy_ids and core.peers[node.id].announced.is_since_0_8:
+            comparison.insist_at = core.now + _INSIST_EVERY
+            core.send_to(node.id, StepAside(core.header, unfollowed=True, between=(core.view.myself, min(silent))))
