@@ -64,6 +64,7 @@ def test_writes_resume_when_the_winner_of_a_manual_failover_dies_before_a_replic
         "3 1 local migration n0 lose_one_peer 4",
         "3 1 local steady n0 lose_incoming_packets 6",
         "1 1 quorum failover n1 lose_one_peer_and_data_port 10 slow_down_disk 12",
+        "1 9 quorum failover n1 lose_one_peer 10 lose_data 9",
     ],
 )
 def test_writes_resume_when_only_some_packets_get_through(case):
@@ -79,6 +80,13 @@ def test_an_earlier_stall_delays_no_failover_in_a_large_cluster(fault):
 @pytest.mark.parametrize(("story", "step"), [("3 7 quorum", 7), ("3 8 local", 12)])
 def test_a_successor_prevails_over_a_claim_that_was_still_on_its_way_to_the_disk(story, step):
     assert not run(search.find_violation, Case.parse(f"{story} migration n0 slow_down_disk {step}"))
+
+
+@pytest.mark.parametrize(
+    "case", ["1 9 quorum failover n1 stall_for_long 0", "3 9 quorum migration n0 slow_down_disk 12"]
+)
+def test_a_running_primary_leaves_no_replica_ahead_of_its_successor(case):
+    assert not run(search.find_violation, Case.parse(case))
 
 
 def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):

@@ -36,6 +36,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..effects import Follow
 from ..gossip import ping_without_gossip
+from ..migration.succession import inherit_slots
 from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
@@ -299,6 +300,7 @@ def become_primary(core: Core, primary: NodeId, epoch: int) -> None:
     core.election.candidacy = None
     core.manual.forget(core.election)
     core.out.append(Follow(None))
+    inherit_slots(core)
     announce(core)
 
 

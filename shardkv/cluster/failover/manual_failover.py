@@ -209,8 +209,8 @@ def receive_paused(core: Core, header: Header) -> None:
         return
     if not header.mflags & PAUSED:
         # Soon after the offset, a header without the flag may be an older one that came by the other link.
-        is_newer = core.now >= core.manual.target_at + core.settings.node_timeout / 2
-        if core.manual.target is not None and is_newer and guarding_set(core) is not None:
+        target, is_late = core.manual.target, core.now >= core.manual.target_at + core.settings.node_timeout / 2
+        if target is not None and (is_late or header.offset > target) and guarding_set(core) is not None:
             core.log("warning", "Manual failover aborted: the primary has resumed its writes.")
             reset_manual_failover(core)
         return

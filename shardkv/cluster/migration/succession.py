@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 
 from ..bus.messages import Header
 from ..nodes import Node, NodeId, bitmap_of
+from ..phases import Phase
 from ..quorum.leading import leads
 from ..slot_claims import announce, take_slots
 from ..view import ClusterView
@@ -47,8 +48,6 @@ def tend_succession(core: Core, before: ClusterView) -> None:
             _adopt(core, state, core.view.my_shard_primary.id)
         return
     if before.me.is_replica:
-        if state is not None and state.shard == me.shard_id and me.slots:
-            _succeed(core, state)
         core.succession.state = None
     elif core.view is not before:
         _note_left(core, before)
@@ -82,8 +81,8 @@ def _renew(core: Core) -> None:
     replaced, leaves it as it is, because it must not add to its replication stream."""
     view, awaited = core.view, core.replies.order.copies
     may_lead = leads(core) or not (view.me.slots or view.successor_of(view.me).slots)
-    silent = core.comparison.pending or core.manual.pausing_for is not None or not may_lead
     is_new_term = core.succession.state is not None and core.succession.state.term != core.leadership.term
+    silent = core.comparison.pending or core.manual.pausing_for is not None or not may_lead or _has_lost_lease(core)
     if not silent and (view is not core.succession.stated_view or is_new_term or core.succession.taking):
         core.succession.stated_view, me = view, view.me
         core.succession.left = {
@@ -97,6 +96,11 @@ def _renew(core: Core) -> None:
     core.succession.unsettled = (
         silent or awaited is None or (bool(awaited) and core.data.replicated is not core.succession.state)
     )
+
+
+def _has_lost_lease(core: Core) -> bool:
+    """An election may be under way. A standby that got more of the stream than the winner would need a full sync."""
+    return bool(core.leadership.recorded) and core.standing.phase is Phase.AWAITING_LEASE
 
 
 # The replica --------------------------------------------------------------------------------------------------------
@@ -120,6 +124,8 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
         core.set_view(core.view.assign(me.id, gained))
         _adopt(core, state, me.id)
         _succeed(core, state)
+        if core.view.me.slots & ~me.slots:
+            announce(core)
 
 
 def _applies(core: Core, state: SlotState) -> bool:
@@ -143,6 +149,13 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
     core.set_view(_with_moves(view, migrating, importing))
 
 
+def inherit_slots(core: Core) -> None:
+    """Apply the slot state to a replica that has just been promoted, before it claims anything."""
+    me, state = core.view.me, core.succession.state
+    if state is not None and state.shard == me.shard_id and me.slots:
+        _succeed(core, state)
+
+
 def _succeed(core: Core, state: SlotState) -> None:
     """Continue the handovers of slots that the former primary had begun."""
     view = core.view
@@ -158,12 +171,9 @@ def _succeed(core: Core, state: SlotState) -> None:
         if node in core.peers and slots & view.me.slots:
             view = view.take(slots & view.me.slots, [node])
     mine = view.me.slots
-    grown = mine != core.view.me.slots
     core.set_view(view.but(importing={slot: there for slot, there in view.importing.items() if not mine >> slot & 1}))
     core.succession.left = state.left
     inherit_offers(core, state.offers)
-    if grown:
-        announce(core)
 
 
 def _regained_from(core: Core, state: SlotState, holder: Node) -> int:
