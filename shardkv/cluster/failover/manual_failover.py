@@ -108,7 +108,7 @@ def tend_manual(core: Core) -> None:
         announce(core)  # The replica gives up when it sees that the pause has ended.
     if core.manual.until is None:
         return
-    if me.is_replica and core.manual.target is not None and core.data.offset >= core.manual.target:
+    if me.is_replica and core.manual.is_final(core.data.offset):
         if not core.manual.ordered:
             core.log("notice", "All master replication stream processed, manual failover can start.")
         _start_election(core)

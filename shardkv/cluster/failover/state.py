@@ -118,6 +118,10 @@ class ManualFailover:
         """The bits that this state sets in ``Header.mflags``."""
         return FORCEACK * self.ordered | PAUSED * self.paused
 
+    def is_final(self, offset: int) -> bool:
+        """Whether a replica with this offset has all that its paused primary has written."""
+        return self.target is not None and offset >= self.target
+
     def forget(self, election: Election) -> None:
         """End the manual failover, on either side. Its election ends too, because the primary may be writing again."""
         if self.ordered:

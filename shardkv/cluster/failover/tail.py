@@ -27,8 +27,8 @@ _PATIENCE = 0.25
 
 def wait_for_tail(core: Core) -> float | None:
     """Return until when a candidate should wait before it asks for votes, or None if it need not wait."""
-    tail = core.tail
-    if not tail.sibling and guarding_set(core) is not None and core.manual.target is None and core.now >= tail.retry_at:
+    tail, has_all = core.tail, core.manual.is_final(core.data.offset)
+    if not (tail.sibling or has_all) and guarding_set(core) is not None and core.now >= tail.retry_at:
         peers = (core.peers.get(node.id) for node in core.view.replicas_of(core.view.my_shard_primary.id))
         siblings = [peer for peer in peers if peer is not None and _is_running(core, peer)]
         if (answers_due := _ask_for_offsets(core, siblings)) is not None:
