@@ -181,7 +181,7 @@ class DurableWorld(Cluster):
     def _write_state(self, host: Host) -> None:
         assert host.machine is not None
         store, state = self.stores[host.name], host.machine.slot_state
-        if state is not None and state is not store.state:
+        if state is not None and state is not store.state and host.following is None:
             self.append(host.name, STATE, state)
             store.find_state()
 
@@ -214,6 +214,8 @@ class DurableWorld(Cluster):
             if effect.primary is not None:
                 self._at(self.now, self._inherit, host, host.lives)
         super()._perform(host, effect)
+        if isinstance(effect, Follow):
+            self._write_state(host)
 
     def _inherit(self, host: Host, life: int) -> None:
         if host.lives == life and host.machine is not None and host.machine.view.me.is_replica:

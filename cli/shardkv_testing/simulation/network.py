@@ -126,6 +126,8 @@ class Cluster:
         host.unwritten = None
         host.tick_at = float("inf")
         host.copy_of = None
+        if host.disk.me.is_primary:
+            host.following = None
         host.paused_until = 0.0
         if self.flowing:
             self._report_progress(host)
