@@ -88,6 +88,7 @@ def test_a_successor_prevails_over_a_claim_that_was_still_on_its_way_to_the_disk
         "1 9 quorum failover n1 stall_for_long 0",
         "3 9 quorum migration n0 slow_down_disk 12",
         "3 10 quorum failover n0 lose_data 3",
+        "1 11 quorum change n0 forget_all_connections 0",
     ],
 )
 def test_a_running_primary_leaves_no_replica_ahead_of_its_successor(case):

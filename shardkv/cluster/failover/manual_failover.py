@@ -233,7 +233,10 @@ def receive_step_aside(core: Core, sender: NodeId, request: StepAside) -> None:
         return
     if core.view.me.primary != primary or (request.unfollowed and (core.data.disk_fault or not is_member(core))):
         return
-    core.election.call(core.now + core.settings.manual_failover_timeout)
+    seconds = core.settings.manual_failover_timeout
+    if request.unfollowed:  # That primary accepts writes again as soon as a replica follows it.
+        seconds = min(seconds, max(core.settings.node_timeout / 2, 2 * _INSIST_EVERY))
+    core.election.call(core.now + seconds)
     if core.view.me.flags & NOFAILOVER:
         return
     if not core.manual.ordered:

@@ -98,6 +98,8 @@ def resign_if_unfollowed(core: Core) -> None:
     electable = [peer for peer in members if not core.view.nodes[peer.id].flags & NOFAILOVER]
     if not (heard and electable):
         return
+    if core.now < min(peer.links.dialled_at for peer in heard) + _UNFOLLOWED * timeout:
+        return  # The replicas notice a dead stream only once the bus works.
     successor = min(electable, key=lambda peer: (peer not in heard, -peer.announced.offset, peer.id))
     if core.leadership.term not in resignation.unfollowed_terms:
         core.log("warning", f"No replica can follow this primary. Failing over to {successor.id}.")

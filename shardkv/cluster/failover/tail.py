@@ -73,6 +73,12 @@ def _is_ahead(core: Core, peer: Peer) -> bool:
     return peer.announced.position.term == core.position.term and peer.announced.offset > core.data.offset
 
 
+def _may_get_more(core: Core) -> bool:
+    """Whether the primary is running, and has writes that may still be on their way to the sibling."""
+    primary = core.peers.get(core.tail.primary)
+    return primary is not None and _is_ahead(core, primary)
+
+
 def end_fetch_if_done(core: Core) -> None:
     """Return to the primary once the writes are here, or have not come in time. Called after every event."""
     tail = core.tail
@@ -81,6 +87,6 @@ def end_fetch_if_done(core: Core) -> None:
     peer = core.peers.get(tail.sibling)
     if core.view.me.primary != tail.primary:
         core.tail = Tail()
-    elif peer is None or not _is_ahead(core, peer) or core.now >= tail.until:
+    elif peer is None or not (_is_ahead(core, peer) or _may_get_more(core)) or core.now >= tail.until:
         core.tail = Tail(retry_at=core.now + core.settings.node_timeout)
         core.out.append(Follow(tail.primary))
