@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 #: The bytes of the stream by which a client may be ahead of the in-sync replicas. Without a limit, a bulk load would
 #: outrun them, and the writes of all other clients would wait behind its backlog.
 UNACKNOWLEDGED_MAX: Final = 2 * 1024 * 1024
+#: A lower limit applies while a reply has waited for ``LATE_SECONDS``, as when the replicas are short of CPU.
+UNACKNOWLEDGED_MAX_IF_LATE: Final = 256 * 1024
+LATE_SECONDS: Final = 0.1
 
 
 class Sender:
@@ -81,7 +84,8 @@ class Sender:
             return
         held.keep(connection, b"".join(out), offset, now)
         out.clear()
-        if connection.held >= UNREAD_MAX or offset - held.acks.released > UNACKNOWLEDGED_MAX:
+        limit = UNACKNOWLEDGED_MAX_IF_LATE if now - held.queue[0][1] > LATE_SECONDS else UNACKNOWLEDGED_MAX
+        if connection.held >= UNREAD_MAX or offset - held.acks.released > limit:
             self.pause_input(connection)
 
     def _send_now(self, connection: Connection) -> None:

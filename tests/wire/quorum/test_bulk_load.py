@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import contextmanager, suppress
 from threading import Thread
 
 import pytest
-from shardkv_node.clients.sending import UNACKNOWLEDGED_MAX
+from shardkv_node.clients.sending import LATE_SECONDS, UNACKNOWLEDGED_MAX, UNACKNOWLEDGED_MAX_IF_LATE
 from shardkv_testing.cluster import Cluster
 
 from tests.support.processes import wait_for
@@ -39,23 +40,29 @@ def loading(primary):
         sender = Thread(target=send)
         sender.start()
         try:
-            wait_for(lambda: aof_bytes(primary) > UNACKNOWLEDGED_MAX, 30, "the primary is ahead of its replica")
+            wait_for(lambda: aof_bytes(primary) > UNACKNOWLEDGED_MAX_IF_LATE, 30, "the primary is ahead")
             yield client
         finally:
             sender.join()
 
 
-def test_a_pipeline_stops_while_the_replica_stands_still_and_then_continues():
+@pytest.mark.parametrize(("waited", "limit"), [(0, UNACKNOWLEDGED_MAX), (LATE_SECONDS, UNACKNOWLEDGED_MAX_IF_LATE)])
+def test_a_pipeline_stops_while_the_replica_stands_still_and_then_continues(waited, limit):
     with Cluster(shards=1, replicas=1, durability="quorum", appendonly="yes", cluster_node_timeout=60_000) as cluster:
         primary, replica = cluster.nodes
         replica.pause()
+        with connect(primary) as first:
+            size = aof_bytes(primary)
+            first.send_bytes(request("SET", "first", "x" * 10_000))
+            wait_for(lambda: aof_bytes(primary) > size + 10_000, 30, "a reply is held")
+            time.sleep(waited)
         with loading(primary) as loader, connect(primary) as other:
             for _ in range(1000):  # In each of these rounds, the primary could read from the loader.
                 assert other("PING") == "PONG"
             ahead = aof_bytes(primary)
             replica.resume()
             assert [loader.reply() for _ in range(WRITES)] == list(range(1, WRITES + 1))
-        assert ahead < 2 * UNACKNOWLEDGED_MAX
+        assert ahead < 2 * limit
 
 
 def test_a_stopped_pipeline_is_disconnected_when_its_primary_loses_the_majority():
