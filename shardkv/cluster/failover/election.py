@@ -36,7 +36,7 @@ from typing import TYPE_CHECKING
 from ..bus.messages import FORCEACK, AuthAck, AuthRequest, Fail, Header
 from ..effects import Follow
 from ..gossip import ping_without_gossip
-from ..migration.succession import inherit_slots
+from ..migration.succession import inherit_slots, slot_state_of_shard
 from ..nodes import FAIL, FAILING, NOFAILOVER, Node, NodeId, unpack_bitmap
 from ..peers import Peer
 from ..quorum.durability import evidence, guarding_set, may_stand, reason_to_refuse
@@ -156,10 +156,8 @@ def _votes_by_shard(core: Core) -> bool:
 
 def choose_epoch(core: Core, primary: Node) -> int:
     """Return the next epoch of this shard. The shards take turns in the order of their slots."""
-    view, state = core.view, core.succession.state
-    first = 1 + (
-        state.last_epoch(view.current_epoch) if state and state.shard == view.me.shard_id else view.current_epoch
-    )
+    view, state = core.view, slot_state_of_shard(core)
+    first = 1 + (view.current_epoch if state is None else state.last_epoch(view.current_epoch))
     turn = sum(0 < node.slots < primary.slots for node in view.nodes.values())
     return first + (turn - first) % view.size if _votes_by_shard(core) else first
 

@@ -149,10 +149,15 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
     core.set_view(_with_moves(view, migrating, importing))
 
 
+def slot_state_of_shard(core: Core) -> SlotState | None:
+    """Return the slot state of this node's data, unless that data is still from another shard."""
+    state = core.succession.state
+    return state if state is not None and state.shard == core.view.me.shard_id else None
+
+
 def inherit_slots(core: Core) -> None:
     """Apply the slot state to a replica that has just been promoted, before it claims anything."""
-    me, state = core.view.me, core.succession.state
-    if state is not None and state.shard == me.shard_id and me.slots:
+    if core.view.me.slots and (state := slot_state_of_shard(core)) is not None:
         _succeed(core, state)
 
 
