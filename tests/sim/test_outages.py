@@ -8,8 +8,9 @@ from random import Random
 import pytest
 
 from shardkv.cluster import links, machine, message_handling, serving
-from shardkv.cluster.bus.messages import AuthRequest
-from shardkv.cluster.failover import election, manual_failover, tail
+from shardkv.cluster.bus.messages import AuthRequest, StepAside
+from shardkv.cluster.events import LinkLost
+from shardkv.cluster.failover import election, manual_failover, resignation, tail
 from shardkv.cluster.failover.replica_staleness import ReplicaStaleness
 from shardkv.cluster.orders import Failover
 from shardkv.cluster.quorum import leading, replies
@@ -93,6 +94,39 @@ def test_a_successor_prevails_over_a_claim_that_was_still_on_its_way_to_the_disk
 )
 def test_a_running_primary_leaves_no_replica_ahead_of_its_successor(case):
     assert not run(search.find_violation, Case.parse(case))
+
+
+@pytest.mark.parametrize("waits", [True, False])
+def test_a_candidate_waits_for_writes_that_are_on_their_way_to_a_sibling(monkeypatch, waits):
+    disable(resignation, "_may_be_reconnecting", False)(monkeypatch)
+    if not waits:
+        disable(tail, "_may_get_more", False)(monkeypatch)
+    assert bool(run(search.find_violation, Case.parse("1 11 quorum change n0 forget_all_connections 0"))) != waits
+
+
+def test_a_replica_stops_taking_over_when_its_primary_stops_asking(seed):
+    world = search.healthy_world(Case(seed, "quorum", "steady"))
+    world.drops = lambda sender, _, message: isinstance(message, AuthRequest)
+    faults.lose_data_port(world, "n0")
+
+    def has_logged(text):
+        return any(text in line for name in ("n1", "n2") for line in world.hosts[name].logs)
+
+    world.until(lambda: has_logged("taking over"), 2 * NODE_TIMEOUT, "a replica is asked", 0.01)
+    world.drops = lambda sender, _, message: isinstance(message, AuthRequest | StepAside)
+    world.wait(NODE_TIMEOUT / 2 + 0.2)
+    assert has_logged("Manual failover timed out")
+
+
+def test_bus_links_that_keep_breaking_do_not_keep_a_primary_without_replicas_in_place(seed):
+    world = search.healthy_world(Case(seed, "quorum", "steady"))
+    faults.lose_data_port(world, "n0")
+    for _ in range(9):
+        world.wait(NODE_TIMEOUT / 3)
+        for number in list(world.hosts["n0"].links):
+            world._close(world.hosts["n0"], number)
+            world._handle(world.hosts["n0"], LinkLost(number))
+    assert world.view("n0").me.is_replica
 
 
 def resumes_after_a_write_to_the_standby(seed, fetch_seconds=None):

@@ -23,6 +23,7 @@ from ..quorum.durability import evidence, guarding_set, is_member
 from ..quorum.in_sync import InSync
 from ..retries import next_attempt
 from .position import Position
+from .resignation import ask_member_to_take_over
 from .state import Comparison
 
 if TYPE_CHECKING:
@@ -220,13 +221,14 @@ def _step_aside(core: Core, peer: Peer) -> None:
 
 
 def _step_aside_through_replicas(core: Core) -> None:
-    """Have the replicas ask a member of the set that this node cannot reach. It takes over unless it has restarted."""
-    comparison, members = core.comparison, _other_members(core)
-    if core.now < max(comparison.insist_at, comparison.asked_since + core.settings.node_timeout / 2):
+    """Have the replicas ask the members of the set that this node cannot reach. Each gets a turn of a node timeout."""
+    comparison, members, timeout = core.comparison, _other_members(core), core.settings.node_timeout
+    waited = core.now - comparison.asked_since - timeout / 2
+    if waited < 0 or core.now < comparison.insist_at:
         return
     mates = [node for node in core.view.shard_mates if not node.flags & FAIL]
-    silent = [node.id for node in mates if node.id in members and node.id not in comparison.copy_ids]
-    for node in mates if silent else ():
-        if node.id in comparison.copy_ids and core.peers[node.id].announced.is_since_0_8:
-            comparison.insist_at = core.now + _INSIST_EVERY
-            core.send_to(node.id, StepAside(core.header, unfollowed=True, between=(core.view.myself, min(silent))))
+    heard = [core.peers[node.id] for node in mates if node.id in comparison.copy_ids]
+    electable = (node.id for node in mates if node.id in members and not node.flags & NOFAILOVER)
+    if heard and (silent := sorted(node for node in electable if node not in comparison.copy_ids)):
+        comparison.insist_at = core.now + _INSIST_EVERY
+        ask_member_to_take_over(core, core.peers[silent[int(waited / timeout) % len(silent)]], heard)

@@ -241,7 +241,7 @@ def receive_step_aside(core: Core, sender: NodeId, request: StepAside) -> None:
         return
     if not core.manual.ordered:
         reason = "has no replica that can follow it" if request.unfollowed else "restarted with less data than I have"
-        core.log("warning", f"Primary {primary} {reason}: taking over.")
+        core.log("warning", f"Primary {primary} {reason if sender == primary else 'cannot reach me'}: taking over.")
         core.manual.step_aside_at = core.now
     core.manual.until = core.election.called_until
     _start_election(core)

@@ -96,18 +96,30 @@ def resign_if_unfollowed(core: Core) -> None:
     # A node that has never answered this leader checks by itself that it still has the copy that is in the set.
     members = [p for p in replicas if (Copy(p.id, p.copy_id) in noted.copies if p.copy_id else noted.names(p.id))]
     electable = [peer for peer in members if not core.view.nodes[peer.id].flags & NOFAILOVER]
-    if not (heard and electable):
+    if not (heard and electable) or _may_be_reconnecting(core, heard):
         return
-    if core.now < min(peer.links.dialled_at for peer in heard) + _UNFOLLOWED * timeout:
-        return  # The replicas notice a dead stream only once the bus works.
     successor = min(electable, key=lambda peer: (peer not in heard, -peer.announced.offset, peer.id))
     if core.leadership.term not in resignation.unfollowed_terms:
         core.log("warning", f"No replica can follow this primary. Failing over to {successor.id}.")
         resignation.withholds_until = core.now + timeout / 2
     resignation.unfollowed_terms.add(core.leadership.term)
     resignation.asked_at = core.now
-    for peer in [successor] if successor in heard else heard:
-        core.send_to(peer.id, StepAside(core.header, unfollowed=True, between=(core.view.myself, successor.id)))
+    ask_member_to_take_over(core, successor, heard)
+
+
+def _may_be_reconnecting(core: Core, heard: list[Peer]) -> bool:
+    """Whether the bus links to all these replicas are new. A replica notices a dead stream only once the bus works.
+    Links that keep breaking delay the failover by one node timeout at most."""
+    timeout, dialled_at = core.settings.node_timeout, min(peer.links.dialled_at for peer in heard)
+    return core.now < min(dialled_at, core.replies.lacking_since + timeout) + _UNFOLLOWED * timeout
+
+
+def ask_member_to_take_over(core: Core, member: Peer, heard: list[Peer]) -> None:
+    """Ask a member of the in-sync set, which agrees unless it has restarted. If it is not among the replicas that this
+    primary has ``heard`` from, those pass the request on."""
+    request = StepAside(core.header, unfollowed=True, between=(core.view.myself, member.id))
+    for peer in [member] if member in heard else [peer for peer in heard if peer.announced.is_since_0_8]:
+        core.send_to(peer.id, request)
 
 
 def _candidates(core: Core) -> list[Peer]:
