@@ -60,7 +60,7 @@ from ..disk.aof_writer import AofWriter
 from .connection import Connection
 from .connections import UNREAD_MAX
 from .poller import ROUND_MAX
-from .sending import LATE_SECONDS, UNACKNOWLEDGED_MAX, UNACKNOWLEDGED_MAX_IF_LATE
+from .sending import UNACKNOWLEDGED_MAX_IF_LATE, unacknowledged_limit
 from .tls import RECORD, SecureSocket, clear_openssl_errors
 
 cdef enum:

@@ -29,6 +29,12 @@ UNACKNOWLEDGED_MAX_IF_LATE: Final = 256 * 1024
 LATE_SECONDS: Final = 0.1
 
 
+def unacknowledged_limit(held: HeldReplies[Connection], now: float) -> int:
+    """Return how many bytes of the stream a client with a held reply may be ahead, before its input is paused."""
+    _, oldest, _ = held.queue[0]
+    return UNACKNOWLEDGED_MAX_IF_LATE if now - oldest > LATE_SECONDS else UNACKNOWLEDGED_MAX
+
+
 class Sender:
     """The output side of all client connections."""
 
@@ -84,8 +90,7 @@ class Sender:
             return
         held.keep(connection, b"".join(out), offset, now)
         out.clear()
-        limit = UNACKNOWLEDGED_MAX_IF_LATE if now - held.queue[0][1] > LATE_SECONDS else UNACKNOWLEDGED_MAX
-        if connection.held >= UNREAD_MAX or offset - held.acks.released > limit:
+        if connection.held >= UNREAD_MAX or offset - held.acks.released > unacknowledged_limit(held, now):
             self.pause_input(connection)
 
     def _send_now(self, connection: Connection) -> None:

@@ -3,7 +3,7 @@
 cdef IntField HELD = int_field(Connection, b"held", b"int")
 cdef IntField HELD_BEFORE_INPUT = int_field(Connection, b"held_before_input", b"int")
 cdef IntField RELEASED = int_field(QuorumAcks, b"released", b"int")
-cdef long long HELD_MOST = UNREAD_MAX, AHEAD_MOST = UNACKNOWLEDGED_MAX, AHEAD_MOST_IF_LATE = UNACKNOWLEDGED_MAX_IF_LATE
+cdef long long HELD_MOST = UNREAD_MAX, AHEAD_ALWAYS_ALLOWED = UNACKNOWLEDGED_MAX_IF_LATE
 cdef BoolField IS_REPLICA = bool_field(Session, b"is_replica", b"bool")
 cdef object READ_REPLY = read_reply, REVEALED_IN = revealed_in, MARKED = ReadReply
 
@@ -41,8 +41,8 @@ cdef bint hold_reply(
         return False
     rounds.quorum.keep(<object>connection, reply[:size], offset, now)
     cdef long long ahead = offset - field_int(<PyObject *>rounds.quorum.acks, RELEASED)
-    cdef bint is_late = ahead > AHEAD_MOST_IF_LATE and now - rounds.sender.held.queue[0][1] > LATE_SECONDS
-    if field_int(connection, HELD) >= HELD_MOST or ahead > AHEAD_MOST or is_late:
+    cdef bint is_too_far = ahead > AHEAD_ALWAYS_ALLOWED and ahead > unacknowledged_limit(rounds.sender.held, now)
+    if field_int(connection, HELD) >= HELD_MOST or is_too_far:
         rounds.fast_path.called_python = True
         rounds.sender.pause_input(<object>connection)
     return True
