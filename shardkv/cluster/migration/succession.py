@@ -118,7 +118,7 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
             take_slots(core, state.primary, state.epoch, state.slots)
         _adopt(core, state, core.view.my_shard_primary.id)
         core.strays.inherit(state.strays)
-    elif me.slots and state.shard == me.shard_id and state.primary in core.peers:
+    elif me.slots and _is_of_shard(core, state) and state.primary in core.peers:
         # The stream is applied until the promotion is on disk.
         gained = state.slots & ~me.slots & core.view.nodes[state.primary].slots
         core.set_view(core.view.assign(me.id, gained))
@@ -128,10 +128,14 @@ def receive_slot_state(core: Core, state: SlotState | None) -> None:
             announce(core)
 
 
+def _is_of_shard(core: Core, state: SlotState) -> bool:
+    return state.shard == core.view.me.shard_id
+
+
 def _applies(core: Core, state: SlotState) -> bool:
     """Whether a slot state is of this node's shard. The state of a former primary applies until the next one arrives,
     because this replica may be promoted before that."""
-    return state.shard == core.view.me.shard_id and core.view.my_shard_primary.is_primary
+    return _is_of_shard(core, state) and core.view.my_shard_primary.is_primary
 
 
 def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
@@ -152,7 +156,7 @@ def _adopt(core: Core, state: SlotState, owner: NodeId) -> None:
 def slot_state_of_shard(core: Core) -> SlotState | None:
     """Return the slot state of this node's data, unless that data is still from another shard."""
     state = core.succession.state
-    return state if state is not None and state.shard == core.view.me.shard_id else None
+    return state if state is not None and _is_of_shard(core, state) else None
 
 
 def inherit_slots(core: Core) -> None:
