@@ -7,14 +7,14 @@ from math import inf
 import pytest
 
 from shardkv.cluster import busy
-from shardkv.cluster.bus.messages import Ping
+from shardkv.cluster.bus.messages import Ping, StepAside
 from shardkv.cluster.events import Hinted, LinkAccepted
 from shardkv.cluster.orders import Failover, SendPublish
 from shardkv.cluster.quorum.leading import has_leadership, leads_until
 from tests.sim.conftest import NODE_TIMEOUT
 from tests.sim.durable_world import DurableWorld
 from tests.sim.outages.world import HOSTS, OutageWorld
-from tests.sim.test_serving import nothing_is_lost, three_hosts, write
+from tests.sim.test_serving import nothing_is_lost, three_hosts, until_in_sync, write
 from tests.sim.test_standby import members
 from tests.sim.voter_world import give_voters, one_shard
 
@@ -230,3 +230,22 @@ def test_a_node_whose_host_has_accepted_the_link_gets_a_minute_for_its_handshake
     strangers.wait(0.01)
     strangers._handle(strangers.hosts["n0"], LinkAccepted(1))
     assert strangers.until(lambda: len(strangers.view("n0").nodes) == 1, 61, "it gives up") > 59
+
+
+def test_a_restarted_primary_asks_each_member_that_it_cannot_reach_in_turn(seed):
+    world = DurableWorld(5, seed, syncs=True, node_timeout=NODE_TIMEOUT)
+    world.form_shards(1, 4)
+    give_voters(world, "n0", "n1", "n2")
+    until_in_sync(world, 5)
+    asked = set()
+
+    def drops(sender, receiver, message):
+        if isinstance(message, StepAside) and message.between:
+            asked.add(message.between[1])
+        return isinstance(message, StepAside) or {sender, receiver} in ({"n0", "n3"}, {"n0", "n4"})
+
+    world.drops = drops
+    world.crash("n0", "n1", "n2")
+    world.restart("n0", "n1", "n2")
+    world.until(lambda: len(asked) == 1, NODE_TIMEOUT, "one member is asked")
+    world.until(lambda: asked == {world.id("n3"), world.id("n4")}, 2 * NODE_TIMEOUT, "the other is asked too")
