@@ -8,6 +8,7 @@ from contextlib import asynccontextmanager, suppress
 from functools import partial
 from random import Random
 from time import time
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -610,3 +611,27 @@ def test_three_real_machines_meet_over_real_links_and_agree_on_the_slots(secret:
             nursery.cancel_scope.cancel()
 
     trio.run(main)
+
+
+def test_tls_handshakes_begin_in_turn_and_a_silent_peer_holds_up_none() -> None:
+    begun: list[socket.socket] = []
+
+    async def never_ends(sock: socket.socket) -> None:
+        begun.append(sock)
+        await trio.sleep_forever()
+
+    async def main() -> None:
+        bus = Bus(deliver=print, log=print, clock=time, secret=b"", tls=lambda: SimpleNamespace(admit=never_ends))
+        async with trio.open_nursery() as nursery:
+            await nursery.start(bus.run)
+            for sock in sockets:
+                bus.take(sock)
+            with trio.fail_after(4):
+                while (before := len(begun)) < len(sockets) / 2:
+                    await trio.lowlevel.checkpoint()
+                    assert len(begun) <= before + 2  # trio shuffles the tasks of each pass
+            nursery.cancel_scope.cancel()
+
+    sockets = [socket.socket() for _ in range(20)]
+    trio.run(main)
+    assert {sock.fileno() for sock in sockets} == {-1}

@@ -8,8 +8,8 @@ input closes the link, is counted and logs one line.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Sequence
-from contextlib import closing, suppress
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import ExitStack, closing, suppress
 from functools import partial
 from ipaddress import ip_address
 from socket import IPPROTO_TCP, SO_KEEPALIVE, SOL_SOCKET, TCP_NODELAY, socket
@@ -73,6 +73,7 @@ class Bus:
         self._nursery: trio.Nursery | None = None
         self._links: dict[LinkId, Link] = {}
         self._strangers: dict[Link, None] = {}  # oldest first
+        self._handshake_turns = trio.Lock()
         self._inbound = 0
         self._accepted = 0
         self._packed: tuple[Message | None, Header | None, bytes] = (None, None, b"")
@@ -233,7 +234,7 @@ class Bus:
                 raise ValueError("no port")
             sock = unwrapped(await dial(self._source(), str(ip_address(ip)), port))
             self._deliver(LinkAccepted(link.number))
-            return sock if (tls := self._tls()) is None else await tls.enter(sock)
+            return sock if (tls := self._tls()) is None else await self._in_turn(tls.enter, sock)
         except (OSError, ValueError) as why:
             self._log("debug", f"Unable to connect to the cluster bus at {ip[:64]!r}:{port}: {why}")
             return None
@@ -274,7 +275,7 @@ class Bus:
         """An accepted connection, after its TLS handshake if one is needed; None if that fails."""
         with trio.move_on_at(deadline), suppress(OSError):
             sock.setblocking(False)
-            return sock if (tls := self._tls()) is None else await tls.admit(sock)
+            return sock if (tls := self._tls()) is None else await self._in_turn(tls.admit, sock)
         self._refused += 1
         return None
 
@@ -301,6 +302,15 @@ class Bus:
         return True
 
     # ---------------------------------------------------------------- both kinds
+
+    async def _in_turn(self, shake_hands: Callable[[socket], Awaitable[Polled]], sock: socket) -> Polled:
+        """Begin one TLS handshake in each pass of the event loop, so that the established links are served in between.
+        A hundred at once would keep a voter from renewing leases, and might all time out together."""
+        with ExitStack() as if_cancelled:
+            if_cancelled.enter_context(sock)
+            async with self._handshake_turns:
+                if_cancelled.pop_all()
+        return await shake_hands(sock)
 
     async def _set_up(self, link: Link, sock: Polled, role: Role, deadline: float) -> bytes | None:
         """Run the handshake and return the bytes that followed it. Failures are counted and logged, and return None."""
