@@ -10,7 +10,7 @@ replaces. All modules add to ``out``, the effects that the current event has had
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from heapq import heappush
 from math import ceil
 from typing import TYPE_CHECKING
@@ -112,6 +112,8 @@ class Core:
         self.overload_seconds = 0.0
         self.overloaded_until = float("-inf")
         """Until this time this node takes the cluster for overloaded (``stalls.py``)."""
+        self.short_of_cpu_until = float("-inf")
+        """Until this time the overload rests on a delay that this node has seen, and not only on lost peers."""
         self.last_delay_began = float("-inf")
         """When the latest delay began that this node has taken for a sign of overload."""
         self.refused_at = float("-inf")
@@ -234,6 +236,10 @@ class Core:
         if self.now >= peer.links.watched_until:
             self.schedule_check(peer, self.now)
         peer.links.watched_until = self.now + self.settings.node_timeout * 0.75
+
+    def untried_peers(self) -> Iterator[Peer]:
+        """Yield the peers that wait for their turn to be dialled, except those whose last dial has failed."""
+        return (peer for peer in map(self.peers.get, self.pacing.waiting) if peer and not peer.links.redials)
 
     def dial(self, peer: Peer) -> None:
         """Request a link to a peer that has none."""

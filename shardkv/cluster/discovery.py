@@ -24,6 +24,7 @@ from .gossip import may_gossip, ping
 from .nodes import HANDSHAKE, Node
 from .pacing import is_paced
 from .peers import Peer
+from .stalls import is_short_of_cpu
 
 if TYPE_CHECKING:
     from .core import Core
@@ -70,8 +71,10 @@ def search(core: Core) -> None:
 
 def _missing_nodes(core: Core) -> list[Node]:
     """A node of a large cluster misses nobody while it reaches most voters, because they tell it of new addresses.
-    Otherwise a failed host would have all nodes search at once."""
+    Otherwise a failed host would have all nodes search at once. Nor does it miss peers that may only be slow."""
     view = core.view
+    if is_short_of_cpu(core) and any(peer.links.is_up for peer in core.peers.values()):
+        return []
     if core.is_large:
         voters = filter(None, map(core.peers.get, view.voter_list.ids))
         if sum(voter.links.is_up or voter.links.is_accepted for voter in voters) + view.votes(view.me) >= view.quorum:

@@ -17,7 +17,8 @@ from .migration.losses import prepare_to_serve
 from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
-from .stalls import note_lost_peer
+from .retries import next_renewal
+from .stalls import is_short_of_cpu, note_lost_peer, overload_delay
 from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
@@ -59,11 +60,10 @@ def is_lost_alone(core: Core, node: Node) -> bool:
     """Whether this node has suspected another for so long that most voters would have agreed, if they had lost it
     too."""
     peer = core.peers.get(node.id)
-    return (
-        peer is not None
-        and bool(node.flags & PFAIL)
-        and core.now >= peer.failure.suspected_at + core.settings.node_timeout
-    )
+    if peer is None or not node.flags & PFAIL:
+        return False
+    patience = core.settings.node_timeout + is_short_of_cpu(core) * overload_delay(core)
+    return core.now >= peer.failure.suspected_at + patience
 
 
 def trust(core: Core, peer: Peer) -> None:
@@ -210,7 +210,8 @@ def _in_minority(core: Core) -> bool:
     if not view.me.owns_slots:
         return reachable < view.quorum
     until = accepts_requests_until(core)
-    core.health.due = until if now < until else now + _LOOK_AGAIN
+    # Each grant of a voter causes a check too, so a large cluster saves the frequent ones.
+    core.health.due = until if now < until else next_renewal(core) if core.is_large else now + _LOOK_AGAIN
     if now >= until and view.state == "ok" and view.voter_list.ids:
         core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")
     elif now >= until and view.state == "ok":

@@ -59,7 +59,7 @@ def has_news_for(core: Core, peer: Peer) -> bool:
     """Whether a regular ping needs gossip. A replica that has lost its primary needs to hear whether others have."""
     if not core.watching.by_voters or core.suspects or core.now < core.gossip_rate.needed_until or core.watch.alerted:
         return True
-    return not core.pacing.waiting and peer.announced.summary != core.summary.of(core.view)
+    return peer.announced.summary != core.summary.of(core.view) and not any(core.untried_peers())
 
 
 def report_suspicion(core: Core, node: Node) -> None:

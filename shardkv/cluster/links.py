@@ -36,7 +36,16 @@ from .nodes import FAIL, FAILING, HANDSHAKE, NOADDR, Node
 from .pacing import is_paced, next_turn, note_dial_ended, request_dial, take_turn
 from .peers import Peer
 from .retries import RENEWAL, next_renewal, on_beat
-from .stalls import delay_of_wait, extra_patience, note_backlog, note_lost_peer, note_overload, overload_delay
+from .stalls import (
+    delay_of_wait,
+    extra_patience,
+    is_short_of_cpu,
+    note_backlog,
+    note_lost_peer,
+    note_overload,
+    note_slow_handshakes,
+    overload_delay,
+)
 from .watching import choose_watched, is_only_listened_to, is_watched, ping_interval
 from .write_lease import partners
 
@@ -59,6 +68,7 @@ _AGAIN = 0.01
 def tend(core: Core) -> None:
     """Run the checks that are due."""
     note_backlog(core, min(core.next_random_ping, core.agenda[0][0] if core.agenda else _NEVER))
+    note_slow_handshakes(core)
     choose_watched(core)
     if core.now >= core.next_random_ping:
         core.next_random_ping = (core.now // _PING_EVERY + 1) * _PING_EVERY
@@ -158,12 +168,13 @@ def _handshake_deadline(core: Core, peer: Peer) -> float:
 
 
 def _redial_at(core: Core, peer: Peer) -> float:
-    """A peer that is not watched is seldom dialled while it is away, because it dials this node when it returns."""
+    """A peer that is away dials this node when it returns. So it is seldom dialled if it is not watched, or while the
+    cluster is overloaded."""
     links = peer.links
-    is_watching = is_watched(core, peer)
+    is_watching, has_no_links = is_watched(core, peer), core.is_large and links.inbound is None
     if is_watching and not (core.is_large and is_only_listened_to(core, peer)):
-        return links.redial_at
-    has_no_links = core.is_large and links.inbound is None
+        pause = overload_delay(core) / 2 if has_no_links and links.redials else 0.0
+        return max(links.redial_at, links.dialled_at + pause)
     if links.redials or (has_no_links and core.view.nodes[peer.id].flags & FAIL):
         return max(links.redial_at, links.dialled_at) + _UNWATCHED_REDIAL
     if has_no_links and not is_watching and is_paced(core, peer):  # Its host may have failed, as the voters will tell.
@@ -183,7 +194,7 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
             return
         if not peer.links.is_up:
             peer.pings.expect_answer(core.now)
-        elif core.now >= peer.pings.last_gossip + timeout / 2 and has_news_for(core, peer) and may_gossip(core):
+        elif core.now >= _gossip_due(core, peer, timeout) and has_news_for(core, peer) and may_gossip(core):
             ping(core, peer)
         else:
             ping_without_gossip(core, peer)
@@ -191,6 +202,14 @@ def _check_link(core: Core, peer: Peer, timeout: float) -> None:
         _replace_link(core, peer, peer.links.outbound)
     elif peer.links.is_up and core.now >= peer.pings.last_sent + timeout / 2 + extra_patience(core, peer):
         ping_without_gossip(core, peer)  # the link is young or carries other answers, so the ping may have been lost
+
+
+def _gossip_due(core: Core, peer: Peer, timeout: float) -> float:
+    """While CPU time is short, only the gossip on which a failover depends keeps its pace."""
+    voters = core.view.voter_list.ids
+    is_urgent = core.watch.alerted or (peer.id in voters and core.view.myself in voters)
+    can_wait = is_short_of_cpu(core) and not is_urgent
+    return peer.pings.last_gossip + timeout / 2 + can_wait * overload_delay(core)
 
 
 def _replace_link(core: Core, peer: Peer, link: int) -> None:

@@ -101,11 +101,11 @@ from .quorum.durability import is_member, is_standby, receive_stored
 from .quorum.leading import admits, leads, renew_with_new_timeout
 from .replica_migration import adopt
 from .replica_reads import ask_offset, lag_deadline, readable_until
-from .routine import is_at_rest, is_routine
+from .routine import can_wait, is_at_rest, is_routine
 from .serving import advance
 from .settings import Settings
 from .slot_claims import announce
-from .stalls import delay_of_wait, discount_stall
+from .stalls import delay_of_wait, discount_stall, is_short_of_cpu
 from .view import ClusterView
 from .voters.changes import change_voters
 from .voters.leases import renew_lease_now
@@ -134,7 +134,7 @@ class ClusterMachine:
         self._core = Core(view.but(nodes=nodes, state="fail"), settings, rng, now)
         inherit_offers(self._core, view.offers)
         self._started = False
-        self._deadline = now
+        self._deadline = self._advanced_at = now
         self.is_at_rest = False
         """Whether this node is healthy, and takes part in no failover, migration or change of voters."""
         self.events = 0
@@ -237,15 +237,23 @@ class ClusterMachine:
 
     @property
     def steady(self) -> bool:
-        """Whether ``Progress`` may come two seconds late: no failover is imminent, and no guarantee depends on it."""
+        """Whether ``Progress`` may come two seconds late. No guarantee may depend on it, and no failover may be
+        imminent, unless that failover is itself waiting for CPU time."""
         core, settings = self._core, self._core.settings
-        if not self.is_at_rest or settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
+        if settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
             return False
+        if self.is_short_of_cpu or not self.is_at_rest:
+            return self.is_short_of_cpu
         if core.view.me.is_replica:
             return not (core.watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
         return not core.losses.successor and not any(
             state.late or state.copy not in (core.leadership.recorded or ()) for state in core.data.copies
         )
+
+    @property
+    def is_short_of_cpu(self) -> bool:
+        """Whether this node should leave the CPU time of its host to the voters (``stalls.py``)."""
+        return is_short_of_cpu(self._core)
 
     def _lags(self) -> bool:
         return self.offset_of(self.view.me.primary or "") > self._core.data.offset
@@ -339,12 +347,13 @@ class ClusterMachine:
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
-        is_on_time = core.now < self._deadline + _LATE_TICK and core.now > core.stalled_until
-        if self.is_at_rest and core.view is before and is_on_time and is_routine(core, event, reported):
+        is_on_time = core.now < max(self._deadline, self._advanced_at) + _LATE_TICK and core.now > core.stalled_until
+        is_calm = is_on_time and (self.is_at_rest or can_wait(core, event))
+        if is_calm and core.view is before and is_routine(core, event, reported):
             self._deadline = self._next_deadline()
             effects, core.out = core.out, []
             return effects
-        self.advances += 1
+        self.advances, self._advanced_at = self.advances + 1, core.now
         if core.change is not None:
             change_voters(core)
         if core.view.me.is_replica:

@@ -7,6 +7,7 @@ would starve the voters, on which the leases depend. So a node dials at once onl
 The node times the first handshake of each turn. If that is prompt, the next turn follows at once, with twice as many
 dials. If it takes much longer than the network explains, a host is short of CPU. The node then dials one at a time,
 with pauses that grow with the square of that delay. They are longer still while the voters answer late.
+A primary makes no pauses while its shard cannot serve without further links.
 """
 
 from __future__ import annotations
@@ -50,7 +51,22 @@ def request_dial(core: Core, peer: Peer) -> None:
 
 def next_turn(core: Core) -> float:
     """Return when ``take_turn`` is due."""
-    return core.pacing.next_turn if core.pacing.waiting else inf
+    pacing = core.pacing
+    if not pacing.waiting:
+        return inf
+    return core.now if pacing.timed_link is None and _needs_links(core) else pacing.next_turn
+
+
+def _needs_links(core: Core) -> bool:
+    """A primary must reach most nodes to lead. If it was elected soon after a restart, it must also tell the others."""
+    if not core.view.me.owns_slots or core.comparison.pending:
+        return False
+    if any(peer.born <= core.started and not peer.links.silent_links for peer in core.untried_peers()):
+        return True
+    if not (core.leadership.claim or core.leadership.asked):
+        return False
+    linked = sum(peer.links.is_up and not core.view.nodes[peer.id].flags & FAILING for peer in core.peers.values())
+    return 1 + linked < core.view.majority_of_nodes
 
 
 def take_turn(core: Core) -> None:
@@ -60,8 +76,9 @@ def take_turn(core: Core) -> None:
         return
     pacing.waiting = {node: lot for node, lot in pacing.waiting.items() if node in core.peers}
 
-    def rank(peer: Peer) -> tuple[bool, bool, float]:
-        return peer.links.inbound is None, bool(nodes[peer.id].flags & FAILING), pacing.waiting[peer.id]
+    def rank(peer: Peer) -> tuple[bool, bool, bool, float]:
+        is_failing = bool(nodes[peer.id].flags & FAILING)
+        return peer.links.inbound is None, bool(peer.links.redials), is_failing, pacing.waiting[peer.id]
 
     if is_slow := _is_slow(core):
         pacing.dials = 1
@@ -105,6 +122,8 @@ def note_dial_ended(core: Core, peer: Peer) -> None:
             pacing.dials = pacing.dials_if_prompt
         else:
             pacing.next_turn += min(delay**2 / _PROMPT, _slow_pause(core)) + delay + _pause_for_overload(core) / 2
+    else:
+        pacing.next_turn += _pause_for_overload(core) / 4  # The other nodes of that host would refuse just as fast.
 
 
 def _slow_pause(core: Core) -> float:

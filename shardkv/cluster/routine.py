@@ -3,7 +3,7 @@
 After an event, the machine normally asks each of its rules whether it has a step to take. On a node at rest the rules
 wait only for their deadlines, for a change of the view, and for trouble with replication. So they need not be asked
 after a ping, a published message, a repeated FAIL, a greater offset, or a renewal of a lease that the engine need not
-hear of, unless the view changes.
+hear of, unless the view changes. While CPU time is short, such requests of other shards are routine for every node.
 """
 
 from __future__ import annotations
@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 
 from .bus.messages import (
     DISCOVERED,
+    UNSETTLED,
+    Alert,
     Fail,
     LeaseGrant,
     LeaseRequest,
@@ -26,18 +28,19 @@ from .bus.messages import (
     SyncAck,
     SyncRequest,
 )
-from .events import Event, Ordered, Progress, Received
+from .events import Event, LinkLost, Ordered, Progress, Received
 from .nodes import FAILING
 from .orders import SendPublish, SendPublishBatch
 from .phases import Phase
 from .quorum.lease import is_up_to_date
 from .retries import RENEWAL
+from .stalls import is_short_of_cpu
 
 if TYPE_CHECKING:
     from .core import Core
 
 _MESSAGES = frozenset(
-    {Ping, Pong, Fail, Publish, PublishShard, PublishBatch, Receipt, LeaseRequest, LeaseGrant, SyncRequest}
+    {Ping, Pong, Alert, Fail, Publish, PublishShard, PublishBatch, Receipt, LeaseRequest, LeaseGrant, SyncRequest}
 )
 _PHASES = (Phase.SERVING, Phase.FOLLOWING, Phase.IDLE)
 _ADVANCING = ("offset", "keys", "silence", "position", "copies")
@@ -49,12 +52,20 @@ def is_routine(core: Core, event: Event, reported: Progress) -> bool:
     ``reported`` is the last ``Progress`` before the event."""
     if type(event) is Received:
         message = event.message
-        if message.header.mflags & ~DISCOVERED or message.header.strays:
+        if message.header.mflags & ~(DISCOVERED | UNSETTLED) or message.header.strays:
             return False
         return message.agreed and is_up_to_date(core) if type(message) is SyncAck else type(message) in _MESSAGES
     if type(event) is Progress:
         return _other_fields(event) == _other_fields(reported) and _replication_goes_on(core, event, reported)
+    if type(event) is LinkLost:
+        return core.is_large and event.link < 0
     return type(event) is Ordered and type(event.order) in (SendPublish, SendPublishBatch)
+
+
+def can_wait(core: Core, event: Event) -> bool:
+    """Whether a node that is not at rest may treat an event as if it were, and leave its rules to the next tick."""
+    is_request = type(event) is Received and event.link < 0 and event.message.header.shard_id != core.view.me.shard_id
+    return is_request and is_short_of_cpu(core)
 
 
 def _replication_goes_on(core: Core, event: Progress, reported: Progress) -> bool:

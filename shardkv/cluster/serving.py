@@ -64,7 +64,8 @@ def _standing(core: Core) -> Standing:
     down = "" if view.state == "ok" else "the cluster is down, as this node sees it"
     if core.data.loading:
         return Standing(Phase.LOADING, "it is loading its data")
-    cut = _cut_from_primary(core) if any(is_lost_alone(core, view.nodes[node]) for node in core.suspects) else ""
+    may_be_cut = not down and any(is_lost_alone(core, view.nodes[node]) for node in core.suspects)
+    cut = _cut_from_primary(core) if may_be_cut else ""
     if view.me.is_replica:
         candidacy = core.election.candidacy
         phase = Phase.CAMPAIGNING if candidacy is not None and candidacy.epoch else Phase.FOLLOWING

@@ -8,6 +8,10 @@ In a large cluster many nodes share a host, so a stall is a sign that other node
 answer of a voter, and so is the loss of peers, because all nodes deal with that at once. New links and competing
 elections would add to the load. For a while the node therefore puts off work that is not urgent. It also waits longer
 for a silent peer, but only if such a sign appears during that wait. So an overload that is over delays no failover.
+
+The voters need more CPU time than the other nodes, but get no more on a host that is fully loaded. Without their
+answers all primaries lose their leases. If every node then worked harder, the overload would never end. So a node that
+has seen delays dials, gossips and polls less often, until the voters have caught up.
 """
 
 from __future__ import annotations
@@ -32,6 +36,11 @@ def overload_delay(core: Core) -> float:
     return core.overload_seconds if core.now < core.overloaded_until else 0.0
 
 
+def is_short_of_cpu(core: Core) -> bool:
+    """Whether this node has recently seen delays that show an overload. Lost peers only make one likely."""
+    return core.now < core.short_of_cpu_until
+
+
 def delay_of_wait(core: Core, since: float) -> float:
     """Return how many more seconds than usual a wait may last that began at this time."""
     delay = overload_delay(core)
@@ -54,10 +63,15 @@ def extra_patience(core: Core, peer: Peer) -> float:
 def note_overload(core: Core, seconds: float) -> None:
     """This node, or a voter's answer to it, has been late by so much."""
     if core.is_large and seconds > 0:
-        most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
-        core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
-        core.overloaded_until = core.now + core.overload_seconds
-        core.last_delay_began = max(core.last_delay_began, core.now - seconds)
+        _extend_overload(core, seconds)
+        core.short_of_cpu_until = core.overloaded_until
+
+
+def _extend_overload(core: Core, seconds: float) -> None:
+    most = _MOST_EXTRA_TIMEOUTS * core.settings.node_timeout
+    core.overload_seconds = min(max(core.overloaded_until - core.now, 0.0) + _PATIENCE_PER_STALL * seconds, most)
+    core.overloaded_until = core.now + core.overload_seconds
+    core.last_delay_began = max(core.last_delay_began, core.now - seconds)
 
 
 def note_backlog(core: Core, due: float) -> None:
@@ -66,10 +80,20 @@ def note_backlog(core: Core, due: float) -> None:
         note_overload(core, core.now - due - STALL_SECONDS)
 
 
+def note_slow_handshakes(core: Core) -> None:
+    """A voter whose host has accepted a link, but which does not finish the handshake, is late too."""
+    view = core.view
+    for peer in filter(None, map(core.peers.get, view.voter_list.ids)) if not view.votes(view.me) else ():
+        links = peer.links
+        is_late = links.is_accepted and not links.is_up and core.now > links.dialled_at + core.settings.node_timeout
+        if is_late and not view.nodes[peer.id].failing:
+            note_overload(core, core.now - links.dialled_at)
+
+
 def note_lost_peer(core: Core) -> None:
     """A link has broken, or a node has failed. Voters ignore that, because they must find the other failed nodes."""
-    if core.view.myself not in core.view.voter_list.ids:
-        note_overload(core, _STALL_PER_LOST_PEER)
+    if core.is_large and core.view.myself not in core.view.voter_list.ids:
+        _extend_overload(core, _STALL_PER_LOST_PEER)
 
 
 def discount_stall(core: Core, deadline: float) -> None:

@@ -85,11 +85,12 @@ def choose_watched(core: Core) -> None:
 
 
 def _sends_summaries(core: Core, voter: NodeId) -> bool:
-    """Versions before 0.8.0 send none."""
+    """Versions before 0.8.0 send none. A node of a large cluster assumes a later one until it has heard the voter,
+    because all nodes of a restarted host would otherwise begin by watching every other."""
     peer = core.peers.get(voter)
     if peer is None:
         return voter == core.view.myself
-    return peer.announced.is_since_0_8 or core.view.nodes[voter].failing
+    return peer.announced.is_since_0_8 or core.view.nodes[voter].failing or (core.is_large and not peer.arrivals.last)
 
 
 def _other_needed_nodes(core: Core) -> set[NodeId]:
@@ -123,7 +124,7 @@ def compare_with_voter(core: Core, voter: Peer) -> None:
         return
     groups = differing_groups(mine, voter.announced.summary)
     state.disagreements[voter.id] = core.now, groups
-    if (lasting := groups & earlier) and not core.pacing.waiting:
+    if (lasting := groups & earlier) and not any(core.untried_peers()):
         disputed = [peer for peer in core.peers.values() if group_of(peer.id) in lasting]
         for peer in core.rng.sample(disputed, min(len(disputed), _DISPUTED_AT_ONCE)):
             core.watch_peer(peer)

@@ -1,13 +1,14 @@
 """A cluster that is short of CPU connects and recovers slowly, and does not add to its own load."""
 
+from collections import Counter
 from random import Random
 
 import pytest
 
-from shardkv.cluster.bus.messages import AuthAck, AuthRequest
+from shardkv.cluster.bus.messages import AuthAck, AuthRequest, SyncRequest
 from shardkv.cluster.busy import make_chain
-from shardkv.cluster.effects import Connect, Disconnect
-from shardkv.cluster.events import LinkAccepted, LinkUp, Tick
+from shardkv.cluster.effects import Connect, Disconnect, Resolve
+from shardkv.cluster.events import LinkAccepted, LinkLost, LinkUp, Reconfigured, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import MASTER, MYSELF, Node
 from shardkv.cluster.settings import Settings
@@ -35,15 +36,16 @@ def count_lines(world, text):
 class AmongSilentPeers:
     """One of 60 nodes. The others accept its links after these times, and send nothing. None stands for never."""
 
-    def __init__(self, connect, handshake):
+    def __init__(self, connect, handshake, slots=0):
         nodes = {
             each: Node(each, ip="10.0.0.1", port=7000 + at, bus_port=17000 + at, flags=MASTER | MYSELF * (not at))
             for at, each in enumerate(IDS)
         }
         view = ClusterView(IDS[0], nodes, voter_list=VoterList(0, 1, tuple(VOTERS))).amend(IDS[0], shard_id=IDS[0])
-        self.machine = ClusterMachine(view, Settings(node_timeout=NODE_TIMEOUT), Random(1), START)
+        self.machine = ClusterMachine(view.assign(IDS[0], slots), Settings(node_timeout=NODE_TIMEOUT), Random(1), START)
         self.delays = {LinkAccepted: connect, LinkUp: handshake}
         self.now, self.due, self.dialled, self.closed = START, [], {}, 0
+        self.effects = Counter()
 
     def run(self, seconds):
         end = self.now + seconds
@@ -53,15 +55,23 @@ class AmongSilentPeers:
             moment, event = self.due.pop(0) if is_link_next else (self.machine.deadline, Tick())
             self.now = max(self.now, moment)
             for effect in self.machine.handle(event, self.now):
+                self.effects[type(effect)] += 1
                 self.closed += isinstance(effect, Disconnect)
                 if isinstance(effect, Connect):
                     self.dialled.setdefault(effect.node, self.now - START)
                     self.due += [(self.now + delay, kind(effect.link)) for kind, delay in self.delays.items() if delay]
 
+    def count_effects(self, kind, seconds, *, stalls=False):
+        before = self.effects[kind]
+        for _ in range(seconds):
+            self.now += 1.5 * stalls
+            self.run(1)
+        return self.effects[kind] - before
+
 
 @pytest.mark.parametrize(
     ("connect", "handshake", "least", "most"),
-    [(0.0002, 0.005, 0, 0.1), (0.06, 0.3, 0, 2), (None, None, 0, 2), (0.0002, 0.05, 5, 120), (0.0002, None, 5, 600)],
+    [(0.0002, 0.005, 0, 0.1), (0.06, 0.3, 0, 2), (None, None, 0, 2), (0.0002, 0.05, 5, 120), (0.0002, None, 5, 900)],
     ids=["prompt", "distant", "unreachable", "overloaded", "hung"],
 )
 def test_the_voters_are_dialled_at_once_and_the_others_as_fast_as_their_hosts_allow(connect, handshake, least, most):
@@ -71,6 +81,61 @@ def test_the_voters_are_dialled_at_once_and_the_others_as_fast_as_their_hosts_al
     assert [node.dialled[voter] for voter in VOTERS] == [0, 0, 0]
     assert len(node.dialled) == len(IDS) - 1
     assert least < max(node.dialled.values()) < most
+
+
+@pytest.mark.parametrize(("slots", "is_done"), [(1, True), (0, False)])
+def test_a_restarted_primary_dials_all_nodes_without_pauses(slots, is_done):
+    node = AmongSilentPeers(0.0002, 0.05, slots)
+    node.run(4)
+    assert (len(node.dialled) == len(IDS) - 1) == is_done
+
+
+def test_nodes_that_refuse_connections_are_dialled_seldom_until_the_overload_is_over():
+    node = AmongSilentPeers(None, None)
+    node.delays = {LinkLost: 0.0002}
+    node.run(5)
+    node.count_effects(Connect, 2, stalls=True)
+    overloaded = node.count_effects(Connect, 10, stalls=True)
+    node.run(12 * NODE_TIMEOUT)
+    assert 0 < overloaded < node.count_effects(Connect, 10) / 5
+
+
+def test_a_node_saves_work_for_as_long_as_the_voters_do_not_finish_its_handshakes():
+    node = AmongSilentPeers(0.0002, None)
+    node.run(20 * NODE_TIMEOUT)
+    assert node.machine.is_short_of_cpu
+    node.delays = {LinkLost: 0.0002}
+    node.run(60 + 10 * NODE_TIMEOUT)
+    assert not node.machine.is_short_of_cpu
+
+
+def test_lost_peers_alone_do_not_show_that_cpu_time_is_short():
+    node = AmongSilentPeers(0.0002, 0.005)
+    node.delays[LinkLost] = 0.3
+    node.run(0.5)
+    assert node.machine.extra_time_after(1)
+    assert not node.machine.is_short_of_cpu
+
+
+def test_a_node_without_any_link_searches_for_addresses_even_while_it_is_short_of_cpu():
+    node = AmongSilentPeers(None, None)
+    node.machine.handle(Reconfigured(Settings(node_timeout=NODE_TIMEOUT, seeds=(("seed", 17000),))), START)
+    assert node.count_effects(Resolve, 5, stalls=True) > 1
+
+
+@pytest.mark.extended
+def test_a_new_leader_that_waits_for_its_replicas_asks_only_them_and_the_voters(seed):
+    world, asked = large_world(seed, quorum=True), set()
+
+    def note(sender, receiver, message):
+        if isinstance(message, SyncRequest) and not message.term and world.view(sender).me.slots:
+            asked.add(receiver)
+
+    world.drops = note
+    world.crash("n3")
+    world.wait(2 * NODE_TIMEOUT)
+    assert world.serving(8192)
+    assert asked - {"n3", "n9", "n15"} == {"n0", "n1", "n2"}
 
 
 def test_a_single_stall_does_not_make_a_node_keep_silent_links_longer():

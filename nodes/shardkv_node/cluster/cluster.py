@@ -381,6 +381,8 @@ class ClusterNode:
         self.endpoint.on_view_change(view)
         before, self._routed = self._routed or view, view
         apply_routes(self._engine, before, view)
+        if is_slowed() and view.in_sync.get(view.me.shard_id) != before.in_sync.get(view.me.shard_id):
+            self._progress_needed.set()  # A new leader may be waiting for this replica.
         self._definitions.view_changed(view)
         self._proxy.view_changed()
 

@@ -27,10 +27,11 @@ def _commands(engine: Engine) -> int:
 
 def _has_deadlines(engine: Engine) -> bool:
     """Whether something may become due without a client's request: an expiry, a timeout, a sync, a failover."""
-    replication = engine.replication
+    replication, cluster = engine.replication, engine.sharding.cluster
+    is_unlinked = engine.readiness.is_replica and not replication.linked
     return bool(
-        (engine.sharding.cluster is not None and not engine.sharding.cluster.machine.steady)
-        or (engine.readiness.is_replica and not replication.linked)
+        (cluster is not None and not cluster.machine.steady)
+        or (is_unlinked and (cluster is None or not cluster.machine.is_short_of_cpu))
         or any(replica.phase is not Phase.ONLINE for replica in replication.primary.replicas.values())
         or engine.config.repl_ping_replica_period < _RELAXED_PING_SECONDS
         or (engine.config.min_replicas_to_write and replication.primary.replicas and not replication.quorum_acks.waits)

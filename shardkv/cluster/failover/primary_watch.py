@@ -17,7 +17,7 @@ from ..gossip import ping, ping_without_gossip
 from ..nodes import FAIL
 from ..peers import Peer
 from ..retries import next_renewal
-from ..stalls import delay_of_wait
+from ..stalls import delay_of_wait, extra_patience, is_short_of_cpu
 
 if TYPE_CHECKING:
     from ..core import Core
@@ -34,7 +34,8 @@ def _relies_on_voters(core: Core) -> bool:
     """Frequent pongs also tell a replica whether a silent stream is dead (``replication/stuck_link.py``)."""
     primary, data = core.peers.get(core.view.me.primary or ""), core.data
     is_current = data.linked and primary is not None and data.offset >= primary.announced.offset
-    return core.watching.by_voters and (is_current or bool(delay_of_wait(core, core.now - (data.silence or 0.0))))
+    is_slow = delay_of_wait(core, core.now - (data.silence or 0.0)) or (not data.linked and is_short_of_cpu(core))
+    return core.watching.by_voters and (is_current or bool(is_slow))
 
 
 def primary_answered(core: Core, primary: Peer) -> None:
@@ -58,6 +59,8 @@ def watch(core: Core) -> None:
     peer = core.peers[primary.id]
     asked = peer.pings.unanswered_since
     late_at = (max(asked, peer.arrivals.last) if asked else core.now) + _pong_timeout(core)
+    if _relies_on_voters(core) and not core.watch.alerted:
+        late_at += min(extra_patience(core, peer), core.settings.node_timeout)
     if core.now < late_at:
         core.watch.alerted = False
         if _relies_on_voters(core):

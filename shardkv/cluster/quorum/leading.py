@@ -248,11 +248,14 @@ def _replicas_to_ask(core: Core, noted: InSync) -> list[NodeId]:
 
 
 def _await_replicas(core: Core) -> None:
-    """Keep asking the other nodes for their copies and for a greater ballot, while this leader has no set yet."""
-    lead = core.leadership
+    """Keep asking the other nodes for their copies and for a greater ballot, while this leader has no set yet. In
+    a large cluster the shard and the voters are enough, because no successor can serve without the voters."""
+    lead, view = core.leadership, core.view
     if core.now >= lead.ask_at and (question := evidence(core)) is not None:
         lead.ask_at = core.now + core.settings.node_timeout * RENEWAL
-        core.broadcast(question)
+        few = dict.fromkeys((*view.voter_list.ids, *(node.id for node in view.shard_mates)))
+        for node in few if core.is_large else core.peers:
+            ask(core, node, question)
     lead.due = lead.ask_at
 
 

@@ -23,6 +23,7 @@ from ..migration.losses import prepare_to_serve
 from ..nodes import Node, NodeId
 from ..promises import LEASE_MAX
 from ..retries import RENEWAL, is_backlogged, next_attempt, on_beat
+from ..stalls import is_short_of_cpu
 from .records import Holder
 
 if TYPE_CHECKING:
@@ -53,7 +54,8 @@ def renew_lease(core: Core) -> None:
     leases.asked_at = core.now
     _back_myself(core)
     request = LeaseRequest(core.header, core.now, core.settings.node_timeout)
-    is_leader = core.leadership.recorded and core.now < backed_until(core)  # Its SyncRequest asks for the lease.
+    # The SyncRequest of a leader asks for the lease too.
+    is_leader = core.leadership.recorded and (core.now < backed_until(core) or is_short_of_cpu(core))
     for voter in () if is_leader else view.voter_list.ids:
         if core.now == leases.since or core.now < backed_until(core) or not is_backlogged(core, voter):
             core.send_to(voter, request)
