@@ -1,11 +1,13 @@
-"""96 nodes in the production configuration form on one machine, take light writes, and lose one of three hosts."""
+"""96 nodes in the production configuration form on one machine, take light writes, and lose one of three hosts,
+which then returns."""
 
 from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Final
@@ -14,6 +16,7 @@ from shardkv_cli.launcher.processes import read_record
 
 from shardkv.keyspace.slots import key_slot
 from tests.support.launched import Launched
+from tests.support.processes import wait_for
 from tests.support.wire import Client
 
 from .figures import Figure
@@ -33,6 +36,7 @@ class Writes:
         self._clients: dict[str, Client] = {}
         self.acknowledged: dict[str, set[int]] = {}
         self.errors = 0
+        self._refused: set[str] = set()
 
     def _ask(self, place: str, *words: object) -> object:
         try:
@@ -54,22 +58,37 @@ class Writes:
             found[key] = f"{host.decode()}:{port}"
         return found
 
-    def write_to_all(self, pause: float = 0.0) -> bool:
-        """Return whether every shard has acknowledged a write."""
+    def write_to_all(self, pause: float = 0.0, only: Collection[str] = ()) -> bool:
+        """Return whether every shard, or those of the given keys, have acknowledged a write."""
         errors, owners = self.errors, self.owners()
+        self._refused = set()
         for (key, place), number in zip(owners.items(), self._numbers, strict=False):
+            if only and key not in only:
+                continue
             if isinstance(self._ask(place, "RPUSH", key, number), int):
                 self.acknowledged.setdefault(key, set()).add(number)
             else:
                 self.errors += 1
+                self._refused.add(key)
             time.sleep(pause)
         return bool(owners) and self.errors == errors
 
     def seconds_until_served(self, since: float) -> float:
-        while not self.write_to_all():
+        """Wait until all shards take a write in one round. The writes stay light, because the shards that have refused
+        are asked first."""
+        while (self._refused and not self.write_to_all(only=self._refused)) or not self.write_to_all():
             assert time.monotonic() < since + _PATIENCE, "some shards take no writes"
             time.sleep(0.5)
         return time.monotonic() - since
+
+    def wait_for_replicas(self) -> None:
+        for place in self._cluster.hosts[-1].nodes:
+            wait_for(partial(self._is_linked, place), _PATIENCE, f"{place} follows its primary")
+
+    def _is_linked(self, place: str) -> bool:
+        time.sleep(1 / WRITES_PER_SECOND)
+        role = self._ask(place, "ROLE")
+        return isinstance(role, list) and b"connected" in role
 
     def count_lost(self) -> int:
         owners = self.owners()
@@ -106,6 +125,10 @@ def figures(plan: Plan) -> Iterator[Figure]:
         yield Figure("under light writes: errors", "", writes.errors - errors, most=0)
         began = time.monotonic()
         cluster.hosts[-1].kill()
-        yield Figure("loss of a host: until all shards serve", "s", writes.seconds_until_served(began))
+        yield Figure("loss of a host: until all shards serve", "s", writes.seconds_until_served(began), most=4)
+        began = time.monotonic()
+        cluster.start(cluster.hosts[-1])
+        writes.wait_for_replicas()
+        yield Figure("return of the host: until all shards serve", "s", writes.seconds_until_served(began))
         yield Figure("acknowledged writes", "", sum(map(len, writes.acknowledged.values())))
         yield Figure("acknowledged writes that are lost", "", writes.count_lost(), most=0)
