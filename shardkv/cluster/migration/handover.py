@@ -63,6 +63,8 @@ def offer_slots(core: Core, order: OfferSlots) -> Reply:
         raise ReplyError(f"ERR Unknown node {offer.target}")
     if offer.slots & (~view.me.slots | view.offered_slots):
         raise ReplyError("ERR The slots are no longer this node's")
+    if _has_lost_target(core, offer):
+        raise ReplyError("TRYAGAIN The target does not answer on the cluster bus, or has been replaced")
     for previous, slots in view.taken.items():
         if slots & offer.slots:
             _ping(core, view.successor_of(view.nodes[previous]).id)
@@ -143,11 +145,18 @@ def _check_offer(core: Core, offer: Offer) -> None:
         _resume(core, offer, "whose shard has left the cluster")
     elif not offer.slots & (view.me.slots | core.losses.unclaimed.get(taker.id, 0)):
         core.set_view(view.without_offer(offer))
-    elif taker.id != offer.target or taker.flags & FAILING:
+    elif _has_lost_target(core, offer):
+        if offer not in core.doubts.by_offer:
+            _resume(core, offer, "which does not answer on the cluster bus, or has been replaced")
         _withdraw(core, offer)
     doubt = core.doubts.by_offer.get(offer)
     if doubt is not None and taker is not None and doubt.asked != taker.id:
         doubt.asked, doubt.withdraw_at, doubt.ask_again_at = taker.id, max(doubt.withdraw_at, core.now), 0.0
+
+
+def _has_lost_target(core: Core, offer: Offer) -> bool:
+    taker = core.view.taker_of(offer)
+    return taker is None or taker.id != offer.target or bool(taker.flags & FAILING)
 
 
 def _withdraw(core: Core, offer: Offer) -> None:

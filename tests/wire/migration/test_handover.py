@@ -136,6 +136,23 @@ def test_a_target_that_refuses_writes_gets_no_keys_and_causes_no_pause(pair):
     assert ask(source, "GET b") == "1"
 
 
+def test_a_target_that_is_suspected_for_a_moment_gets_another_offer():
+    with shardkv.Cluster(cluster_replica_no_failover="yes") as cluster:
+        source, target = cluster.primary_of("b"), cluster.primary_of("a")
+        [replica] = cluster.replicas_of(source)
+        ask(source, "SET b 1")
+        begin(source, target, "b")
+        replica.pause()  # The offer waits for it.
+        ask(source, "DEBUG SLOTMIGRATION PREVENT-PAUSE 0")
+        wait_for(lambda: " offers " in (source.folder / "nodes.conf").read_text(), 30)
+        ask(source, f"DEBUG PARTITION {target.id}")
+        wait_for(lambda: "Keeping 1 slot(s)" in source.log, 30)
+        cluster.heal()
+        finish(source)
+        wait_for(lambda: target.has_taken(SLOT), 30)
+        assert cluster.client().get("b") == b"1"
+
+
 def test_moved_keys_leave_no_trace_on_the_old_shard():
     options = {"cluster_node_timeout": 30_000, "notify_keyspace_events": "EA", "save": "3600 1"}
     with shardkv.Cluster(shards=2, replicas=1, **options) as cluster:

@@ -73,7 +73,7 @@ class Export:
         self._is_held = is_held
         self._is_connected = False
         self._is_taken = False
-        self._offer: Offer | None = None
+        self._offer: Offer | None = None  #: the offer whose handover has begun
         self._awaiting_reply = trio.CancelScope()  #: around the wait for the reply to TAKE
         self.job = job
 
@@ -129,12 +129,16 @@ class Export:
         while self._is_held():
             await self._idle()
         await self._catch_up()
-        offer = self._offer = await self._make_offer()
-        try:
-            await self._await_record(offer)
-            await self._hand_over(offer)
-        finally:
-            self._node.order(WithdrawSlots(offer))
+        deadline = trio.current_time() + _WAIT_SECONDS
+        while not self._is_taken:
+            offer = await self._make_offer(deadline)
+            try:
+                if await self._await_record(offer):
+                    await self._hand_over(offer)
+                elif trio.current_time() > deadline:
+                    raise JobFault(_WITHDRAWN)
+            finally:
+                self._node.order(WithdrawSlots(offer))
 
     # ---- sending
 
@@ -211,8 +215,8 @@ class Export:
             await trio.sleep(_ACCEPT_PAUSE_SECONDS)
         return int(target.last_reply)
 
-    async def _make_offer(self) -> Offer:
-        job, until = self.job, trio.current_time() + _WAIT_SECONDS
+    async def _make_offer(self, until: float) -> Offer:
+        job = self.job
         while True:
             number, target = await self._await_acceptance(), self._node.machine.view.nodes.get(job.target)
             offer = Offer(number, job.slots, job.target, "" if target is None else target.shard_id)
@@ -224,12 +228,15 @@ class Export:
                 raise JobFault(reason)
             await self._idle()
 
-    async def _await_record(self, offer: Offer) -> None:
-        """Wait until the offer would survive a restart or a failover of this node, and keep the target up to date."""
+    async def _await_record(self, offer: Offer) -> bool:
+        """Wait until the offer would survive a restart or a failover of this node, and keep the target up to date.
+        Return False if the offer was withdrawn meanwhile. One slow write of nodes.conf can cause that, because the
+        bus waits for it. The target still has the keys then, so it can be made another offer."""
+        machine = self._node.machine
         with trio.move_on_after(_WAIT_SECONDS):
-            while not self._node.persisted or self._node.machine.stage_of(offer) is not Stage.READY:
+            while not self._node.persisted or machine.stage_of(offer) is Stage.RECORDING:
                 await self._idle(_ACK_POLL_SECONDS)
-            return
+            return machine.stage_of(offer) is Stage.READY
         raise JobFault("This node's disk or its replicas have not recorded the offer of the slots")
 
     async def _send_libraries(self) -> None:
@@ -262,6 +269,7 @@ class Export:
     async def _hand_over(self, offer: Offer) -> None:
         """Pause writes, send the last changes and transfer ownership."""
         engine, job, slots = self._engine, self.job, slots_of(self.job.slots)
+        self._offer = offer
         await self._await_quiet()
         self._require_ownership()
         began = trio.current_time()
