@@ -24,7 +24,7 @@ from .gossip import may_gossip, ping
 from .nodes import HANDSHAKE, Node
 from .pacing import is_paced
 from .peers import Peer
-from .stalls import is_short_of_cpu
+from .stalls import delay_to_save_cpu
 
 if TYPE_CHECKING:
     from .core import Core
@@ -52,6 +52,8 @@ def search(core: Core) -> None:
         state.due = float("inf")
         return
     missing = _missing_nodes(core)
+    # While CPU time is short and some links work, the missing nodes may only be slow.
+    delay = delay_to_save_cpu(core) if missing and any(peer.links.is_up for peer in core.peers.values()) else 0.0
     for link, since in list(state.dialled.items()):
         if not missing or core.now >= since + _PATIENCE:
             _close_probe(core, link)
@@ -60,21 +62,19 @@ def search(core: Core) -> None:
     elif len(missing) > state.missing:
         state.pause = _FIRST_PAUSE
         state.ask_at = core.now + state.pause
-    elif core.now >= state.ask_at:
+    elif core.now >= state.ask_at + delay:
         longest = _LONGEST_PAUSE if core.view.state == "ok" else core.settings.node_timeout / 2
         state.pause = min(2 * state.pause, longest)
         state.ask_at = core.now + state.pause
         core.out.append(Resolve(_hosts(core, missing)))
     state.missing = len(missing)
-    state.due = min(state.ask_at, core.now + _LOOK_EVERY) if missing else core.next_random_ping
+    state.due = min(state.ask_at + delay, core.now + _LOOK_EVERY) if missing else core.next_random_ping
 
 
 def _missing_nodes(core: Core) -> list[Node]:
     """A node of a large cluster misses nobody while it reaches most voters, because they tell it of new addresses.
-    Otherwise a failed host would have all nodes search at once. Nor does it miss peers that may only be slow."""
+    Otherwise a failed host would have all nodes search at once."""
     view = core.view
-    if is_short_of_cpu(core) and any(peer.links.is_up for peer in core.peers.values()):
-        return []
     if core.is_large:
         voters = filter(None, map(core.peers.get, view.voter_list.ids))
         if sum(voter.links.is_up or voter.links.is_accepted for voter in voters) + view.votes(view.me) >= view.quorum:

@@ -18,7 +18,7 @@ from .nodes import ALL_SLOTS, FAIL, FAILING, NOFAILOVER, PFAIL, Node, NodeId
 from .peers import Peer
 from .quorum.durability import guarding_set
 from .retries import next_renewal
-from .stalls import is_short_of_cpu, note_lost_peer, overload_delay
+from .stalls import delay_to_save_cpu, note_lost_peer
 from .write_lease import accepts_requests_until
 
 if TYPE_CHECKING:
@@ -62,8 +62,7 @@ def is_lost_alone(core: Core, node: Node) -> bool:
     peer = core.peers.get(node.id)
     if peer is None or not node.flags & PFAIL:
         return False
-    patience = core.settings.node_timeout + is_short_of_cpu(core) * overload_delay(core)
-    return core.now >= peer.failure.suspected_at + patience
+    return core.now >= peer.failure.suspected_at + core.settings.node_timeout + delay_to_save_cpu(core)
 
 
 def trust(core: Core, peer: Peer) -> None:
@@ -211,7 +210,8 @@ def _in_minority(core: Core) -> bool:
         return reachable < view.quorum
     until = accepts_requests_until(core)
     # Each grant of a voter causes a check too, so a large cluster saves the frequent ones.
-    core.health.due = until if now < until else next_renewal(core) if core.is_large else now + _LOOK_AGAIN
+    next_check = next_renewal(core) if core.is_large else now + _LOOK_AGAIN
+    core.health.due = until if now < until else next_check
     if now >= until and view.state == "ok" and view.voter_list.ids:
         core.log("warning", "This primary has no lease from a majority of the voters: refusing writes until it has.")
     elif now >= until and view.state == "ok":

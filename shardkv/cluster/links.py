@@ -38,8 +38,8 @@ from .peers import Peer
 from .retries import RENEWAL, next_renewal, on_beat
 from .stalls import (
     delay_of_wait,
+    delay_to_save_cpu,
     extra_patience,
-    is_short_of_cpu,
     note_backlog,
     note_lost_peer,
     note_overload,
@@ -208,8 +208,7 @@ def _gossip_due(core: Core, peer: Peer, timeout: float) -> float:
     """While CPU time is short, only the gossip on which a failover depends keeps its pace."""
     voters = core.view.voter_list.ids
     is_urgent = core.watch.alerted or (peer.id in voters and core.view.myself in voters)
-    can_wait = is_short_of_cpu(core) and not is_urgent
-    return peer.pings.last_gossip + timeout / 2 + can_wait * overload_delay(core)
+    return peer.pings.last_gossip + timeout / 2 + (0.0 if is_urgent else delay_to_save_cpu(core))
 
 
 def _replace_link(core: Core, peer: Peer, link: int) -> None:

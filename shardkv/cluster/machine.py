@@ -242,8 +242,10 @@ class ClusterMachine:
         core, settings = self._core, self._core.settings
         if settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
             return False
-        if self.is_short_of_cpu or not self.is_at_rest:
-            return self.is_short_of_cpu
+        if self.is_short_of_cpu and not (core.view.offers or core.succession.taking):
+            return True
+        if not self.is_at_rest:
+            return False
         if core.view.me.is_replica:
             return not (core.watch.alerted or core.losses.successor) and is_member(core) and not self._lags()
         return not core.losses.successor and not any(

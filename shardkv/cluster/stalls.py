@@ -11,7 +11,7 @@ for a silent peer, but only if such a sign appears during that wait. So an overl
 
 The voters need more CPU time than the other nodes, but get no more on a host that is fully loaded. Without their
 answers all primaries lose their leases. If every node then worked harder, the overload would never end. So a node that
-has seen delays dials, gossips and polls less often, until the voters have caught up.
+has seen delays dials, gossips and polls less often, for up to eight node timeouts after the last delay.
 """
 
 from __future__ import annotations
@@ -39,6 +39,11 @@ def overload_delay(core: Core) -> float:
 def is_short_of_cpu(core: Core) -> bool:
     """Whether this node has recently seen delays that show an overload. Lost peers only make one likely."""
     return core.now < core.short_of_cpu_until
+
+
+def delay_to_save_cpu(core: Core) -> float:
+    """Return by how many seconds this node puts off work that is not urgent."""
+    return overload_delay(core) if is_short_of_cpu(core) else 0.0
 
 
 def delay_of_wait(core: Core, since: float) -> float:
@@ -83,7 +88,9 @@ def note_backlog(core: Core, due: float) -> None:
 def note_slow_handshakes(core: Core) -> None:
     """A voter whose host has accepted a link, but which does not finish the handshake, is late too."""
     view = core.view
-    for peer in filter(None, map(core.peers.get, view.voter_list.ids)) if not view.votes(view.me) else ():
+    if not core.is_large or view.votes(view.me):
+        return
+    for peer in filter(None, map(core.peers.get, view.voter_list.ids)):
         links = peer.links
         is_late = links.is_accepted and not links.is_up and core.now > links.dialled_at + core.settings.node_timeout
         if is_late and not view.nodes[peer.id].failing:

@@ -44,8 +44,8 @@ class AmongSilentPeers:
         view = ClusterView(IDS[0], nodes, voter_list=VoterList(0, 1, tuple(VOTERS))).amend(IDS[0], shard_id=IDS[0])
         self.machine = ClusterMachine(view.assign(IDS[0], slots), Settings(node_timeout=NODE_TIMEOUT), Random(1), START)
         self.delays = {LinkAccepted: connect, LinkUp: handshake}
-        self.now, self.due, self.dialled, self.closed = START, [], {}, 0
-        self.effects = Counter()
+        self.now, self.due, self.dialled = START, [], {}
+        self.effects, self.moved = Counter(), ()
 
     def run(self, seconds):
         end = self.now + seconds
@@ -56,10 +56,10 @@ class AmongSilentPeers:
             self.now = max(self.now, moment)
             for effect in self.machine.handle(event, self.now):
                 self.effects[type(effect)] += 1
-                self.closed += isinstance(effect, Disconnect)
                 if isinstance(effect, Connect):
                     self.dialled.setdefault(effect.node, self.now - START)
-                    self.due += [(self.now + delay, kind(effect.link)) for kind, delay in self.delays.items() if delay]
+                    delays = {LinkLost: 0.0002} if effect.node in self.moved else self.delays
+                    self.due += [(self.now + delay, kind(effect.link)) for kind, delay in delays.items() if delay]
 
     def count_effects(self, kind, seconds, *, stalls=False):
         before = self.effects[kind]
@@ -123,6 +123,16 @@ def test_a_node_without_any_link_searches_for_addresses_even_while_it_is_short_o
     assert node.count_effects(Resolve, 5, stalls=True) > 1
 
 
+def test_a_node_that_stays_short_of_cpu_searches_for_moved_voters_now_and_then():
+    node = AmongSilentPeers(0.0002, 0.005)
+    node.moved = VOTERS[:2]
+    node.machine.handle(Reconfigured(Settings(node_timeout=NODE_TIMEOUT, seeds=(("seed", 17000),))), START)
+    node.count_effects(Resolve, 2, stalls=True)
+    assert 0 < node.count_effects(Resolve, 20, stalls=True) < 5
+    node.run(10 * NODE_TIMEOUT)
+    assert node.count_effects(Resolve, 10) > 5
+
+
 @pytest.mark.extended
 def test_a_new_leader_that_waits_for_its_replicas_asks_only_them_and_the_voters(seed):
     world, asked = large_world(seed, quorum=True), set()
@@ -143,7 +153,7 @@ def test_a_single_stall_does_not_make_a_node_keep_silent_links_longer():
     node.run(0.1)
     node.now += 3
     node.run(NODE_TIMEOUT)
-    assert node.closed
+    assert node.effects[Disconnect]
 
 
 def test_a_node_whose_checks_wait_behind_other_events_keeps_silent_links_longer():
@@ -153,9 +163,9 @@ def test_a_node_whose_checks_wait_behind_other_events_keeps_silent_links_longer(
         node.now += 0.01
         node.machine.handle(LinkAccepted(-1), node.now)
     node.run(NODE_TIMEOUT)
-    assert not node.closed
+    assert not node.effects[Disconnect]
     node.run(9 * NODE_TIMEOUT)
-    assert node.closed
+    assert node.effects[Disconnect]
 
 
 @pytest.mark.extended

@@ -48,8 +48,8 @@ def watch(core: Core) -> None:
     """On a replica, check the primary if that is due."""
     if core.now < core.watch.due:
         return
-    interval = core.settings.watch_interval
-    core.watch.due = next_renewal(core) if _relies_on_voters(core) else core.now + interval
+    interval, relies_on_voters = core.settings.watch_interval, _relies_on_voters(core)
+    core.watch.due = next_renewal(core) if relies_on_voters else core.now + interval
     view = core.view
     primary = view.nodes.get(view.me.primary or "")
     if primary is None or primary.flags & FAIL:
@@ -59,11 +59,11 @@ def watch(core: Core) -> None:
     peer = core.peers[primary.id]
     asked = peer.pings.unanswered_since
     late_at = (max(asked, peer.arrivals.last) if asked else core.now) + _pong_timeout(core)
-    if _relies_on_voters(core) and not core.watch.alerted:
+    if relies_on_voters and not core.watch.alerted:
         late_at += min(extra_patience(core, peer), core.settings.node_timeout)
     if core.now < late_at:
         core.watch.alerted = False
-        if _relies_on_voters(core):
+        if relies_on_voters:
             return
         if peer.links.is_up and not peer.pings.unanswered_since:
             ping_without_gossip(core, peer)
