@@ -40,7 +40,9 @@ def test_rare_messages_are_not_delayed():
     assert publish(SMALL, pause=0.01) == SMALL
 
 
-@pytest.mark.parametrize(("pause", "seconds_to_send", "batches"), [(0, 0, 1), (0, 1, 1), (0.006, 0.015, 12)])
+@pytest.mark.parametrize(
+    ("pause", "seconds_to_send", "batches"), [(0, 0, 1), (0, 1, 1), (0.001, 0, 11), (0.006, 0.015, 12)]
+)
 def test_a_burst_is_gathered_however_long_sending_takes(pause, seconds_to_send, batches):
     sent = publish(SMALL, pause, seconds_to_send)
     assert len(sent) <= SINGLE_MESSAGES + batches

@@ -9,7 +9,8 @@ from shardkv.cluster.orders import SendPublish, SendPublishBatch
 
 from ..process.periodic import Alarm
 
-#: Messages that keep following each other sooner than this are sent together, this much later.
+#: Messages that keep following each other sooner than this are sent together, this much later. In a long burst
+#: they wait up to twice as long.
 BURST_SECONDS: Final = 0.005
 #: Where sending to all nodes is slow, that time grows to a multiple of what the last sending took, up to a limit.
 DELAY_PER_SENDING: Final = 3
@@ -47,7 +48,7 @@ class PublishBatches:
             self._send_timed(order)
             return
         if not self._messages:
-            self._alarm.set(self._delay)
+            self._alarm.set(min(self._delay * self._recent / SINGLE_MESSAGES, LONGEST_DELAY))
         self._messages.append((order.channel, order.payload))
         self._size += size
         if self._size > _BATCH_BYTES:
