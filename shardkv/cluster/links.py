@@ -81,11 +81,11 @@ def tend(core: Core) -> None:
         if peer is not None and peer.links.check_at == due:
             _look(core, peer)
     take_turn(core)
-    _postpone(core)
+    postpone_checks(core)
 
 
-def _postpone(core: Core) -> None:
-    """Move the next checks back where pongs have made them needless, which saves a wake-up for each."""
+def postpone_checks(core: Core) -> None:
+    """Move the next checks back where answers have made them needless, which saves a wake-up for each."""
     agenda = core.agenda
     while agenda and agenda[0][0] < core.next_random_ping:
         due, _, node = agenda[0]

@@ -85,7 +85,7 @@ from .events import (
 from .failover.manual_failover import confirm_pause, time_out
 from .failover.position import Position
 from .failure_detection import is_lost_alone, reports
-from .links import deadline, link_lost, link_up, link_works, tend
+from .links import deadline, link_lost, link_up, link_works, postpone_checks, tend
 from .message_handling import handle_message
 from .migration.handover import inherit_offers, stage_of, tend_offers
 from .migration.losses import follow_successor, keep
@@ -349,6 +349,8 @@ class ClusterMachine:
             keep(core, event.slots)
         elif isinstance(event, Reconfigured):
             self._reconfigure(event.settings)
+        if type(event) is Received and self.is_at_rest and core.watching.by_voters and core.view.me.slots:
+            postpone_checks(core)  # Each request for the lease has a check, in case it is not answered.
         is_on_time = core.now < max(self._deadline, self._advanced_at) + _LATE_TICK and core.now > core.stalled_until
         is_calm = is_on_time and (self.is_at_rest or can_wait(core, event))
         if is_calm and core.view is before and is_routine(core, event, reported):

@@ -11,6 +11,7 @@ from shardkv.cluster.effects import Connect, Disconnect, Resolve
 from shardkv.cluster.events import LinkAccepted, LinkLost, LinkUp, Reconfigured, Tick
 from shardkv.cluster.machine import ClusterMachine
 from shardkv.cluster.nodes import MASTER, MYSELF, Node
+from shardkv.cluster.retries import RENEWAL
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
 from shardkv.cluster.voters.records import VoterList
@@ -146,6 +147,22 @@ def test_a_new_leader_that_waits_for_its_replicas_asks_only_them_and_the_voters(
     world.wait(2 * NODE_TIMEOUT)
     assert world.serving(8192)
     assert asked - {"n3", "n9", "n15"} == {"n0", "n1", "n2"}
+
+
+def test_an_idle_primary_does_not_wake_up_to_check_on_answers_that_have_come(seed, monkeypatch):
+    world, ticks = OutageWorld(seed, quorum=True, shards=3), Counter()
+    world.keys.clear()
+    world.jitter, handle = 0, world._handle
+    world.wait(NODE_TIMEOUT)
+
+    def count_ticks(host, event):
+        ticks[host.name] += isinstance(event, Tick)
+        return handle(host, event)
+
+    monkeypatch.setattr(world, "_handle", count_ticks)
+    world.wait(3 * NODE_TIMEOUT)
+    renewals = 3 / RENEWAL
+    assert renewals <= ticks["n0"] < 1.75 * renewals
 
 
 def test_a_single_stall_does_not_make_a_node_keep_silent_links_longer():

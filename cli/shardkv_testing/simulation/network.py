@@ -374,6 +374,9 @@ class Cluster:
         if host.lives != life or host.machine is None or host.tick_at > self.now:
             return
         host.tick_at = float("inf")
+        if host.machine.deadline - host.skew > self.now:  # The deadline has moved, so a real node would not wake up.
+            self._schedule_tick(host)
+            return
         self._handle(host, Tick())
 
     def _handle(self, host: Host, event: Event) -> None:
