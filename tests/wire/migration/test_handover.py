@@ -137,20 +137,23 @@ def test_a_target_that_refuses_writes_gets_no_keys_and_causes_no_pause(pair):
 
 
 def test_a_target_that_is_suspected_for_a_moment_gets_another_offer():
-    with shardkv.Cluster(cluster_replica_no_failover="yes") as cluster:
+    """The source's replica cannot leave the in-sync set, so the offer waits for it even after it has failed."""
+    options = {"durability": "quorum", "min_replicas_to_write": 1, "cluster_replica_no_failover": "yes"}
+    with shardkv.Cluster(cluster_node_timeout=2000, **options) as cluster:
         source, target = cluster.primary_of("b"), cluster.primary_of("a")
         [replica] = cluster.replicas_of(source)
-        ask(source, "SET b 1")
-        begin(source, target, "b")
-        replica.pause()  # The offer waits for it.
-        ask(source, "DEBUG SLOTMIGRATION PREVENT-PAUSE 0")
+        wait_for(lambda: says(source, "SET b 1", "OK"), 30)
+        replica.pause()
+        wait_for(lambda: says(source, "CLUSTER NODES", "slave,fail"), 30)
+        ask(source, f"CLUSTER MIGRATESLOTS SLOTSRANGE {SLOT} {SLOT} NODE {target.id}")
         wait_for(lambda: " offers " in (source.folder / "nodes.conf").read_text(), 30)
-        ask(source, f"DEBUG PARTITION {target.id}")
+        ask(target, f"DEBUG PARTITION {source.id}")
         wait_for(lambda: "Keeping 1 slot(s)" in source.log, 30)
-        cluster.heal()
-        finish(source)
-        wait_for(lambda: target.has_taken(SLOT), 30)
-        assert cluster.client().get("b") == b"1"
+        ask(target, "DEBUG PARTITION")
+        replica.resume()
+        wait_for(lambda: state(source) in ("success", "failed"), 30)
+        assert state(source) == "success", source.log
+        wait_for(lambda: says(target, "TYPE b", "string"), 30)
 
 
 def test_moved_keys_leave_no_trace_on_the_old_shard():
