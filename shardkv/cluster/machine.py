@@ -238,7 +238,8 @@ class ClusterMachine:
     @property
     def steady(self) -> bool:
         """Whether ``Progress`` may come two seconds late. No guarantee may depend on it, and no failover may be
-        imminent, unless that failover is itself waiting for CPU time."""
+        imminent, unless that failover is itself waiting for CPU time. A handover of slots always needs prompt reports,
+        because it waits for the replicas."""
         core, settings = self._core, self._core.settings
         if settings.replica_max_lag or settings.node_timeout < _RELAXED_TIMEOUT:
             return False

@@ -8,9 +8,11 @@ import pytest
 from shardkv.cluster.bus.messages import AuthAck, AuthRequest, SyncRequest
 from shardkv.cluster.busy import make_chain
 from shardkv.cluster.effects import Connect, Disconnect, Resolve
-from shardkv.cluster.events import LinkAccepted, LinkLost, LinkUp, Reconfigured, Tick
+from shardkv.cluster.events import LinkAccepted, LinkLost, LinkUp, Ordered, Reconfigured, Tick
 from shardkv.cluster.machine import ClusterMachine
+from shardkv.cluster.migration.offers import Offer
 from shardkv.cluster.nodes import MASTER, MYSELF, Node
+from shardkv.cluster.orders import OfferSlots, WithdrawSlots
 from shardkv.cluster.retries import RENEWAL
 from shardkv.cluster.settings import Settings
 from shardkv.cluster.view import ClusterView
@@ -108,6 +110,15 @@ def test_a_node_saves_work_for_as_long_as_the_voters_do_not_finish_its_handshake
     node.delays = {LinkLost: 0.0002}
     node.run(60 + 10 * NODE_TIMEOUT)
     assert not node.machine.is_short_of_cpu
+
+
+def test_a_node_that_is_short_of_cpu_wants_prompt_progress_while_it_offers_slots():
+    node, offer = AmongSilentPeers(0.0002, 0.005, slots=1), Offer(1, 1, IDS[-1], "")
+    node.run(0.1)
+    node.now += 1.5
+    for order, is_steady in ((OfferSlots(offer), False), (WithdrawSlots(offer), True)):
+        node.machine.handle(Ordered(order, 1), node.now)
+        assert (node.machine.is_short_of_cpu, node.machine.steady) == (True, is_steady)
 
 
 def test_lost_peers_alone_do_not_show_that_cpu_time_is_short():

@@ -146,9 +146,10 @@ def _check_offer(core: Core, offer: Offer) -> None:
     elif not offer.slots & (view.me.slots | core.losses.unclaimed.get(taker.id, 0)):
         core.set_view(view.without_offer(offer))
     elif _has_lost_target(core, offer):
-        if offer not in core.doubts.by_offer:
+        if offer in core.doubts.by_offer:
+            _withdraw(core, offer)
+        else:
             _resume(core, offer, "which does not answer on the cluster bus, or has been replaced")
-        _withdraw(core, offer)
     doubt = core.doubts.by_offer.get(offer)
     if doubt is not None and taker is not None and doubt.asked != taker.id:
         doubt.asked, doubt.withdraw_at, doubt.ask_again_at = taker.id, max(doubt.withdraw_at, core.now), 0.0
