@@ -329,10 +329,13 @@ class ClusterNode:
         if message is not None and (needs_current_offset(message) or self._is_outdated_by(message.header)):
             self.driver.submit(self._progress())
         self.driver.submit(event)
-        if message is not None and message.header.shared not in (self.shared.digest, None):
-            self.shared.differs(message.header.sender, message.header.shared)
-        if message is not None and self.machine.advances == advances and not self.machine.is_behind(message.header):
-            return
+        if message is not None:
+            header = message.header
+            self._slow.note_sender(header.sender)
+            if header.shared not in (self.shared.digest, None):
+                self.shared.differs(header.sender, header.shared)
+            if self.machine.advances == advances and not self.machine.is_behind(header):
+                return
         self.endpoint.check_view(self.view)
         if isinstance(message, OffsetReply):
             self._lease.renew()

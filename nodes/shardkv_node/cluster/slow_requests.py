@@ -17,6 +17,7 @@ from ..process.clock import stopwatch
 
 if TYPE_CHECKING:
     from shardkv.cluster.machine import ClusterMachine
+    from shardkv.cluster.nodes import NodeId
     from shardkv.declaration.spec import Command
     from shardkv.engine.engine import Engine
     from shardkv.state.session import Session
@@ -29,7 +30,7 @@ if TYPE_CHECKING:
 _SHORTEST_INTERVAL: Final = 0.125
 #: The most hints that are prepared for one request. They last for over an hour with a node timeout of 2 s.
 _MOST_HINTS: Final = 16384
-#: Seconds between two updates of the peers that get the hints.
+#: Seconds between two updates of the options and of the peers' addresses.
 _UPDATE_SECONDS: Final = 0.5
 
 
@@ -50,6 +51,7 @@ class SlowRequests:
         self._chain = [b""]
         self._configured: object = None
         self._addresses: tuple[object, list[tuple[str, int]]] = None, []  #: with the token of a view, if they are final
+        self._receivers: set[NodeId] = set()  #: The peers that have those addresses.
         self._update_at = 0.0
         self.last_hint = b""
         self.chains = 0  #: how many chains of hints have been made
@@ -74,6 +76,12 @@ class SlowRequests:
         if self._chain[sent] != self.last_hint or stopwatch() >= self._update_at:
             self._update_at = stopwatch() + _UPDATE_SECONDS
             self._update(thread, sent)
+
+    def note_sender(self, node: NodeId) -> None:
+        """Include a new peer at once, since the next request may be slow. Call this after each message of the bus."""
+        if node not in self._receivers and (self._may_start or self._machine.takes_hints(node)):
+            self._update_at = 0.0
+            self.check_in()
 
     def _start_thread(self) -> None:
         from ..clients.hint_thread import HintThread
@@ -109,6 +117,7 @@ class SlowRequests:
         if self._addresses[0] is not view.token:
             peers = [node for node in view.nodes.values() if self._machine.takes_hints(node.id)]
             peers.sort(key=lambda node: (node.shard_id != view.me.shard_id, not view.votes(node)))
+            self._receivers = {node.id for node in peers}
             is_final = len(peers) + 1 == len(view.nodes)
             self._addresses = view.token if is_final else None, [(node.ip, node.bus_port) for node in peers]
         return self._addresses[1]
