@@ -154,6 +154,7 @@ def test_a_target_that_is_suspected_for_a_moment_gets_another_offer():
         wait_for(lambda: state(source) in ("success", "failed"), 30)
         assert state(source) == "success", source.log
         wait_for(lambda: says(target, "TYPE b", "string"), 30)
+        assert ask(target, "GET b") == "1"
 
 
 def test_moved_keys_leave_no_trace_on_the_old_shard():
