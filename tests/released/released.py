@@ -30,6 +30,7 @@ FIFTH_COMMIT = "783d850f945740515840a6585a4bf38745d9cb99"
 SIXTH_COMMIT = "9e05262bf8a7e89cb71c682754405016a6d25527"
 SEVENTH_COMMIT = "02b1e65ede5e2f2ac9d62e4f09bf6e239a257b58"
 EIGHTH_COMMIT = "335af40e102746121b8b8985383fc061e3173943"
+NINTH_COMMIT = "d6edd2ce69ac44243146014572459675e38b0568"
 
 
 @cache
@@ -112,6 +113,13 @@ class EighthReleasedNode(ReleasedNode):
 
     commit = EIGHTH_COMMIT
     version = "0.7.0"
+
+
+class NinthReleasedNode(ReleasedNode):
+    """A node of the ninth release, the first with numbered offers of slots; also not compiled."""
+
+    commit = NINTH_COMMIT
+    version = "0.8.0"
 
 
 #: The releases without those modules; the second runs only in ``make wire-long``.
